@@ -112,11 +112,38 @@ fn a_file_replaces_a_member_only_if_it_has_the_same_content() {
 }
 
 #[test]
+fn an_extracted_member_that_is_named_like_metadata_is_read_once() {
+    for (beside, expected) in [("n\n1\n", "1"), ("n\n2\n", "3")] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let archive = zip(&[("cargo_manifest.csv", b"n\n1\n")]);
+        fs::write(dir.path().join("t.zip"), archive).expect("written");
+        fs::write(dir.path().join("cargo_manifest.csv"), beside).expect("written");
+        assert_eq!(sum(&Engine::open().expect("an engine"), dir.path()).expect("a sum"), expected);
+    }
+}
+
+#[test]
 fn an_archive_is_read_from_stdin() {
     let archive = zip(&[("k=1/a.csv", b"n\n1\n"), ("k=2/a.csv", b"n\n2\n")]);
     let engine = Engine::builder().stdin(Cursor::new(archive)).build().expect("an engine");
     let answer = engine.query("SELECT k, n FROM stdin ORDER BY k").expect("read");
     assert_eq!(super::slt::rows(&answer), [["1", "1"], ["2", "2"]]);
+}
+
+#[test]
+fn stdin_is_read_again_only_from_a_copy_under_each_of_its_names() {
+    let row = |n: u32| if n == 300_000 { "a,zz\n".to_string() } else { format!("a,{n}\n") };
+    let text = format!("k,x\n{}", (0..900_000).map(row).collect::<String>());
+    let archive = zip_with(CompressionMethod::STORE, &[("a.csv", text.as_bytes())]);
+    for name in ["stdin", "'-'", "'/dev/stdin'"] {
+        let count = |input: &[u8]| {
+            let builder = Engine::builder().stdin(Cursor::new(input.to_vec()));
+            builder.build().expect("an engine").query(&format!("SELECT count(x) FROM {name}"))
+        };
+        let error = count(text.as_bytes()).expect_err("a string").to_string();
+        assert!(error.contains("found \"zz\""), "{name}: {error}");
+        assert_eq!(super::slt::rows(&count(&archive).expect("widened")), [["900000"]], "{name}");
+    }
 }
 
 #[test]

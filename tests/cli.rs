@@ -524,6 +524,23 @@ fn flags_say_how_csv_is_written() {
 }
 
 #[test]
+fn the_types_of_a_call_override_those_of_a_flag() {
+    for (flag, arguments, expected) in [
+        ("BIGINT,DOUBLE", ", types => {'ZIP': 'VARCHAR'}", "00123,1.0"),
+        ("BIGINT,DOUBLE", ", columns => {'zip': 'VARCHAR'}", "00123,1.0"),
+        ("BIGINT,DOUBLE", ", types => ['VARCHAR']", "00123,1"),
+        ("zip=BIGINT,n=DOUBLE", ", types => ['VARCHAR']", "00123,1.0"),
+        ("zip=BIGINT,n=DOUBLE", ", types => {'zip': 'VARCHAR'}", "00123,1.0"),
+        ("BIGINT,DOUBLE", "", "123,1.0"),
+    ] {
+        let sql = format!("FROM read_csv('stdin'{arguments})");
+        let args = ["--format", "csv", "--csv-types", flag, &sql];
+        let run = swath_with_input(&args, Some("zip,n\n00123,1\n"));
+        assert_eq!(run.stdout, format!("zip,n\n{expected}\n"), "{flag} {sql}: {}", run.stderr);
+    }
+}
+
+#[test]
 fn subcommands_expand_to_statements() {
     let dir = tempfile::tempdir().expect("dir");
     let out = dir.path().join("sales.parquet").display().to_string();
@@ -666,6 +683,24 @@ fn watch_reports_notes_on_stderr_unless_the_output_has_them() {
         child.kill().expect("stopped");
         child.wait().expect("ends");
         assert_eq!(line.contains("as a footer"), has_note, "{format}: {line}");
+    }
+}
+
+#[test]
+fn watch_notes_what_its_format_loses() {
+    for (value, has_note) in [("nan", true), ("1", false)] {
+        let mut child = isolated_swath()
+            .args(["watch", &format!("SELECT '{value}'::DOUBLE AS x")])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("starts");
+        let mut stdout = std::io::BufReader::new(child.stdout.take().expect("a pipe"));
+        let mut line = String::new();
+        std::io::BufRead::read_line(&mut stdout, &mut line).expect("a line");
+        child.kill().expect("stopped");
+        child.wait().expect("ends");
+        assert_eq!(line.contains("written as null"), has_note, "{line}");
     }
 }
 
@@ -872,4 +907,15 @@ fn a_copy_into_a_pipe_writes_no_row_twice() {
         .expect("written");
     let run = swath(&[&format!("COPY (FROM '{}') TO '/dev/stdout'", path.display())]);
     assert_eq!((run.code, run.stdout.matches("\n7,1\n").count()), (3, 1), "{}", run.stderr);
+}
+
+#[test]
+fn an_output_file_does_not_bypass_the_constraints_of_a_directory() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (name, constraint, is_written) in [("keyed", "PRIMARY KEY", false), ("plain", "", true)] {
+        let table = dir.path().join(name).display().to_string();
+        assert_eq!(swath(&[&format!("CREATE TABLE '{table}/' (id BIGINT {constraint})")]).code, 0);
+        let run = swath(&["-o", &format!("{table}/z.parquet"), "SELECT 1 AS id"]);
+        assert_eq!(run.code == 0, is_written, "{}", run.show());
+    }
 }

@@ -142,13 +142,14 @@ fn vacuum_keeps_needed_and_unrelated_files() {
         "a&b.parquet",
         "moved.parquet",
         "notes.txt",
+        ".a=b.parquet",
         "backup/a.parquet",
         "k=t/a.parquet",
         "k=t/_delta_log/0.json",
         "../outside/a.parquet",
         "deletion_vector_live.bin",
     ];
-    let deleted = ["k=a/orphan.parquet", "_change_data/a.parquet", "old.bin"];
+    let deleted = ["k=a/orphan.parquet", "_k=a/a.parquet", "_change_data/a.parquet", "old.bin"];
     for name in kept.iter().chain(&deleted) {
         fs::create_dir_all(table.path(name).parent().expect("a parent")).expect("created");
         File::create(table.path(name)).and_then(|it| it.set_modified(UNIX_EPOCH)).expect("created");

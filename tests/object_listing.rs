@@ -168,6 +168,19 @@ fn a_table_in_a_listed_branch_is_still_rejected() {
 }
 
 #[test]
+fn a_table_is_found_in_any_directory_of_a_list() {
+    let bucket = Bucket::refusing(None);
+    for n in 10..30 {
+        bucket.put(&format!("t/{n}/a"), format!("id\n{n}\n").as_bytes());
+    }
+    let sql = "SELECT sum(id) FROM '@t/{10..29}/a'";
+    bucket.check(sql);
+    bucket.put("t/29/_delta_log/00000000000000000000.json", b"{}");
+    let error = bucket.query(sql).expect_err("a table").to_string();
+    assert!(error.contains("Delta Lake table s3://test/t/29"), "{error}");
+}
+
+#[test]
 fn a_limit_reads_only_the_first_files() {
     let bucket = Bucket::with_days();
     bucket.query_locally("COPY (SELECT 7 AS id FROM range(2)) TO '@one.parquet'");

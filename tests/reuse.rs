@@ -372,6 +372,57 @@ fn a_watched_statement_runs_again_when_files_arrive() {
     assert_eq!(count, 5);
 }
 
+/// A session, with or without a catalog, that has an empty table `t` and a view `f` of one file.
+fn session_with_table_and_file(dir: &Path, has_catalog: bool) -> Session {
+    let session = engine(|builder| builder).session();
+    if has_catalog {
+        session.open_catalog(dir.join("catalog")).expect("opens");
+    }
+    write_csv(&dir.join("f.csv"), 0, 1);
+    session.register("f", &dir.join("f.csv").display().to_string()).expect("registered");
+    session.query("CREATE TABLE t (x INTEGER)").expect("created");
+    session
+}
+
+#[test]
+fn a_watched_query_of_files_runs_again_when_a_table_changes() {
+    for has_catalog in [false, true] {
+        let dir = tempfile::tempdir().expect("dir");
+        let session = session_with_table_and_file(dir.path(), has_catalog);
+        let (sql, handle) = ("SELECT x FROM t, f WHERE x > 0", Handle::default());
+        let mut watch = session.watch(sql, &Params::new(), Duration::ZERO, &handle).expect("valid");
+        for (change, row_count) in [
+            ("SELECT 1", 0),
+            ("INSERT INTO t VALUES (0), (1)", 1),
+            ("UPDATE t SET x = x + 1", 2),
+            ("DELETE FROM t", 0),
+        ] {
+            session.query(change).expect("changed");
+            let answer = watch.next().expect("a result").expect("no error");
+            assert_eq!(answer.row_count(), row_count, "{change}");
+        }
+    }
+}
+
+#[test]
+fn a_watched_statement_does_not_run_again_without_a_change_by_others() {
+    for sql in ["FROM t, f", "INSERT INTO t SELECT count(*) FROM t, f"] {
+        let dir = tempfile::tempdir().expect("dir");
+        let (session, handle) = (session_with_table_and_file(dir.path(), false), Handle::default());
+        let mut watch = session.watch(sql, &Params::new(), Duration::ZERO, &handle).expect("valid");
+        watch.next().expect("a result").expect("no error");
+        std::thread::scope(|scope| {
+            let next = scope.spawn(|| watch.next().is_some());
+            // The watch polls while these run.
+            for _ in 0..20 {
+                session.query("CREATE OR REPLACE TABLE other AS FROM f").expect("created");
+            }
+            handle.cancel();
+            assert!(!next.join().expect("ends"), "{sql}");
+        });
+    }
+}
+
 /// Statements that differ in ways that their SQL text does not show, or in their reader options.
 #[test]
 fn different_statements_do_not_share_cache_entries() {

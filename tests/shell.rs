@@ -280,6 +280,39 @@ fn scripts_run_up_to_their_first_error() {
 }
 
 #[test]
+fn tables_in_other_schemas_are_listed_imported_into_and_reported_as_lost() {
+    let state = tempfile::tempdir().expect("dir");
+    let file = state.path().join("f.csv");
+    std::fs::write(&file, "amount\n350\n").expect("written");
+    let import = format!(".import {} s.v", file.display());
+    let mut shell = shell(state.path(), "dumb", 60_000);
+    check_lines(
+        &mut shell,
+        &[
+            ("CREATE SCHEMA s; CREATE VIEW s.w AS SELECT 1;", "swath> "),
+            (import.as_str(), "swath> "),
+            (import.as_str(), "swath> "),
+            ("SELECT sum(amount) FROM s.v;", "700"),
+            (".tables", "s.v\r\ns.w\r\n"),
+            (".schema", "amount"),
+            (".quit", "not saved: s.v, s.w;"),
+        ],
+    );
+    shell.exp_eof().expect("the end");
+}
+
+#[test]
+fn no_external_pager_is_started_under_allow_dir() {
+    let confined = |command: &mut Command| {
+        command.args(["--allow-dir", "testdata"]).env("PAGER", "head -n 5; echo paged");
+    };
+    in_terminals(&[TerminalMode::Dumb], confined, |terminal| {
+        let output = terminal.output_of("FROM range(101, 131);");
+        assert!(output.contains("130") && !output.contains("paged"), "{output}");
+    });
+}
+
+#[test]
 fn large_results_are_paged_or_shown_vertically() {
     let state = tempfile::tempdir().expect("dir");
     let narrow = [("COLUMNS", "80"), ("LINES", "24"), ("PAGER", "head -n 5; echo paged")];

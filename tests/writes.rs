@@ -696,6 +696,16 @@ fn a_write_reports_the_rows_that_it_replaces() {
 }
 
 #[test]
+fn a_file_that_is_not_compressed_as_its_name_says_has_a_note() {
+    let (dir, engine) = (tempfile::tempdir().expect("dir"), Engine::open().expect("an engine"));
+    for (name, has_note) in [("a.csv.bz2", true), ("a.csv.gz", false), ("a.csv", false)] {
+        let sql = format!("COPY (SELECT 1 AS a) TO '{}/{name}' (FORMAT csv)", dir.path().display());
+        let notes = format!("{:?}", engine.query(&sql).expect("written").notes());
+        assert_eq!(notes.contains("is not compressed"), has_note, "{name}: {notes}");
+    }
+}
+
+#[test]
 fn an_overwritten_file_is_reported_even_if_it_cannot_be_counted() {
     let (dir, engine) = (tempfile::tempdir().expect("dir"), Engine::open().expect("an engine"));
     fs::write(dir.path().join("damaged.parquet"), "PAR1").expect("written");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pyo3::prelude::*;
 use swath::arrow::array::{
-    Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, new_empty_array,
+    Array, ArrayRef, AsArray, MapArray, RecordBatch, RecordBatchOptions, new_empty_array,
 };
 use swath::arrow::compute::{cast, concat_batches};
 use swath::arrow::datatypes::{DataType, Field, Float64Type, Schema};
@@ -35,7 +35,7 @@ pub(crate) fn call_function(
     let batch = concat_batches(&table.schema, &table.batches)?;
     let found = batch.column(0).data_type();
     let values = copy_array(batch.column(0), &engine_type(found))?;
-    if !fits(&values, result.data_type()) {
+    if !fits(&values, result.data_type(), false) {
         let declared = result.name();
         return Err(
             format!("it returned a value of type {found} that {declared} cannot hold").into()
@@ -44,30 +44,54 @@ pub(crate) fn call_function(
     Ok(cast(&values, result.data_type())?)
 }
 
-fn fits(values: &ArrayRef, to: &DataType) -> bool {
+/// Within a map, all temporal types are of one kind, and a Boolean is a number.
+fn fits(values: &ArrayRef, to: &DataType, is_in_map: bool) -> bool {
     let from = values.data_type();
+    let is_number = |it: &DataType| it.is_numeric() || *it == DataType::Boolean;
     let is_same_kind = match (from, to) {
         _ if from == to || from.is_null() => return true,
         (_, DataType::Float32) if from.is_numeric() => return fits_real(values),
         _ if from.is_numeric() && to.is_floating() => return true,
+        _ if is_in_map && from.is_temporal() => to.is_temporal(),
+        _ if is_in_map && is_number(from) => is_number(to),
         (DataType::List(_), DataType::List(item)) => {
-            return fits(values.as_list::<i32>().values(), item.data_type());
+            return fits(values.as_list::<i32>().values(), item.data_type(), is_in_map);
         }
+        (DataType::List(_), DataType::FixedSizeList(item, _)) => {
+            fits(values.as_list::<i32>().values(), item.data_type(), is_in_map)
+        }
+        (DataType::Map(..), DataType::Map(..)) => return fits_map(values.as_map(), to),
         (DataType::Struct(found), DataType::Struct(declared)) => {
             let mut fields = found.iter().zip(declared.iter()).zip(values.as_struct().columns());
             return found.len() == declared.len()
-                && fields
-                    .all(|((a, b), column)| a.name() == b.name() && fits(column, b.data_type()));
+                && fields.all(|((a, b), column)| {
+                    a.name() == b.name() && fits(column, b.data_type(), is_in_map)
+                });
         }
         (DataType::Timestamp(_, a), DataType::Timestamp(_, b)) => a.is_some() == b.is_some(),
-        (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_))
-        | (DataType::Map(..), DataType::Map(..)) => true,
+        (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_)) => true,
         (DataType::Utf8View, _) => to.is_string(),
         (DataType::Binary, _) => to.is_binary(),
         _ => from.is_numeric() && to.is_numeric(),
     };
-    let round_trip = || cast(values, to).and_then(|converted| cast(&converted, from));
-    is_same_kind && round_trip().is_ok_and(|back| back.to_data() == values.to_data())
+    is_same_kind && is_lossless(values, to)
+}
+
+/// Keys are not rounded, since two of them could become equal.
+fn fits_map(map: &MapArray, to: &DataType) -> bool {
+    let part_fits = |part: &ArrayRef, to: &DataType| {
+        copy_array(part, &engine_type(part.data_type())).is_ok_and(|part| fits(&part, to, true))
+    };
+    let empty = new_empty_array(to);
+    let declared = empty.as_map();
+    part_fits(map.keys(), declared.key_type())
+        && is_lossless(map.keys(), declared.key_type())
+        && part_fits(map.values(), declared.value_type())
+}
+
+fn is_lossless(values: &ArrayRef, to: &DataType) -> bool {
+    let round_trip = cast(values, to).and_then(|converted| cast(&converted, values.data_type()));
+    round_trip.is_ok_and(|back| back.to_data() == values.to_data())
 }
 
 /// Whether no finite number would become infinite.

@@ -22,6 +22,7 @@ fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     command::configure_allocator();
     module.add("__version__", env!("CARGO_PKG_VERSION"))?;
     module.add_class::<session::Handle>()?;
+    module.add_class::<session::Registration>()?;
     module.add_class::<session::Session>()?;
     module.add_class::<session::Statement>()?;
     module.add_class::<session::Stream>()?;

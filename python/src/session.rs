@@ -192,10 +192,17 @@ impl Session {
         py.detach(|| session.deregister_function(name)).map_err(exception)
     }
 
-    fn register(&self, name: &str, source: &Bound<'_, PyAny>) -> PyResult<()> {
+    fn register(&self, name: &str, source: &Bound<'_, PyAny>) -> PyResult<Registration> {
         let session = self.0.get()?;
         let frame = to_frame(session, source)?;
-        source.py().detach(|| session.register_table(name, frame)).map_err(exception)
+        let register = || session.register_table(name, Arc::clone(&frame));
+        source.py().detach(register).map_err(exception)?;
+        Ok(Registration(frame))
+    }
+
+    fn is_registered(&self, name: &str, registration: &Bound<'_, Registration>) -> PyResult<bool> {
+        let (session, frame) = (self.0.get()?, &registration.get().0);
+        Ok(registration.py().detach(|| session.is_registered(name, frame)))
     }
 
     fn deregister(&self, py: Python<'_>, name: &str) -> PyResult<()> {
@@ -218,6 +225,10 @@ fn to_frame(
     session.declare_logical_types(&frame, &types).map_err(exception)?;
     Ok(frame)
 }
+
+/// The table of a registered frame, which a statement can drop or replace.
+#[pyclass(frozen, module = "swath._swath")]
+pub(crate) struct Registration(Arc<dyn TableProvider>);
 
 /// A parsed statement.
 #[pyclass(frozen, module = "swath._swath")]

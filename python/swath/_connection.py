@@ -22,7 +22,7 @@ from ._relation import Input, Relation, frame_categories, with_inputs
 from ._result import ROWS_READ_AT_ONCE, Result
 from ._rows import Exports
 from ._spool import Path
-from ._swath import Session, Statement, Table
+from ._swath import Registration, Session, Statement, Table
 from ._values import Row
 
 _READ_KEYWORD = r"SELECT|WITH|FROM|VALUES|TABLE|(UN)?PIVOT|\(|DESC|EXPLAIN|SHOW|SUMMARIZE|(RE)?SET|PREPARE|DEALLOCATE"
@@ -48,7 +48,7 @@ class Connection(Exports):
         self._process_id = os.getpid()
         self._spill_dir = spill_dir
         # A relation is registered as a view, whose frames exist for as long as the session beside it.
-        self._registered: dict[str, tuple[str, Input, Session]] = {}
+        self._registered: dict[str, tuple[str, Input, Session | Registration]] = {}
         # The SQL types, the volatility and the adapter of each function.
         self._functions: dict[str, tuple[list[str], bool, _functions.Function]] = {}
         self._executions = Executions()
@@ -90,7 +90,8 @@ class Connection(Exports):
             raise ProgrammingError("a relation must be a single query", ["run other statements with sql()"])
         statement, registered = statements[0], self._registered.copy()
         values = _params.bind(params, statement.parameters())
-        inputs = {name: registered[name.lower()][1] for name in statement.table_names() if name.lower() in registered}
+        named = {name: registered[name.lower()] for name in statement.table_names() if name.lower() in registered}
+        inputs = {name: each[1] for name, each in named.items() if not _is_replaced(session, each[0], each[2])}
         return Relation(self, query, statement, values, inputs | self._find_variables(session, statement))
 
     def table(self, name: str) -> Relation:
@@ -146,9 +147,9 @@ class Connection(Exports):
             if isinstance(source, Relation):
                 session = with_inputs(self, {"__rows": source})
                 self._run_internal(session, f"CREATE TEMP VIEW public.{_sql.identifier(name)} AS FROM __rows")
+                self._registered[name.lower()] = (name, source, session)
             else:
-                session.register(name, source)
-            self._registered[name.lower()] = (name, source, session)
+                self._registered[name.lower()] = (name, source, session.register(name, source))
 
     def unregister(self, name: str) -> None:
         """Removes a registered frame or relation, if there is one of that name."""
@@ -157,7 +158,7 @@ class Connection(Exports):
             if registered := self._registered.pop(name.lower(), None):
                 if isinstance(registered[1], Relation):
                     self._run_internal(session, f"DROP VIEW IF EXISTS public.{_sql.identifier(name)}")
-                else:
+                elif not _is_replaced(session, registered[0], registered[2]):
                     session.deregister(registered[0])
 
     def create_function(
@@ -445,6 +446,11 @@ def _find_shared_session(name: str, options: object) -> Session | None:
                 raise InterfaceError(f"`{name}` is open with other options", ["pass the same options each time"])
             return session
     return None
+
+
+def _is_replaced(session: Session, name: str, registration: Session | Registration) -> bool:
+    """Whether a statement has dropped, renamed or replaced the table of a registered frame."""
+    return isinstance(registration, Registration) and not session.is_registered(name, registration)
 
 
 def _words(statement: Statement) -> str:

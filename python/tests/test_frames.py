@@ -150,6 +150,24 @@ def test_tables_do_not_share_memory_with_frames(con):
     assert con.sql("FROM t").fetchall() == [(0,), (1,), (2,)]
 
 
+@pytest.mark.parametrize(
+    ("sql", "is_replaced"),
+    [
+        ("CREATE OR REPLACE TABLE g AS SELECT 2", True),
+        ("DROP TABLE g; CREATE TABLE g AS SELECT 2", True),
+        ("ALTER TABLE g ADD COLUMN b INTEGER; UPDATE g SET a = 2", True),
+        ("BEGIN; CREATE OR REPLACE TABLE g AS SELECT 2; ROLLBACK", False),
+    ],
+)
+def test_a_table_that_replaces_a_frame_is_not_registered(con, sql, is_replaced):
+    con.register("g", GLOBAL_FRAME)
+    con.sql(sql)
+    relation = con.table("g")
+    con.unregister("g")
+    assert relation.fetchone()[0] == (2 if is_replaced else 1)
+    assert con.sql("SHOW TABLES").fetchall() == ([("g",)] if is_replaced else [])
+
+
 def test_registered_frames_are_temporary_and_read_only(tmp_path):
     with swath.connect(tmp_path / "catalog") as con:
         con.register("f", pa.table({"a": [0]}))

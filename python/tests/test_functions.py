@@ -63,6 +63,24 @@ def test_return_types_are_checked(con, name, good, bad):
         con.sql("SELECT f()")
 
 
+@pytest.mark.parametrize(
+    ("name", "good", "converted", "bad"),
+    [
+        ("MAP(VARCHAR, DATE)", {"a": datetime(2024, 1, 1)}, {"a": date(2024, 1, 1)}, {"a": 1}),
+        ("MAP(INTEGER, INTEGER)", {1: True}, {1: 1}, {date(2024, 1, 1): 1}),
+        ("MAP(VARCHAR, REAL)", {"a": 0.1}, {"a": 0.10000000149011612}, {"a": 1e300}),
+        ("MAP(REAL, INTEGER)", {0.5: 1}, {0.5: 1}, {0.1: 1, 0.1000000001: 2}),
+        ("MAP(VARCHAR, INTEGER[2])", {"a": [1, 2]}, {"a": [1, 2]}, {"a": [1]}),
+    ],
+)
+def test_the_entries_of_a_map_are_checked(con, name, good, converted, bad):
+    con.create_function("f", lambda: good, [], name)
+    assert con.sql("SELECT f()").fetchall() == [(converted,)]
+    con.create_function("f", lambda: bad, [], name)
+    with pytest.raises(swath.DatabaseError, match="cannot hold"):
+        con.sql("SELECT f()")
+
+
 def test_a_result_is_in_the_session_time_zone(con):
     con.create_function("f", lambda: datetime(2024, 1, 1, tzinfo=timezone.utc), [], "TIMESTAMPTZ")
     assert con.sql("SET TimeZone = 'America/New_York'; SELECT hour(f())").fetchall() == [(19,)]

@@ -187,7 +187,7 @@ def interleave(read, other_write, write, setup="SELECT 1"):
     run(engine, setup)
     try:
         with engine.begin() as connection:
-            connection.exec_driver_sql(read).all()
+            connection.exec_driver_sql(read).close()
             run(engine, other_write)
             connection.exec_driver_sql(write)
     finally:
@@ -208,6 +208,8 @@ def interleave(read, other_write, write, setup="SELECT 1"):
         ("FROM t", "INSERT INTO t FROM u ON CONFLICT (id) DO UPDATE SET u = 1", "DELETE FROM t"),
         ("FROM s1.t", "MERGE INTO s1.t USING u ON true WHEN MATCHED THEN DELETE", "DELETE FROM s1.t"),
         ("FROM t", "UPDATE (t) SET u = 1", "DELETE FROM t"),
+        ("SET timezone = 'UTC'; FROM t", "UPDATE t SET u = 1", "DELETE FROM t"),
+        ("SET VARIABLE z = (SELECT max(u) FROM s1.t)", "UPDATE s1.t SET u = 1", "DELETE FROM s1.t"),
     ],
 )
 def test_a_conflict_is_found_under_any_name(steps):
@@ -226,10 +228,21 @@ def test_a_conflict_is_found_under_any_name(steps):
         ("FROM u", "UPDATE t SET u = (SELECT max(u) FROM u)", "UPDATE u SET u = 1"),
         ("FROM u", "WITH x AS (FROM u) DELETE FROM t USING x", "UPDATE u SET u = 1"),
         ("FROM u", "INSERT OR REPLACE INTO t FROM u", "UPDATE u SET u = 1"),
+        ("PREPARE p AS FROM t; FROM u", "UPDATE t SET u = 1", "DELETE FROM t"),
     ],
 )
 def test_a_table_whose_rows_were_not_replaced_is_no_conflict(steps):
     interleave(*steps)
+
+
+def test_a_named_database_in_memory_has_no_transactions():
+    engine = sa.create_engine("swath:///:memory:engine")
+    run(engine, "CREATE TABLE t AS SELECT 1")
+    with pytest.raises(sa.exc.NotSupportedError, match="share one session"):
+        run(engine.execution_options(isolation_level="READ COMMITTED"), "DELETE FROM t")
+    with swath.connect(":memory:engine") as other:
+        assert other.sql("FROM t").fetchall() == run(engine, "FROM t") == [(1,)]
+    engine.dispose()
 
 
 def test_with_autocommit_a_rollback_reports_the_writes_that_stay():

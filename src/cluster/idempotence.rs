@@ -4,20 +4,66 @@
 //! Statements are listed by what is known to be safe, so that a new kind of statement is not
 //! repeated by accident. A repeated `nextval` only leaves a gap, as any failed statement does.
 
+use std::collections::HashSet;
+use std::ops::ControlFlow;
+
+use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::ast::{Expr, build};
+use crate::sql::binder::references::parameter_key;
+use crate::sql::macros::{is_computed, variable_key};
+use crate::sql::parser::location_parameters::key_of;
 use crate::sql::parser::{parse, with_stack};
 use crate::sql::statement::Statement;
 use crate::sql::statement::delegated::DelegatedKind;
 use crate::sql::statement::prepare::PreparedAction;
+use crate::sql::statement::table_names::as_location;
 
 /// Whether running a script again cannot repeat a write that has committed.
 pub(super) fn is_idempotent(sql: &str, has_catalog: bool) -> bool {
     with_stack(|| match parse(sql) {
         Ok(script) => {
             script.iter().all(|statement| is_idempotent_statement(statement, has_catalog))
+                && !has_computed_destination(&script)
         }
         // No statement runs if one has a syntax error, but a dot-command could do anything.
         Err(_) => !sql.lines().any(|line| line.trim_start().starts_with('.')),
     })
+}
+
+/// Whether a target or a BATCH name comes from a variable that may differ between attempts.
+fn has_computed_destination(script: &[Statement]) -> bool {
+    let mut computed = HashSet::new();
+    script.iter().any(|statement| {
+        if let Statement::SetVariable(name, value) = statement {
+            let mut value = Expr::clone(value);
+            // Other parameters and variables are constants.
+            let _ = visit_expressions_mut(&mut value, |part| {
+                if parameter_key(part).is_some_and(|key| !computed.contains(&variable_key(key))) {
+                    *part = build::null();
+                }
+                ControlFlow::<()>::Continue(())
+            });
+            match is_computed(&value) {
+                true => computed.insert(variable_key(name)),
+                false => computed.remove(&variable_key(name)),
+            };
+        }
+        let mut keys = destination_parts(statement).into_iter().filter_map(key_of);
+        keys.any(|key| computed.contains(&variable_key(key)))
+    })
+}
+
+/// The target of a COPY, and the values of the options of COPY ... TO.
+fn destination_parts(statement: &Statement) -> Vec<&str> {
+    match statement {
+        Statement::CopyInto(copy) => Vec::from_iter(as_location(&copy.table)),
+        Statement::CopyTo(copy) => {
+            let values = copy.options.values.iter().map(|(_, value)| value.text());
+            values.chain([copy.target.as_str()]).collect()
+        }
+        Statement::Explain(explain) => destination_parts(&explain.statement),
+        _ => Vec::new(),
+    }
 }
 
 fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
@@ -92,6 +138,22 @@ mod tests {
         ] {
             assert!(is_idempotent(sql, false), "{sql}");
             assert_eq!(is_idempotent(sql, true), expected, "{sql}");
+        }
+    }
+
+    #[test]
+    fn a_target_or_a_batch_name_must_be_the_same_in_each_attempt() {
+        let variables = "SET VARIABLE id = uuid()::VARCHAR; SET VARIABLE run = 'run ' || $id;
+            SET VARIABLE d = '1'; SET VARIABLE fixed = 'day ' || $d";
+        for (sql, expected) in [
+            ("COPY (FROM 'a') TO 'b' (APPEND, BATCH $ID)", false),
+            ("COPY (FROM 'a') TO $run (APPEND, BATCH 'x')", false),
+            ("COPY INTO $id FROM 'a'", false),
+            ("COPY (SELECT $id FROM $run) TO $given (APPEND, BATCH $fixed)", true),
+            ("COPY INTO $fixed FROM $id", true),
+            ("SET VARIABLE id = 'x'; COPY (FROM 'a') TO 'b' (APPEND, BATCH $id)", true),
+        ] {
+            assert_eq!(is_idempotent(&format!("{variables}; {sql}"), false), expected, "{sql}");
         }
     }
 

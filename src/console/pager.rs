@@ -17,17 +17,20 @@ pub(crate) struct Screen {
     pub width: usize,
     /// In lines.
     pub height: usize,
+    /// Whether only the built-in pager may be used. Others can open files and run commands.
+    pub is_confined: bool,
 }
 
 impl Screen {
     /// The size of the terminal, if it is known. `COLUMNS` and `LINES` take precedence.
     pub(crate) fn from_terminal() -> Option<Self> {
-        Some(Screen { width: terminal_width()?, height: terminal_height()? })
+        Some(Screen { width: terminal_width()?, height: terminal_height()?, is_confined: false })
     }
 
     /// The size of the terminal, with 80 columns or 24 lines for a dimension that is unknown.
     pub(crate) fn from_terminal_or_default() -> Self {
-        Screen { width: terminal_width().unwrap_or(80), height: terminal_height().unwrap_or(24) }
+        let (width, height) = (terminal_width().unwrap_or(80), terminal_height().unwrap_or(24));
+        Screen { width, height, is_confined: false }
     }
 
     /// Whether the text fits on the screen, together with the prompt and a summary.
@@ -75,7 +78,7 @@ enum PagerState {
     /// The output may still fit on the screen.
     Undecided,
     External(Child),
-    /// No external pager was found.
+    /// No external pager was found, or none is allowed.
     Builtin(BuiltinPager),
 }
 
@@ -184,7 +187,8 @@ impl Write for Paged {
             // A dumb terminal cannot erase the prompt, so its output is never paused.
             let height = if is_dumb() { usize::MAX } else { self.screen.height };
             let pager = BuiltinPager { height, line_count: 0, has_quit: false };
-            self.state = spawn_pager().map_or(PagerState::Builtin(pager), PagerState::External);
+            let external = if self.screen.is_confined { None } else { spawn_pager() };
+            self.state = external.map_or(PagerState::Builtin(pager), PagerState::External);
             let buffer = std::mem::take(&mut self.buffer);
             match &mut self.state {
                 PagerState::External(Child { stdin: Some(stdin), .. }) => {
@@ -252,17 +256,13 @@ mod tests {
 
     #[test]
     fn output_that_fits_is_not_paged() {
-        let is_too_large = |text: &str| {
-            Paged::new(Screen { width: 10, height: 10 }, false).is_too_large(text.as_bytes())
-        };
+        let screen = Screen { width: 10, height: 10, is_confined: false };
+        let is_too_large = |text: &str| Paged::new(screen, false).is_too_large(text.as_bytes());
         assert!(!is_too_large("1\n2\n3\n4\n5\n6\n7\n"));
         assert!(is_too_large("1\n2\n3\n4\n5\n6\n7\n8\n"));
         assert!(!is_too_large(&"ä".repeat(26)));
         assert!(is_too_large(&"ä".repeat(27)));
-        let is_too_long = |len| {
-            Paged::new(Screen { width: 10, height: 10 }, true)
-                .is_too_large("a".repeat(len).as_bytes())
-        };
+        let is_too_long = |len| Paged::new(screen, true).is_too_large("a".repeat(len).as_bytes());
         assert!(!is_too_long(80) && is_too_long(81));
     }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::platform::terminal::wait_for_closed_stdout;
 use super::{Interrupt, Screen, Settings};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::notes::{Note, NoteKind};
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::engine::{Answer, Handle, Session};
 use crate::output::{OutputFormat, Table, TableOptions};
@@ -59,10 +60,11 @@ fn show_results(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
             }
             answer => answer?,
         };
+        let mut notes = answer.notes().to_vec();
         let text = if is_drawn {
             render_table(&answer, settings)
         } else {
-            render_formatted(&answer, settings)?
+            render_formatted(&answer, &mut notes, settings)?
         };
         let mut out = std::io::stdout().lock();
         if out.write_all(text.as_bytes()).and_then(|()| out.flush()).is_err() {
@@ -71,7 +73,7 @@ fn show_results(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
         drop(out);
         // The drawn table and the JSON object contain their notes.
         if settings.format.is_some_and(|format| format != OutputFormat::Json) {
-            settings.report.show_notes(answer.notes());
+            settings.report.show_notes(&notes);
         }
         settings.report.time(started.elapsed());
         started = Instant::now();
@@ -97,8 +99,11 @@ fn render_table(answer: &Answer, settings: &Settings) -> String {
 }
 
 /// Renders a result in the requested format. JSON, the default, is one object with rows and notes.
-fn render_formatted(answer: &Answer, settings: &Settings) -> Result<String> {
+/// What the format loses is added to `notes`.
+fn render_formatted(answer: &Answer, notes: &mut Vec<Note>, settings: &Settings) -> Result<String> {
     let format = settings.format.unwrap_or(OutputFormat::Json);
+    let loss = answer.batches().iter().find_map(|batch| format.describe_loss(batch));
+    notes.extend(loss.map(|loss| Note { kind: NoteKind::Lost, message: loss.to_string() }));
     let mut bytes = Vec::new();
     let fail = |error: std::io::Error| {
         Error::data(format!("cannot write the result: {error}")).with_code(ErrorCode::IoError)
@@ -120,7 +125,7 @@ fn render_formatted(answer: &Answer, settings: &Settings) -> Result<String> {
     if format != OutputFormat::Json {
         return Ok(text);
     }
-    let notes: Vec<&str> = answer.notes().iter().map(|note| note.message.as_str()).collect();
+    let notes: Vec<&str> = notes.iter().map(|note| note.message.as_str()).collect();
     let notes = serde_json::Value::from(notes);
     Ok(format!("{{\"rows\":{},\"notes\":{notes}}}\n", text.trim_end()))
 }

@@ -121,6 +121,8 @@ pub(crate) struct ReadOptions {
     pub logical_types: BTreeMap<String, LogicalType>,
     /// Those of `types_in_order`.
     pub logical_types_in_order: LogicalTypes,
+    /// Set if `types_in_order` is only a default: the columns that the call gives a type by name.
+    pub overridden_defaults: Option<BTreeSet<String>>,
     /// The types that inference may choose besides VARCHAR, if not all.
     pub type_candidates: Option<Vec<DataType>>,
     /// Whether `types` may name columns that the files lack.
@@ -382,6 +384,13 @@ impl ReadOptions {
         self.table_format.is_some() || self.as_of.is_some()
     }
 
+    /// Turns the options that are set so far into defaults, which later ones override.
+    pub(crate) fn mark_as_defaults(&mut self) {
+        // Defaults are for whichever files they fit, so none is reported as ignored.
+        self.format_specific.clear();
+        self.overridden_defaults = (!self.types_in_order.is_empty()).then(BTreeSet::new);
+    }
+
     /// Sets one option by name.
     ///
     /// # Errors
@@ -489,6 +498,7 @@ impl ReadOptions {
                 let types =
                     names.iter().map(|name| parse_type(name)).collect::<Result<Vec<_>>>()?;
                 (self.types_in_order, self.logical_types_in_order) = types.into_iter().unzip();
+                self.overridden_defaults = None;
             }
             "auto_type_candidates" => {
                 let types = list(name, value)?.into_iter().map(|name| Ok(parse_type(&name)?.0));
@@ -501,6 +511,9 @@ impl ReadOptions {
                 if canonical == "columns" {
                     let names = pairs.iter().map(|(column, _)| column.clone());
                     csv.names_without_header = Some(names.collect());
+                }
+                if let Some(overridden) = &mut self.overridden_defaults {
+                    overridden.extend(pairs.iter().map(|(column, _)| column.to_lowercase()));
                 }
                 for (column, type_name) in pairs {
                     let (data_type, logical_type) = parse_type(type_name)?;
@@ -614,8 +627,12 @@ impl ReadOptions {
         }
         let names = unique_names(columns.iter().map(|column| column.name.clone()));
         let mut logical_types = std::mem::take(&mut self.logical_types_in_order).into_iter();
+        let overridden = self.overridden_defaults.take().unwrap_or_default();
         for (name, data_type) in names.iter().zip(types) {
-            self.declare_type(name, data_type, logical_types.next().flatten());
+            let logical_type = logical_types.next().flatten();
+            if !overridden.contains(&name.to_lowercase()) {
+                self.declare_type(name, data_type, logical_type);
+            }
         }
         Ok(())
     }

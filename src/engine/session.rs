@@ -174,8 +174,9 @@ impl Session {
         pollster::block_on(self.start(statement.clone(), params.clone(), cancel.clone()))
     }
 
-    /// Runs a statement now, and again whenever its files are added, changed or removed. The files
-    /// are polled at the interval `every`. A statement that reads no files runs at every interval.
+    /// Runs a statement now, and again whenever its files are added, changed or removed, or a
+    /// table that a query reads changes. They are polled at the interval `every`. A statement that
+    /// reads no files runs at every interval.
     ///
     /// # Errors
     /// When the SQL is not exactly one statement.

@@ -49,6 +49,21 @@ impl Session {
         self.catalog.listed_table_names()
     }
 
+    /// The schema and the name of each table that [`Session::table_names`] omits.
+    #[cfg(feature = "shell")]
+    pub(crate) fn tables_in_other_schemas(&self) -> Vec<(String, String)> {
+        let _ = self.catalog.refresh_catalog();
+        let tables = self.catalog.tables_in_other_schemas();
+        tables.into_iter().map(|table| (table.schema, table.name)).collect()
+    }
+
+    /// Whether a name without quotes, such as `s.t`, refers to a table or a view.
+    #[cfg(feature = "shell")]
+    pub(crate) fn has_relation(&self, name: &str) -> bool {
+        let _ = self.catalog.refresh_catalog();
+        self.catalog.find_relation(name).is_some()
+    }
+
     /// Names of all prepared statements, sorted.
     pub(crate) fn prepared_names(&self) -> Vec<String> {
         self.catalog.prepared_names()
@@ -153,8 +168,7 @@ impl Session {
     }
 
     /// Whether a name still refers to the table that was registered under it.
-    #[cfg(feature = "shell")]
-    pub(crate) fn is_registered(&self, name: &str, table: &Arc<dyn TableProvider>) -> bool {
+    pub fn is_registered(&self, name: &str, table: &Arc<dyn TableProvider>) -> bool {
         use super::catalog::zoned_table::ZonedTable;
         let context = self.catalog.context();
         let found =

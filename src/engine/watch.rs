@@ -1,7 +1,12 @@
-//! Reruns a statement whenever its files change.
+//! Reruns a statement whenever its files or tables change.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+
+use datafusion::arrow::array::Array;
+use datafusion::catalog::{MemTable, SchemaProvider};
+use datafusion::common::TableReference;
 
 use super::results::answer::Answer;
 use super::runtime::handle::Handle;
@@ -10,13 +15,22 @@ use crate::common::error::{ErrorKind, Result};
 use crate::dataset::listing;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 use crate::dataset::table_log::TableLog;
+use crate::sql::binder::identifiers::view_key;
 use crate::sql::params::Params;
 
 /// How often cancellation is checked, which is also the shortest polling interval.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The results of a statement: one now, and one after each change of its files. A statement that
-/// reads no files gives one after each interval.
+/// The version of the files and tables that a statement reads.
+#[derive(Debug)]
+struct State {
+    hash: u64,
+    /// The arrays whose addresses are in the hash. No other array can get one of those addresses.
+    _arrays: Vec<Weak<dyn Array>>,
+}
+
+/// The results of a statement: one now, and one after each change of its files, or of the tables
+/// of a query. A statement that reads no files gives one after each interval.
 ///
 /// It is a blocking iterator that ends when its handle is canceled or the statement is invalid. An
 /// error in the data is returned without ending it, because the next change may fix the file. With
@@ -29,8 +43,8 @@ pub struct Watch {
     params: Params,
     every: Duration,
     handle: Handle,
-    /// The hash of the files when the last run started.
-    seen: Option<u64>,
+    /// The state when the last run started.
+    seen: Option<State>,
     has_succeeded: bool,
     failed: bool,
     /// Whether the statement reads no files, and so runs again after each interval.
@@ -65,7 +79,7 @@ impl Watch {
                 return Ok(None);
             }
             let now = self.state()?;
-            if self.seen != Some(now) {
+            if self.seen.as_ref().is_none_or(|seen| seen.hash != now.hash) {
                 // With cached partial aggregates, only new and changed files are read.
                 let runner = self.session.runner().with_aggregate_reuse();
                 let started =
@@ -74,7 +88,8 @@ impl Watch {
                 match answer {
                     Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(None),
                     // The files changed during the run, so one may have been half written.
-                    Err(error) if error.kind() == ErrorKind::Data && self.state()? != now => {}
+                    Err(error)
+                        if error.kind() == ErrorKind::Data && self.state()?.hash != now.hash => {}
                     Err(error) => {
                         self.seen = Some(now);
                         return Err(error);
@@ -104,10 +119,13 @@ impl Watch {
         }
     }
 
-    /// A hash of the names and versions of the statement's files.
-    fn state(&self) -> Result<u64> {
+    fn state(&self) -> Result<State> {
+        // The next run reports a catalog that cannot be read.
+        let _ = self.session.catalog.refresh_catalog();
+        let (mut bound, sources) =
+            self.session.resolver().bind_statement(&self.statement, &self.params)?;
         let (mut hasher, storage) = (DefaultHasher::new(), self.session.runtime.storage());
-        for source in self.session.resolver().sources(&self.statement, &self.params)? {
+        for source in sources {
             #[cfg(any(feature = "delta", feature = "iceberg"))]
             if let Ok(Some(log)) = TableLog::find(&source.locations, &source.options, storage)
                 && log.hash_state(storage, &mut hasher).is_ok()
@@ -120,7 +138,34 @@ impl Watch {
                 (&file.name, file.state()).hash(&mut hasher);
             }
         }
-        Ok(hasher.finish())
+        let mut arrays = Vec::new();
+        // A statement that changes a table must not run again because of its own change.
+        if bound.as_query().is_some() || self.statement.is_summary() {
+            bound.change_references(&mut |name, _| {
+                arrays.extend(self.hash_table(&view_key(name), &mut hasher));
+            });
+        }
+        Ok(State { hash: hasher.finish(), _arrays: arrays })
+    }
+
+    /// Hashes the version of the table with this key. That of a table in memory is the addresses of
+    /// its arrays, which are returned.
+    fn hash_table(&self, key: &str, hasher: &mut DefaultHasher) -> Vec<Weak<dyn Array>> {
+        let (catalog, mut arrays) = (&self.session.catalog, Vec::new());
+        if let Ok(Some(table)) = catalog.stored_table(&TableReference::bare(key)) {
+            (&table.definition, &table.files).hash(hasher);
+        } else if let Some((schema, name)) = catalog.find_session_table(key)
+            && let Ok(Some(table)) = pollster::block_on(schema.session_tables.table(&name))
+        {
+            for partition in table.downcast_ref::<MemTable>().iter().flat_map(|it| &it.batches) {
+                let batches = pollster::block_on(partition.read());
+                for array in batches.iter().flat_map(|batch| batch.columns()) {
+                    Arc::as_ptr(array).cast::<()>().hash(hasher);
+                    arrays.push(Arc::downgrade(array));
+                }
+            }
+        }
+        arrays
     }
 }
 

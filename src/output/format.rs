@@ -208,6 +208,10 @@ impl OutputFormat {
         Self::ALL.iter().find(|(_, format)| *format == self).map_or("table", |(name, _)| name)
     }
 
+    /// The extensions of compressed files that cannot be written.
+    pub(crate) const UNSUPPORTED_COMPRESSIONS: [&'static str; 5] =
+        ["bz2", "xz", "lz4", "br", "zip"];
+
     /// Infers the format from a file extension, which may be followed by `.gz` or `.zst`.
     ///
     /// # Errors
@@ -235,7 +239,7 @@ impl OutputFormat {
             "parquet" | "parq" => Ok(OutputFormat::Parquet),
             "xlsx" => Ok(OutputFormat::Xlsx),
             "txt" => Ok(OutputFormat::Table),
-            extension @ ("bz2" | "xz" | "lz4" | "br" | "zip") => {
+            extension if Self::UNSUPPORTED_COMPRESSIONS.contains(&extension) => {
                 Err(Error::usage(format!("writing .{extension} files is not supported"))
                     .with_code(ErrorCode::FeatureNotSupported)
                     .hint("use gzip or zstd: x.csv.gz or x.csv.zst"))

@@ -7,7 +7,7 @@
 //! Invariant: detection needs no more access than the statement does. A directory that cannot be
 //! read, or that is outside the sandbox, is not a table.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -17,12 +17,15 @@ use super::catalog::check_outside_catalog;
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::parallel::map_in_parallel;
 use crate::common::platform::paths::path_text;
 
 /// How many prefixes above an object are checked. Each costs one request per format.
 const PREFIXES_MAX: usize = 8;
 /// The same for a read, which is more frequent and less harmful. Partitions do not count.
 const READ_PREFIXES_MAX: usize = 4;
+/// For how many locations of a read the prefixes are checked concurrently.
+const SEARCHES_MAX: usize = 16;
 /// The keys on one page of a listing.
 const KEYS_MAX: usize = 1000;
 /// Ends a loop of symbolic links.
@@ -177,13 +180,28 @@ impl Table {
         Table::probe(url, candidates.collect(), objects)
     }
 
-    /// Finds the table that an object or a prefix is in, with at most 12 concurrent listings of the
-    /// prefixes where its root is likely to be.
+    /// Finds the table that each object or prefix is in, unless it was found for an earlier one. A
+    /// log that several may share is listed once.
     ///
     /// # Errors
     /// As [`Table::enclosing_object`].
-    pub(crate) fn near_object(url: &str, objects: &Objects) -> Result<Option<Self>> {
-        let (_, key) = object_store::bucket_and_key(url)?;
+    pub(crate) fn near_objects(urls: &[String], objects: &Objects) -> Result<Vec<Option<Self>>> {
+        let (mut seen, mut searches) = (BTreeSet::new(), Vec::new());
+        for url in urls {
+            let (bucket, key) = object_store::bucket_and_key(url)?;
+            let mut candidates = Table::likely_roots(key);
+            // A log may be read as plain files, so it does not stand in for the data of its table.
+            candidates.retain(|&root| seen.insert((bucket, root, root.1.is_in_log(url))));
+            searches.push((url, candidates));
+        }
+        let tables = map_in_parallel(searches, SEARCHES_MAX, |(url, candidates)| {
+            Table::probe(url, candidates, objects)
+        });
+        tables.into_iter().collect()
+    }
+
+    /// At most 12 candidates for the root and the format of the table that a key is in.
+    fn likely_roots(key: &str) -> Vec<(&str, TableFormat)> {
         let is_partition =
             |parent: &&str| parent.rsplit('/').nth(1).is_some_and(|up| up.contains('='));
         let nearest = parents(key).take(1);
@@ -197,7 +215,7 @@ impl Table {
         let is_above_data = |parent: &&str| key[parent.len()..].split('/').next() == Some("data");
         let above_data = parents(key).skip(1).find(is_above_data);
         candidates.extend(nearest.chain(above_data).map(|parent| (parent, TableFormat::Iceberg)));
-        Table::probe(url, candidates, objects)
+        candidates
     }
 
     /// Finds the first candidate whose log exists in the bucket of `url`.

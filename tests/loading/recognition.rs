@@ -172,6 +172,16 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
         ),
         ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#, KEEP_LOAD_RECORD)", Gives(load, "0")),
         ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#)", Notes(load, "KEEP_LOAD_RECORD")),
+        ("COPY (FROM '@/lake') TO '@/new' (#, APPEND)", Gives(load, "0")),
+        (
+            "COPY (FROM '@/lake') TO '@/new' (#, PARTITION_BY (code), REPLACE_PARTITIONS)",
+            Gives(load, "0"),
+        ),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Notes(load, "KEEP_LOAD")),
+        (
+            "COPY INTO '@/new' FROM '@/raw/a.csv' (#); COPY (FROM '@/lake') TO '@/new' (APPEND)",
+            Gives(load, "1"),
+        ),
         ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
         ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
     ] {

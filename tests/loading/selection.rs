@@ -28,6 +28,9 @@ fn every_form_of_a_condition_on_paths_leaves_the_other_files_new() {
         "FROM raw WHERE k NOT IN (FROM late)",
         "FROM raw WHERE k = (SELECT max(d) FROM ready)",
         "FROM raw WHERE EXISTS (FROM ready WHERE d = r.k)",
+        "FROM raw WHERE EXISTS (FROM ready WHERE d = r.k AND d = r.id)",
+        "FROM raw WHERE k IN (SELECT d FROM ready WHERE d = r.id)",
+        "FROM raw WHERE (k, id) IN (SELECT d, d FROM ready)",
         "FROM raw WHERE k < (SELECT max(k) - 1 FROM raw)",
         "FROM raw WHERE filename LIKE '%=1%' AND id > 0",
         "FROM raw WHERE (k = 1 AND id > 0) OR (k = 9 AND id < 0)",
@@ -54,6 +57,9 @@ fn a_file_whose_rows_matter_is_recorded() {
         "FROM raw WHERE k = 1 OR id < 0",
         "SELECT r.* FROM raw JOIN ready ON id = d",
         "FROM raw ANTI JOIN late ON k = d AND id = d",
+        "FROM raw WHERE EXISTS (FROM ready WHERE d = r.id)",
+        "FROM raw WHERE EXISTS (FROM range(2) t(d) WHERE d = r.id AND r.k // d = 1)",
+        "FROM raw WHERE NOT EXISTS (FROM late WHERE d = r.k AND d = r.id)",
         "FROM (FROM raw QUALIFY row_number() OVER (ORDER BY id) = 1) WHERE k = 1",
     ] {
         check_second_load(query, "0");

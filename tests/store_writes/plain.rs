@@ -81,6 +81,18 @@ fn a_write_that_fails_leaves_the_old_objects() {
 }
 
 #[test]
+fn a_bucket_is_a_directory_even_if_it_is_empty() {
+    let bucket = Bucket::default();
+    let overwrite = "COPY (SELECT 1 AS n) TO 's3://b' (FORMAT csv, OVERWRITE)";
+    let error = bucket.engine(|_| None).query(overwrite).expect_err("refused");
+    assert!(error.to_string().contains("whole bucket"), "{error}");
+    bucket.run("COPY (SELECT 1 AS n) TO 's3://b' (FORMAT csv)");
+    assert!(bucket.keys().iter().any(|key| key.starts_with("part-")), "{:?}", bucket.keys());
+    bucket.run("COPY (SELECT 1 AS n) TO 's3://b/file' (FORMAT csv)");
+    assert!(bucket.keys().contains(&"file".to_string()));
+}
+
+#[test]
 fn the_marker_is_absent_until_the_write_is_complete() {
     let bucket = filled();
     let seen = bucket.clone();

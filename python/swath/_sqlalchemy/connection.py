@@ -113,15 +113,17 @@ class Connection(dbapi.Connection):
         normalized = [_connection._words(each) for each in statements]
         is_control = any(map(_transactions.is_control, statements))
         writes = any(map(_connection._may_write, statements)) or any("NEXTVAL(" in sql for sql in normalized)
-        only_reads = not writes and all(map(native._open_session().only_reads, statements))
+        queries = [] if writes else list(filter(native._open_session().only_reads, statements))
+        only_reads = not writes and len(queries) == len(statements)
         is_transactional = self.level in (READ_COMMITTED, SERIALIZABLE)
         begins = is_transactional and (writes or is_control or self.level == SERIALIZABLE and only_reads)
         has_names = any(each.table_names() for each in statements)
-        read = {table for each in statements for table in find_named(each)} if is_transactional and only_reads else set()
+        readers = queries + [each for each, sql in zip(statements, normalized) if sql.startswith("SET VARIABLE ")]
+        read = {table for each in readers for table in find_named(each)} if is_transactional else set()
         replaced = {table for each in statements for table in find_replaced(each)} if writes else set()
         with turns.lock:
             # Any other statement that reads would see the changes of the owner.
-            is_setting = not has_names and not any(map(native._open_session().only_reads, statements))
+            is_setting = not has_names and not queries
             if turns.owner is not self and (writes or is_control or begins or not (only_reads or is_setting)):
                 self._wait(is_exclusive=begins or is_control)
             self._check_unchanged(replaced)
@@ -182,7 +184,7 @@ class Connection(dbapi.Connection):
     def _begin(self, is_implicit: bool) -> None:
         if is_implicit:
             sql = "BEGIN ISOLATION LEVEL SERIALIZABLE" if self.level == SERIALIZABLE else "BEGIN"
-            self.native._run_internal(self.native._open_session(), sql)
+            self.native._run(sql, None)
         self._turns.owner = self
 
 

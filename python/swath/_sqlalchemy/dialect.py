@@ -127,7 +127,8 @@ class SwathDialect(ReflectingDialect):
     def connect(self, *args: Any, autocommit: bool = False, **options: Any) -> Handle:
         with self._lock:
             self._native = self._native or connect(*args, **options)
-            return Handle(self._native, READ_UNCOMMITTED if autocommit else READ_COMMITTED)
+            # A named database in memory has no transactions.
+            return Handle(self._native, READ_UNCOMMITTED if autocommit or self._native._shared_as else READ_COMMITTED)
 
     def get_driver_connection(self, connection: Any) -> Connection:
         return connection.native

@@ -7,9 +7,9 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
-use super::Listing;
 use super::pattern::{Step, match_path};
 use super::skip::SkipReason;
+use super::{Listing, Skipped};
 use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::NoteKind;
 use crate::common::units::{format_bytes, format_count};
@@ -36,26 +36,19 @@ pub(super) struct PendingArchive {
     pub is_named: bool,
 }
 
-/// Replaces the pending archives with their members. The files of the location start at `start`.
-pub(super) fn expand_pending(listing: &mut Listing, start: usize) -> Result<()> {
+/// Replaces the pending archives with their members.
+pub(super) fn expand_pending(listing: &mut Listing) -> Result<()> {
     let pending = std::mem::take(&mut listing.archives);
     if pending.is_empty() {
         return Ok(());
     }
-    let plain: HashMap<String, Arc<SourceFile>> =
-        listing.files[start..].iter().map(|file| (file.name.clone(), Arc::clone(file))).collect();
     let expanded = in_parallel(pending.len(), REQUESTS_MAX, |idx| expand(&pending[idx]));
     for (archive, found) in pending.iter().zip(expanded) {
         let name = &archive.file.name;
         let found = found.unwrap_or_else(|| {
             Err(Error::data("cannot decode the ZIP archive: malformed data").at(Place::file(name)))
         })?;
-        for file in found.files {
-            match is_extracted(&file, name, &plain) {
-                true => listing.skip(file.name.clone(), SkipReason::Extracted),
-                false => listing.add(file)?,
-            }
-        }
+        found.files.into_iter().try_for_each(|file| listing.add(file))?;
         listing.skipped.extend(found.skipped);
         listing.undecided.extend(found.undecided);
         listing.notes.extend(found.notes);
@@ -166,13 +159,23 @@ impl Limits<'_> {
     }
 }
 
+/// Skips the members whose extracted copies are read, since their rows would count twice. The files
+/// of the location start at `start`, and none is undecided.
+pub(super) fn skip_extracted(listing: &mut Listing, start: usize) {
+    let is_plain = |file: &Arc<SourceFile>| file.archive_entry().is_none();
+    if listing.files[start..].iter().all(is_plain) {
+        return;
+    }
+    let plain = listing.files[start..].iter().filter(|file| is_plain(file));
+    let plain: HashMap<_, _> = plain.map(|file| (file.name.clone(), Arc::clone(file))).collect();
+    for member in listing.files.extract_if(start.., |file| is_extracted(file, &plain)) {
+        listing.skipped.push(Skipped { reason: SkipReason::Extracted, name: member.name.clone() });
+    }
+}
+
 /// Whether a member was extracted next to its archive, or into a directory that is named after it.
-/// Reading both would count its rows twice.
-fn is_extracted(
-    member: &SourceFile,
-    archive: &str,
-    plain: &HashMap<String, Arc<SourceFile>>,
-) -> bool {
+fn is_extracted(member: &SourceFile, plain: &HashMap<String, Arc<SourceFile>>) -> bool {
+    let archive = member.outermost().name.as_str();
     let (Some(entry), Some(path)) = (member.archive_entry(), member.name.strip_prefix(archive))
     else {
         return false;

@@ -62,6 +62,9 @@ use crate::storage::table_format::TableFormat;
 /// More files than this in one location are most likely a mistake.
 pub(crate) const FILES_MAX: usize = 2_000_000;
 
+/// The name of standard input as a table and as a file.
+pub(crate) const STDIN: &str = "stdin";
+
 /// The maximum number of attempts at a listing whose directories keep changing.
 const LISTINGS_MAX: usize = 100;
 
@@ -289,6 +292,11 @@ impl StorageContext {
     }
 }
 
+/// Whether a location is one of the names of standard input.
+pub(crate) fn is_stdin(location: &str) -> bool {
+    matches!(location, STDIN | "-" | "/dev/stdin")
+}
+
 /// Lists the files of one or more locations.
 ///
 /// # Errors
@@ -355,22 +363,24 @@ fn list_consistently(
 
 fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listing) -> Result<()> {
     for location in locations {
-        if location == "stdin" && storage.stdin.is_none() {
+        // Without a stream, its other names are ordinary paths.
+        if location == STDIN && storage.stdin.is_none() {
             return Err(Error::sql("cannot read stdin: no input is piped")
                 .hint("to pipe a file: cat data.csv | swath \"SELECT count(*) FROM stdin\""));
         }
         let (start, skipped_start) = (listing.files.len(), listing.skipped.len());
-        if matches!(location.as_str(), "stdin" | "-" | "/dev/stdin")
+        if is_stdin(location)
             && let Some(stdin) = &storage.stdin
         {
-            listing.select(SourceFile::stream("stdin", Arc::clone(stdin)), Named::Explicitly)?;
+            listing.select(SourceFile::stream(STDIN, Arc::clone(stdin)), Named::Explicitly)?;
         } else {
             for pattern in expand_braces(location)? {
                 walk_pattern(&pattern, storage, listing)?;
             }
         }
-        archive::expand_pending(listing, start)?;
+        archive::expand_pending(listing)?;
         listing.resolve_undecided(start)?;
+        archive::skip_extracted(listing, start);
         if listing.files.len() == start && !listing.keeps_all {
             let skipped = listing.skipped.split_off(skipped_start);
             return Err(no_match_error(location, storage, skipped));

@@ -23,7 +23,7 @@ pub(in crate::dataset) struct RemoteCache {
     /// Unlisted directories that scans have asked for.
     requested: HashMap<String, Scope>,
     objects: HashMap<String, Option<Arc<SourceFile>>>,
-    tables: HashMap<String, Option<Table>>,
+    tables: HashMap<Vec<String>, Vec<Option<Table>>>,
 }
 
 /// The direct children of a directory.
@@ -45,14 +45,18 @@ impl RemoteCache {
         Ok(file)
     }
 
-    /// The table with a log that contains an object or a prefix.
-    pub(super) fn table_near(&mut self, url: &str, objects: &Objects) -> Result<Option<Table>> {
-        if let Some(known) = self.tables.get(url) {
+    /// The result of [`Table::near_objects`].
+    pub(super) fn tables_near(
+        &mut self,
+        urls: Vec<String>,
+        objects: &Objects,
+    ) -> Result<Vec<Option<Table>>> {
+        if let Some(known) = self.tables.get(&urls) {
             return Ok(known.clone());
         }
-        let table = Table::near_object(url, objects)?;
-        self.tables.insert(url.to_string(), table.clone());
-        Ok(table)
+        let tables = Table::near_objects(&urls, objects)?;
+        self.tables.insert(urls, tables.clone());
+        Ok(tables)
     }
 
     /// Makes the next walk list the directory of a placeholder.

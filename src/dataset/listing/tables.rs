@@ -20,8 +20,6 @@ use crate::formats::source_file::SourceFile;
 use crate::storage::object_store;
 use crate::storage::table_format::{LocalSearch, Table, TableFormat};
 
-/// For how many directories of one list of objects the parents are checked.
-const REMOTE_DIRECTORIES_MAX: usize = 8;
 /// The log of a Spark streaming job. Only a failed batch leaves files that it does not list.
 pub(super) const STREAMING_LOG: &str = "_spark_metadata";
 
@@ -78,7 +76,11 @@ impl Listing {
                 return Ok(Some(Table { format: *format, root }));
             }
         }
-        let (mut search, mut remote) = (LocalSearch::default(), HashSet::new());
+        let holding = |table: Option<Table>, file: &SourceFile| {
+            table.filter(|table| !table.format.is_in_log(&file.name))
+        };
+        let (mut search, mut directories) = (LocalSearch::default(), HashSet::new());
+        let (mut urls, mut objects) = (Vec::new(), Vec::<&SourceFile>::new());
         for start in &self.starts {
             let is_data = |file: &&Arc<SourceFile>| {
                 let rest = &file.name[start.len()..];
@@ -90,20 +92,18 @@ impl Listing {
                     && may_be_table_data(&file.name)
             };
             let Some(file) = self.files_from(start).iter().find(is_data) else { continue };
-            let table = if object_store::is_url(start) {
-                let directory = start.rsplit_once('/').map_or("", |(directory, _)| directory);
-                if remote.len() == REMOTE_DIRECTORIES_MAX || !remote.insert(directory) {
-                    continue;
+            if !object_store::is_url(start) {
+                let table = search.enclosing(&Path::new(".").join(start), &storage.sandbox);
+                if let Some(table) = holding(table, file.as_ref()) {
+                    return Ok(Some(table));
                 }
-                self.remote.cache.lock().table_near(start, &storage.objects)?
-            } else {
-                search.enclosing(&Path::new(".").join(start), &storage.sandbox)
-            };
-            if let Some(table) = table.filter(|table| !table.format.is_in_log(&file.name)) {
-                return Ok(Some(table));
+            } else if directories.insert(start.rsplit_once('/').map(|(directory, _)| directory)) {
+                urls.push(start.clone());
+                objects.push(file.as_ref());
             }
         }
-        Ok(None)
+        let tables = self.remote.cache.lock().tables_near(urls, &storage.objects)?;
+        Ok(tables.into_iter().zip(objects).find_map(|(table, file)| holding(table, file)))
     }
 
     /// Removes the log files of the tables. The log of Iceberg is not in a hidden directory.

@@ -140,19 +140,60 @@ impl Batcher<'_> {
         Ok(())
     }
 
-    /// Reads one value from each line, and returns the number of invalid lines.
-    fn read_lines(&mut self, reader: impl BufRead) -> std::io::Result<u64> {
-        let mut skipped = 0;
-        for line in reader.split(b'\n') {
-            let line = line?;
-            match serde_json::from_slice::<&RawValue>(&line) {
-                Ok(value) if !self.push(value) => break,
-                Ok(_) => {}
-                Err(_) => skipped += u64::from(!line.trim_ascii().is_empty()),
+    /// Reads values, and skips the first line of each invalid one. Returns how many it skipped.
+    fn read_lines(&mut self, mut reader: impl BufRead) -> std::io::Result<u64> {
+        // `text` ends with a whole line, so only a value that spans lines can be cut off.
+        let (mut text, mut start, mut has_more) = (Vec::<u8>::new(), 0_usize, true);
+        let (mut skipped, mut broken_line_count, mut follows_error) = (0, 0_usize, false);
+        while self.is_wanted && (has_more || start < text.len()) {
+            let rest = &text[start..];
+            let line = rest.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+            // Inside an invalid value, a value that spans lines is only a part of it.
+            let is_inside = broken_line_count > 0
+                || follows_error && matches!(line.first(), Some(b' ' | b'\t'));
+            let parsed = parse_values(if is_inside { line } else { rest });
+            let is_cut_off = !is_inside && parsed.as_ref().is_err_and(serde_json::Error::is_eof);
+            if has_more && (rest.is_empty() || is_cut_off) {
+                // Doubling the text keeps the time linear in the length of a value.
+                text.drain(..std::mem::take(&mut start));
+                reader.by_ref().take(text.len() as u64).read_to_end(&mut text)?;
+                has_more = reader.read_until(b'\n', &mut text)? > 0;
+                continue;
+            }
+            follows_error = parsed.is_err();
+            broken_line_count = broken_line_count.saturating_sub(1);
+            match parsed {
+                Ok((values, len)) => {
+                    start += len;
+                    self.is_wanted = values.into_iter().all(|value| self.push(value));
+                }
+                Err(error) => {
+                    start += line.len();
+                    skipped += u64::from(!line.trim_ascii().is_empty());
+                    // The lines between this one and that of the error.
+                    broken_line_count = broken_line_count.max(error.line().saturating_sub(2));
+                }
             }
         }
         Ok(skipped)
     }
+}
+
+/// The values up to the first that ends a line or spans lines, and the length of their text. So a
+/// line that only starts like a value, such as `404 not found`, has none.
+fn parse_values(text: &[u8]) -> serde_json::Result<(Vec<&RawValue>, usize)> {
+    let mut stream = Deserializer::from_slice(text).into_iter::<&RawValue>();
+    let mut values = Vec::new();
+    while let Some(value) = stream.next().transpose()? {
+        values.push(value);
+        let end = stream.byte_offset();
+        match text[end..].iter().position(|byte| !matches!(byte, b' ' | b'\t' | b'\r')) {
+            Some(gap) if text[end + gap] == b'\n' => return Ok((values, end + gap + 1)),
+            _ if value.get().contains('\n') => return Ok((values, end)),
+            _ => {}
+        }
+    }
+    Ok((values, text.len()))
 }
 
 impl<'de> Visitor<'de> for &mut Batcher<'_> {
@@ -169,5 +210,32 @@ impl<'de> Visitor<'de> for &mut Batcher<'_> {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(text: &str, expected: &[&str], skipped_count: u64) {
+        let file = SourceFile::from_bytes("a.json".to_string(), text.as_bytes().to_vec().into());
+        let mut found: Vec<String> = Vec::new();
+        let skipped = read_values(&file, Framing::Sequence, true, &mut |values| {
+            found.extend(values.iter().flatten().map(str::to_string));
+            true
+        });
+        assert_eq!(found, expected, "{text}");
+        assert_eq!(skipped.expect("read"), skipped_count, "{text}");
+    }
+
+    #[test]
+    fn only_invalid_lines_are_skipped() {
+        check("{\n \"a\": 1\n}\nbad\n\n[\n2\n][\n3]", &["{\n \"a\": 1\n}", "[\n2\n]", "[\n3]"], 1);
+        check("[1] [2]\r\n3", &["[1]", "[2]", "3"], 0);
+        check("404 not found\n[1] x\n[2]\n", &["[2]"], 2);
+        // A truncated line does not take the next ones with it.
+        check("{\"a\":\n[1]\n[2]\n[\n[3]\n", &["[1]", "[2]", "[3]"], 2);
+        // The parts of an invalid value are not values.
+        check("{\n bad: [\n  {\n   \"a\": 1\n  }\n ]\n}\n[\n1]\n", &["[\n1]"], 7);
     }
 }

@@ -130,7 +130,7 @@ impl SessionCatalog {
     }
 
     /// The resolved name of the table or view that a string such as `s.t` names.
-    fn find_relation(&self, text: &str) -> Option<ObjectName> {
+    pub(in crate::engine) fn find_relation(&self, text: &str) -> Option<ObjectName> {
         let mut name = ObjectName::from(text.split('.').map(build::name).collect::<Vec<_>>());
         self.resolve_reference(&mut name, false);
         let key = view_key(&name);
@@ -287,6 +287,17 @@ impl SessionCatalog {
         found.sort();
         found.dedup();
         found
+    }
+
+    /// The tables outside the default schema, which [`Self::listed_table_names`] omits.
+    #[cfg(feature = "shell")]
+    pub(in crate::engine) fn tables_in_other_schemas(&self) -> Vec<RelationName> {
+        let mut names = self.relation_names();
+        names.retain(|name| {
+            ![DEFAULT_SCHEMA, HIDING_SCHEMA].contains(&name.schema.as_str())
+                && !self.is_view(&name.key())
+        });
+        names
     }
 
     /// Whether a view has this lower-case name, even if its definition is invalid.

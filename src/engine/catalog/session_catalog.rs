@@ -267,6 +267,8 @@ impl SessionCatalog {
     pub(in crate::engine) fn temporary_names(&self) -> Vec<String> {
         let mut names = self.schema.session_tables.table_names();
         names.extend(self.hiding_table_names());
+        let others = self.tables_in_other_schemas().into_iter().map(|name| name.key());
+        names.extend(others.filter(|key| self.has_session_relation(key)));
         names.extend(self.views.lock().keys().cloned());
         let macros = self.macros.lock();
         names.extend(crate::sql::macros::signatures(&macros).map(|(name, _)| format!("{name}()")));

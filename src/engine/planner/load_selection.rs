@@ -9,20 +9,23 @@
 use std::sync::Arc;
 
 use datafusion::catalog::MemTable;
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema, NullEquality, Result};
 use datafusion::datasource::{provider_as_source, source_as_provider};
-use datafusion::logical_expr::expr::WindowFunction;
+use datafusion::logical_expr::expr::{Exists, InSubquery, WindowFunction};
+use datafusion::logical_expr::expr_rewriter::strip_outer_reference;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{
     BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Operator,
-    Projection, binary_expr, ident,
+    Projection, binary_expr, exists, ident, in_subquery, lit,
 };
 
 use crate::common::traverse::Traverse;
 use crate::dataset::Dataset;
 use crate::dataset::provider::DatasetTable;
 use crate::plan::cte_marker::is_volatile;
-use crate::plan::expr_properties::is_volatile_call;
+use crate::plan::expr_properties::{is_volatile_call, may_need_guard};
+use crate::plan::outer_refs::{outer_columns, subquery_of};
 
 /// The column of a reduced plan that has the name of the file.
 const FILE: &str = "__swath_file";
@@ -207,13 +210,71 @@ fn path_condition(condition: &Expr, schemas: &[&Arc<DFSchema>], is_negated: bool
                 false => Some(left?.or(right?)),
             }
         }
+        Expr::Exists(Exists { negated, .. }) | Expr::InSubquery(InSubquery { negated, .. })
+            if *negated == is_negated =>
+        {
+            subquery_condition(condition, schemas)
+        }
         _ => None,
     }
 }
 
+/// A condition on the columns of `schemas` that holds if the subquery of EXISTS or IN has a match.
+fn subquery_condition(test: &Expr, schemas: &[&Arc<DFSchema>]) -> Option<Expr> {
+    let plan = Arc::new(widen(&subquery_of(test)?.subquery, schemas).ok()?);
+    // Unlike `is_known`, this sees the outer references of nested subqueries.
+    let is_complete = outer_columns(&plan).ok()?.iter().all(|it| has_column(schemas, it));
+    let condition = match test {
+        Expr::InSubquery(test) if is_known(&test.expr, schemas) => {
+            in_subquery(Expr::clone(&test.expr), plan)
+        }
+        _ => exists(plan),
+    };
+    let is_linked = !is_known(&condition, &[]);
+    (is_complete && is_linked && is_known(&condition, schemas)).then_some(condition)
+}
+
+/// A superset of the rows of a subquery, without its conditions on other outer columns.
+fn widen(plan: &LogicalPlan, schemas: &[&Arc<DFSchema>]) -> Result<LogicalPlan> {
+    let mut plan = plan.clone();
+    match &mut plan {
+        LogicalPlan::Filter(filter) => {
+            let is_missing = |part: &Expr| {
+                Ok(matches!(part, Expr::OuterReferenceColumn(_, it) if !has_column(schemas, it)))
+            };
+            let mut kept = split_conjunction(&filter.predicate);
+            kept.retain(|it| matches!(it.exists(is_missing), Ok(false)));
+            kept.retain(|it| !relies_on_others(it, filter.input.schema()));
+            filter.predicate = conjunction(kept.into_iter().cloned()).unwrap_or_else(|| lit(true));
+        }
+        LogicalPlan::Limit(limit) => return widen(&limit.input, schemas),
+        LogicalPlan::Projection(_)
+        | LogicalPlan::SubqueryAlias(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::Distinct(Distinct::All(_)) => {}
+        _ => return Ok(plan),
+    }
+    Ok(plan.map_children(|input| widen(&input, schemas).map(Transformed::yes))?.data)
+}
+
+/// Whether a condition of a subquery may fail for pairs of rows that its other conditions exclude.
+/// The keys of a join are computed for all rows in any case.
+fn relies_on_others(condition: &Expr, schema: &DFSchema) -> bool {
+    let are_keys = |inner: &Expr, outer: &Expr| !inner.contains_outer() && !outer.any_column_refs();
+    let is_join_key = matches!(condition, Expr::BinaryExpr(BinaryExpr { left, op, right })
+        if *op == Operator::Eq && (are_keys(left, right) || are_keys(right, left)));
+    condition.contains_outer()
+        && !is_join_key
+        && may_need_guard(&strip_outer_reference(condition.clone()), schema)
+}
+
+fn has_column(schemas: &[&Arc<DFSchema>], column: &Column) -> bool {
+    schemas.iter().any(|schema| schema.has_column(column))
+}
+
 /// Whether an expression refers only to these columns, and has the same value each time.
 fn is_known(value: &Expr, schemas: &[&Arc<DFSchema>]) -> bool {
-    let has = |column: &Column| schemas.iter().any(|schema| schema.has_column(column));
+    let has = |column: &Column| has_column(schemas, column);
     let is_unknown = |part: &Expr| {
         let subquery = match part {
             Expr::Column(column) => return Ok(!has(column)),

@@ -14,6 +14,7 @@ use super::opener::SourceUse;
 use crate::common::error::{Error, Result};
 use crate::dataset::Dataset;
 use crate::dataset::file_selection::ScanHints;
+use crate::dataset::listing::{StorageContext, is_stdin};
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
 use crate::dataset::subset::FileSubset;
@@ -259,9 +260,13 @@ async fn session_columns(catalog: &SessionCatalog, parsed: &SqlStatement) -> Vec
     columns
 }
 
-/// Whether a source is standard input, which cannot be read twice.
-pub(in crate::engine) fn reads_stdin(sources: &[Source]) -> bool {
-    sources.iter().flat_map(|source| &source.locations).any(|location| location == "stdin")
+fn reads_stdin(sources: &[Source]) -> bool {
+    sources.iter().flat_map(|source| &source.locations).any(|location| is_stdin(location))
+}
+
+/// Whether a source is standard input, and a second attempt could not read it again.
+pub(in crate::engine) fn has_consumed_stdin(sources: &[Source], storage: &StorageContext) -> bool {
+    reads_stdin(sources) && storage.stdin.as_ref().is_some_and(|stdin| stdin.is_consumed())
 }
 
 /// Whether a source is a named pipe or a device, which a second attempt could not read again.

@@ -8,7 +8,7 @@ use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::error::DataFusionError;
 use parking_lot::Mutex;
 
-use super::open::reads_stdin;
+use super::open::has_consumed_stdin;
 use crate::common::error::{Error, Place, Result, TypeMismatch};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::scan_budget::ScanBudget;
@@ -103,7 +103,7 @@ impl DatasetOpener {
     ) -> Option<FileNote> {
         let mismatch = error.type_mismatch()?;
         let source = sources.iter().find(|source| source.id == mismatch.dataset)?;
-        if reads_stdin(std::slice::from_ref(source)) {
+        if has_consumed_stdin(std::slice::from_ref(source), &engine.options.storage) {
             return None;
         }
         let observed = ObservedMismatch {

@@ -129,12 +129,22 @@ impl Resolver<'_> {
         statement: &Statement,
         params: &Params,
     ) -> Result<Vec<Source>> {
+        Ok(self.bind_statement(statement, params)?.1)
+    }
+
+    /// A statement with its names resolved and its views inlined, and the locations that it reads.
+    pub(in crate::engine) fn bind_statement(
+        &self,
+        statement: &Statement,
+        params: &Params,
+    ) -> Result<(SqlStatement, Vec<Source>)> {
         let mut parsed = statement.parsed.clone();
         self.bind_locations(&mut parsed, params)?;
         self.bind_params(&mut parsed, params, false)?;
         self.expand_macros(&mut parsed, &self.catalog.macros())?;
         self.catalog.resolve_references(&mut parsed)?;
-        self.bind(&mut parsed)
+        let sources = self.bind(&mut parsed)?;
+        Ok((parsed, sources))
     }
 
     fn expand_macros(&self, parsed: &mut SqlStatement, macros: &Macros) -> Result<Macros> {

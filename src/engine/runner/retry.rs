@@ -12,7 +12,7 @@ use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use crate::common::notes::{FileNote, NoteTag, Notes};
 use crate::dataset::file_selection::FileSelection;
 use crate::engine::planner::column_use::TypeOverrides;
-use crate::engine::planner::open::{reads_pipe, reads_stdin};
+use crate::engine::planner::open::{has_consumed_stdin, reads_pipe};
 use crate::engine::planner::statement::Statement;
 use crate::engine::results::answer::AnswerStream;
 use crate::engine::runtime::batches::catch_panic;
@@ -99,7 +99,7 @@ impl Runner {
             }
             let is_conflict = error.is_conflict();
             if error.is_transient()
-                && !reads_stdin(&planner.inputs.sources)
+                && !has_consumed_stdin(&planner.inputs.sources, &planner.executor.storage)
                 && !reads_pipe(&planner.inputs.sources)
             {
                 if is_conflict && conflict_count < CONFLICTS_MAX {

@@ -37,7 +37,7 @@ pub(in crate::engine) struct ReadDataset {
 
 impl ReadSet {
     pub(in crate::engine) fn add_locations(&self, locations: &[String]) {
-        let paths = locations.iter().filter(|location| *location != "stdin");
+        let paths = locations.iter().filter(|location| !listing::is_stdin(location));
         self.0.lock().locations.extend(paths.cloned());
     }
 

@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 
 use super::dispatch;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::listing::STDIN;
 use crate::engine::catalog::stored::enter_catalog;
-use crate::engine::planner::open::{reads_pipe, reads_stdin};
+use crate::engine::planner::open::reads_pipe;
 use crate::engine::planner::parameter_types::infer_parameter_types;
 use crate::engine::planner::statement::{Mode, ParameterTypes, Statement};
 use crate::engine::planner::{Planned, Planner, Request};
@@ -77,7 +78,9 @@ async fn complete_params(
     if let Some(query) = query {
         let query = Statement::new(query.clone(), Arc::clone(&statement.text));
         let sources = planner.resolver().sources(&query, &params).unwrap_or_default();
-        if reads_stdin(&sources) || reads_pipe(&sources) {
+        // A statement that reads `-` is described from the buffered start of the stream.
+        let mut locations = sources.iter().flat_map(|source| &source.locations);
+        if locations.any(|location| location == STDIN) || reads_pipe(&sources) {
             return Err(Error::unsupported("describing a statement that reads a pipe")
                 .hint("load the rows first: CREATE TABLE t AS FROM stdin"));
         }

@@ -239,7 +239,16 @@ impl Target {
         let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
         self.format == OutputFormat::Parquet
             && self.directory.as_ref().is_some_and(has_record)
-            && !self.if_exists().keeps_existing_files()
+            && (!self.if_exists().keeps_existing_files() || self.is_new())
+    }
+
+    /// Whether a write that keeps existing files finds neither data files nor a Delta table.
+    fn is_new(&self) -> bool {
+        #[cfg(feature = "delta")]
+        if let Some(write) = self.as_delta() {
+            return write.table.version().is_none();
+        }
+        self.existing.as_ref().is_none_or(|existing| existing.first.is_none())
     }
 
     /// Adds the columns of the query that an existing Delta table lacks. A directory gets them with

@@ -178,6 +178,12 @@ fn format_rewrite_options(keys: &[String]) -> String {
     }
 }
 
+/// Whether a location cannot be a file: it ends with a separator, or is a whole bucket.
+fn names_directory(location: &str) -> bool {
+    location.ends_with(std::path::is_separator)
+        || object_store::bucket_and_key(location).is_ok_and(|(_, key)| key.is_empty())
+}
+
 /// Whether there are objects below a URL, apart from the marker of an empty directory.
 fn has_objects(url: &str, storage: &StorageContext) -> Result<bool> {
     let key = object_store::bucket_and_key(url)?.1.trim_end_matches('/');
@@ -269,8 +275,7 @@ impl Target {
                 table_format::check_no_table_below(&path, &storage.sandbox)?;
             }
         }
-        let is_directory =
-            is_directory || location.ends_with(std::path::is_separator) || path.is_dir();
+        let is_directory = is_directory || names_directory(location) || path.is_dir();
         let adds = options.if_exists.keeps_existing_files();
         if adds && !is_directory && OutputFormat::from_path(&path).is_ok() {
             return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(

@@ -257,6 +257,13 @@ impl Writer {
         }
         let file = OutputFile::create(&target.path, &target.storage.objects, &sandbox)?
             .with_may_replace(target.may_replace);
+        let extension = target.path.extension().unwrap_or_default();
+        let is_extension = |name: &&str| extension.eq_ignore_ascii_case(name);
+        if !format.is_binary() && OutputFormat::UNSUPPORTED_COMPRESSIONS.iter().any(is_extension) {
+            let message =
+                format!("{} is not compressed; for that, use .gz or .zst", target.shown());
+            notes.add(NoteKind::NoEffect, message);
+        }
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
         let rows =
             format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;

@@ -24,8 +24,9 @@ use super::tokenizer::{Kind, Value};
 use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
 use crate::common::logical_type::{LogicalType, VALUE};
+use crate::common::nested_values::build_maps;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
-use crate::values::nested::{build_maps, entry_types};
+use crate::values::nested::entry_types;
 use crate::values::parse::Conversion;
 
 /// Further keys of one path are not remembered, which bounds the memory for map-like objects.

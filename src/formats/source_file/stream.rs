@@ -43,6 +43,11 @@ impl StreamSource {
         StreamSource { state, copy: OnceLock::new() }
     }
 
+    /// Whether a reader has taken the stream, and there is no copy from which to read it again.
+    pub(crate) fn is_consumed(&self) -> bool {
+        self.copy.get().is_none() && self.state.lock().rest.is_none()
+    }
+
     pub(super) fn head(&self, len_max: usize) -> io::Result<Vec<u8>> {
         let mut state = self.state.lock();
         let missing = len_max.saturating_sub(state.head.len()) as u64;

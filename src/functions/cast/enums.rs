@@ -12,7 +12,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::Error;
-use crate::common::nested_values::map_values_at;
+use crate::common::nested_values::cast_values_at;
 use crate::common::units::quote_literal;
 
 /// How many labels an error lists.
@@ -110,7 +110,8 @@ impl ScalarUDFImpl for ConvertEnum {
             strings.next().and_then(|path| serde_json::from_str(path).ok()).unwrap_or_default();
         let values = args.args[0].to_array(args.number_rows)?;
         let labels = Vec::from_iter(strings);
-        map_values_at(&values, &path, &|leaves| self.conversion.convert(leaves, &labels))
+        let is_try = self.conversion == EnumConversion::TryCheck;
+        cast_values_at(&values, &path, is_try, &|leaves| self.conversion.convert(leaves, &labels))
             .map(ColumnarValue::Array)
     }
 }

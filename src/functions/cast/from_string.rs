@@ -214,6 +214,10 @@ impl Caster {
             _ if target.is_decimal() => {
                 self.retry_rejected(values, target, number_text::as_decimal)
             }
+            DataType::Float32 => {
+                let reals = self.retry_rejected(values, target, number_text::as_float)?;
+                self.check_reals(reals, || self.cast(values, &DataType::Float64))
+            }
             _ if target.is_floating() => self.retry_rejected(values, target, number_text::as_float),
             DataType::Timestamp(_, Some(zone)) => {
                 let times = self.parse_instants(values, target, zone);

@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::nested_to_string;
 use crate::common::error::{Detail, Error, ErrorCode};
-use crate::common::nested_values::map_values_at;
+use crate::common::nested_values::cast_values_at;
 use crate::functions::errors::quote_value;
 use crate::functions::json::scan;
 
@@ -136,7 +136,8 @@ impl ScalarUDFImpl for ValidatingCast {
                 Ok(cast(&converted, leaves.data_type())?)
             };
             let values = values.to_array(args.number_rows)?;
-            return map_values_at(&values, &path, &convert).map(ColumnarValue::Array);
+            let is_try = self.on_invalid == OnInvalid::Null;
+            return cast_values_at(&values, &path, is_try, &convert).map(ColumnarValue::Array);
         }
         let given = args.args[0].data_type();
         if !given.is_string() && !given.is_null() && self.kind == Kind::Json {

@@ -1,7 +1,7 @@
 //! Lossless cast check: a value must not be changed by the cast to a column type that was only
 //! inferred, or by a load.
 
-use datafusion::arrow::array::AsArray;
+use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::ScalarUDF;
 
@@ -10,7 +10,8 @@ use crate::common::error::{Detail, Error};
 pub(crate) const NAME: &str = "swath_unchanged";
 
 /// Its arguments are whether the value is unchanged, the value as a string, the name of its column,
-/// and in a load a type that would hold it. It returns the first, and fails if that is false.
+/// and a type that would hold it: empty for an inferred type, NULL for a nested value in a load. It
+/// returns the first, and fails if that is false.
 pub(crate) fn function() -> ScalarUDF {
     let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8, DataType::Utf8];
     crate::functions::array_udf(NAME, arguments, DataType::Boolean, |arrays| {
@@ -24,6 +25,7 @@ pub(crate) fn function() -> ScalarUDF {
         ))
         .with_detail(Detail::InvalidValue(text.trim().into()));
         Err(match wider {
+            _ if arrays[3].is_null(row) => error.hint("if that is intended, add a cast"),
             "" => error.hint(
                 "if that is intended, add a cast; to write it unchanged and widen the column, use \
                  COPY ... (APPEND)",

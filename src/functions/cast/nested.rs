@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Float64Array, Int64Array, ListArray, StringViewArray, StructArray,
+    Array, ArrayRef, AsArray, BooleanArray, Int64Array, ListArray, StringViewArray, StructArray,
     UInt64Array, new_null_array,
 };
 use datafusion::arrow::buffer::OffsetBuffer;
@@ -23,11 +23,12 @@ use super::table::{counts_seconds, counts_time_of_day, intermediate_type};
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::nested_types::{find_counterpart, list_item};
+use crate::common::nested_values::build_maps;
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::Zone;
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::operators::NANOS_PER_DAY;
-use crate::values::nested::{build_maps, entry_types};
+use crate::values::nested::entry_types;
 
 impl Caster {
     /// Casts values of any type.
@@ -169,28 +170,36 @@ impl Caster {
         if target.is_integer() {
             return self.arrow_cast(&doubles.unary::<_, Float64Type>(f64::round_ties_even), target);
         }
-        self.doubles_to_reals(doubles, target)
+        self.check_reals(self.arrow_cast(values, target)?, || Ok(Arc::new(doubles.clone())))
     }
 
-    fn doubles_to_reals(self, doubles: &Float64Array, target: &DataType) -> Result<ArrayRef> {
-        let reals = self.arrow_cast(doubles, target)?;
+    /// Rejects the REAL values that are infinite, although they are finite as `doubles`.
+    pub(super) fn check_reals(
+        self,
+        reals: ArrayRef,
+        doubles: impl FnOnce() -> Result<ArrayRef>,
+    ) -> Result<ArrayRef> {
+        let values = reals.as_primitive::<Float32Type>();
         // Without an early exit, the search is vectorized.
-        let values = reals.as_primitive::<Float32Type>().values();
-        if !values.iter().fold(false, |found, real| found | real.is_infinite()) {
+        if !values.values().iter().fold(false, |found, real| found | real.is_infinite()) {
             return Ok(reals);
         }
-        let fits = |double: &f64| !double.is_finite() || (*double as f32).is_finite();
-        if let Some(double) = doubles.iter().flatten().find(|double| !self.is_try && !fits(double))
-        {
-            return Err(Error::data(format!(
-                "{double:e} is out of range for REAL (maximum: 3.4e38)"
+        let doubles = doubles()?;
+        let doubles = doubles.as_primitive::<Float64Type>();
+        let is_too_large = BooleanArray::from_binary(values, doubles, |real, double| {
+            real.is_infinite() && double.is_finite()
+        });
+        match is_too_large.iter().position(|it| it == Some(true)).filter(|_| !self.is_try) {
+            Some(row) => Err(Error::data(format!(
+                "{:e} is out of range for REAL (maximum: 3.4e38)",
+                doubles.value(row)
             ))
             .with_code(ErrorCode::NumericOutOfRange)
-            .with_detail(Detail::CastTarget(sql_type_name(target)))
+            .with_detail(Detail::CastTarget(sql_type_name(reals.data_type())))
             .hint("use DOUBLE, which has a larger range")
-            .into());
+            .into()),
+            None => Ok(nullif(&reals, &is_too_large)?),
         }
-        Ok(Arc::new(doubles.unary_opt::<_, Float32Type>(|x| fits(&x).then_some(x as f32))))
     }
 
     fn cast_structs(

@@ -127,9 +127,10 @@ pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLev
 
 /// The type by way of which a cast of the table goes if Arrow has no direct one.
 pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataType> {
-    use TypeClass::{Boolean, Date, Decimal, Integer, Time};
+    use TypeClass::{Blob, Boolean, Date, Decimal, Integer, String, Time};
     let step = match (TypeClass::from_type(source)?, TypeClass::from_type(target)?) {
         (Decimal, Boolean) => DataType::Float64,
+        (Blob, String) => DataType::Binary,
         (Boolean, Decimal) | (Integer, Date | Time) | (Date | Time, Integer) => DataType::Int64,
         _ => return None,
     };
@@ -152,25 +153,42 @@ pub(crate) fn element_pairs<'a>(
     source: &'a DataType,
     target: &'a DataType,
 ) -> Vec<(&'a DataType, &'a DataType)> {
-    match (source, target) {
-        (DataType::Struct(from), DataType::Struct(to)) => {
-            let positions = super::nested::match_fields(from, to).unwrap_or_default();
-            let pairs = positions.into_iter().zip(to.iter());
-            pairs.filter_map(|(at, to)| Some((from[at?].data_type(), to.data_type()))).collect()
-        }
-        (DataType::Struct(fields), _) if let Ok((_, value)) = entry_types(target) => {
-            fields.iter().map(|field| (field.data_type(), value)).collect()
-        }
-        (DataType::Map(..), DataType::Map(..))
-            if let (Ok(from), Ok(to)) = (entry_types(source), entry_types(target)) =>
-        {
-            vec![(from.0, to.0), (from.1, to.1)]
+    let fields = match source {
+        DataType::Map(entry, _) => entry.data_type(),
+        other => other,
+    };
+    match fields {
+        DataType::Struct(fields) if list_item(target).is_none() => {
+            let targets = field_targets(source, target).into_iter();
+            targets.map(|(at, target)| (fields[at].data_type(), target)).collect()
         }
         _ if source.is_string() => Vec::new(),
         _ => {
             let from = list_item(source).map_or(source, |item| item.data_type());
             Vec::from_iter(list_item(target).map(|item| (from, item.data_type())))
         }
+    }
+}
+
+/// The fields of a struct that a cast converts, or the key and the value of a map: the position of
+/// each, and the type that it gets.
+pub(crate) fn field_targets<'a>(
+    source: &DataType,
+    target: &'a DataType,
+) -> Vec<(usize, &'a DataType)> {
+    match (source, target) {
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            let positions = super::nested::match_fields(from, to).unwrap_or_default();
+            let pairs = positions.into_iter().zip(to.iter());
+            pairs.filter_map(|(at, to)| Some((at?, to.data_type()))).collect()
+        }
+        (DataType::Struct(fields), _) if let Ok((_, value)) = entry_types(target) => {
+            (0..fields.len()).map(|at| (at, value)).collect()
+        }
+        (DataType::Map(..), _) if let Ok((key, value)) = entry_types(target) => {
+            vec![(0, key), (1, value)]
+        }
+        _ => Vec::new(),
     }
 }
 

@@ -233,15 +233,20 @@ fn check_partial_times(args: &[ColumnarValue]) -> Result<()> {
         let (format, parsed) = formats
             .map(|formats| formats.as_string_view().value(row))
             .find_map(|format| Some((format, parse_fields(text?, format)?)))?;
-        let time = [parsed.hour_div_12(), parsed.hour_mod_12(), parsed.minute(), parsed.second()];
-        let is_midnight = time.into_iter().chain([parsed.nanosecond()]).flatten().all(|it| it == 0);
-        (has_partial_time(format) && !is_midnight).then_some(format)
+        // DataFusion also drops the zone.
+        let is_local = parsed.offset().is_none() && !format.contains("%Z");
+        (has_partial_time(format) && !(is_local && is_midnight(&parsed))).then_some(format)
     });
     let Some(format) = lossy_format else { return Ok(()) };
     Err(Error::sql(format!("the format {} has an incomplete time of day", quote_value(format)))
         .with_code(ErrorCode::InvalidParameterValue)
         .hint("use strptime(x, format), or give the minutes and either %H or %I with %p")
         .into())
+}
+
+fn is_midnight(parsed: &Parsed) -> bool {
+    let time = [parsed.hour_mod_12(), parsed.minute(), parsed.second(), parsed.nanosecond()];
+    parsed.hour_div_12() == Some(0) && time.into_iter().flatten().all(|field| field == 0)
 }
 
 /// The fields of a string, if a format reads a date from it.
@@ -264,7 +269,7 @@ fn has_partial_time(format: &str) -> bool {
     let has_half_day =
         items.iter().any(|it| matches!(it, Item::Fixed(Fixed::LowerAmPm | Fixed::UpperAmPm)));
     let is_complete = has(Minute) && (has(Hour) || has(Hour12) && has_half_day);
-    !is_complete && [Hour, Hour12, Minute, Second].into_iter().any(has)
+    !is_complete && (has_half_day || [Hour, Hour12, Minute, Second].into_iter().any(has))
 }
 
 fn check_range(seconds: &ColumnarValue) -> Result<()> {

@@ -8,6 +8,7 @@ pub(crate) mod contains;
 mod deep;
 pub(crate) mod documents;
 mod edit;
+pub(crate) mod encode;
 pub(crate) mod entries;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
@@ -38,5 +39,5 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
         .chain(lookup::functions())
         .chain(transform::functions())
         .chain(entries::functions())
-        .chain([leaves::function(), unquote::function()])
+        .chain([encode::function(), leaves::function(), unquote::function()])
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 
+use super::check_outside_declared;
 use super::compressor::{Compressor, Handle};
 use super::fs_ops::{Disk, lock_new_stage};
 use crate::common::commit_point::CommitPoint;
@@ -79,6 +80,9 @@ impl OutputFile {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         if target.to_str().is_some_and(object_store::is_url) {
             Objects::check_writable(&target.to_string_lossy())?;
+            if object_store::bucket_and_key(&target.to_string_lossy())?.1.is_empty() {
+                return Err(directory_error(target));
+            }
             check_outside_table(target, objects, sandbox)?;
             return OutputFile::upload(target, objects);
         }
@@ -91,12 +95,12 @@ impl OutputFile {
                 .hint("specify the path of the file, or write the result to stdout"));
         }
         check_outside_table(target, objects, sandbox)?;
+        check_outside_declared(target, sandbox)?;
         // Replace the file that a symbolic link points to, not the link.
         let target = canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
         let existing = fs::metadata(&target).ok();
         if existing.as_ref().is_some_and(fs::Metadata::is_dir) {
-            return Err(Error::usage(format!("{} is a directory", target.display()))
-                .hint("specify a file name, such as result.parquet"));
+            return Err(directory_error(&target));
         }
         if existing.as_ref().is_some_and(|metadata| !metadata.is_file()) {
             return OutputFile::direct(
@@ -172,6 +176,7 @@ impl OutputFile {
         sandbox.check_target(target)?;
         Objects::check_writable(&target.to_string_lossy())?;
         check_outside_table(target, objects, sandbox)?;
+        check_outside_declared(target, sandbox)?;
         OutputFile::direct(
             target,
             sandbox.open_with(target, File::options().append(true).create(true)),
@@ -300,6 +305,11 @@ fn is_process_descriptor(path: &Path) -> bool {
         path = directory.join(next);
     }
     false
+}
+
+fn directory_error(target: &Path) -> Error {
+    Error::usage(format!("{} is a directory", target.display()))
+        .hint("specify a file name, such as result.parquet")
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, StringViewArray, StructArray};
+use datafusion::arrow::array::{ArrayRef, AsArray, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field};
 use serde::de::IgnoredAny;
@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_values::map_values_at;
 use crate::common::units::quote_literal;
-use crate::values::display::json::JSON_WITHIN;
+use crate::values::display::json::mark_json;
 
 /// The key in the metadata of a column whose JSON is embedded. Its value is a JSON array of the
 /// paths that lead to that JSON.
@@ -38,9 +38,7 @@ pub(super) fn embed_json(column: &ArrayRef, path: &[String], name: &str) -> Resu
             .as_string_view()
             .iter()
             .map(|text| text.map(|text| to_line(text, name)).transpose());
-        let lines: ArrayRef = Arc::new(lines.collect::<Result<StringViewArray>>()?);
-        let field = Field::new(JSON_WITHIN, DataType::Utf8View, true);
-        Ok(Arc::new(StructArray::try_new(vec![field].into(), vec![lines], None)?))
+        Ok(mark_json(Arc::new(lines.collect::<Result<StringViewArray>>()?)))
     };
     Ok(map_values_at(column, path, &mark)?)
 }

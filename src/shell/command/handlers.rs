@@ -39,7 +39,7 @@ impl Shell<'_> {
         }
         // Quote an argument that is a path rather than a table name.
         let is_table =
-            || self.table_names().iter().any(|table| table.eq_ignore_ascii_case(argument));
+            || self.list_tables().iter().any(|(name, _)| name.eq_ignore_ascii_case(argument));
         let is_path = !argument.contains(['\'', '"', '('])
             && (argument.contains(['/', '.', '*', '~'])
                 || Path::new(argument).exists() && !is_table());
@@ -95,15 +95,22 @@ impl Shell<'_> {
         CONTINUE
     }
 
-    /// The names of all tables but the last result.
-    fn table_names(&self) -> Vec<String> {
+    /// The names of all tables but the last result, each as it is shown and as SQL.
+    fn list_tables(&self) -> Vec<(String, String)> {
+        let quote = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
         let mut names = self.session.table_names();
         names.retain(|name| !self.is_last_result(name));
-        names
+        let mut tables: Vec<_> = names.iter().map(|name| (name.clone(), quote(name))).collect();
+        for (schema, name) in self.session.tables_in_other_schemas() {
+            let sql = format!("{}.{}", quote(&schema), quote(&name));
+            tables.push((format!("{schema}.{name}"), sql));
+        }
+        tables.sort();
+        tables
     }
 
     pub(super) fn tables(&self) -> CommandResult {
-        let mut names = self.table_names();
+        let mut names: Vec<String> = self.list_tables().into_iter().map(|(name, _)| name).collect();
         if names.is_empty() {
             names = self.session.data_paths();
         }
@@ -115,15 +122,14 @@ impl Shell<'_> {
         if !name.is_empty() {
             return self.inspect(name, inspect_queries::SCHEMA, ".schema 'data/sales'");
         }
-        let names = self.table_names();
+        let names = self.list_tables();
         if names.is_empty() {
             print_line("no tables are defined; to describe files: .schema 'data/sales'");
         }
         let mut done = CONTINUE;
-        for name in names {
+        for (name, sql) in names {
             print_line(&escape_control(&name, &[]));
-            let quoted = name.replace('"', "\"\"");
-            done = self.inspect(&format!("\"{quoted}\""), inspect_queries::SCHEMA, "");
+            done = self.inspect(&sql, inspect_queries::SCHEMA, "");
         }
         done
     }
@@ -160,7 +166,9 @@ impl Shell<'_> {
 
     /// The size of the terminal, if paging is enabled.
     pub(in crate::shell) fn screen(&self) -> Option<Screen> {
-        Screen::from_terminal().filter(|_| self.has_pager && self.settings.table.width.is_some())
+        let is_paged = self.has_pager && self.settings.table.width.is_some();
+        let screen = Screen::from_terminal().filter(|_| is_paged)?;
+        Some(Screen { is_confined: self.session.sandbox().is_confined(), ..screen })
     }
 
     /// Sends the last result to a command.
@@ -357,8 +365,8 @@ impl Shell<'_> {
         }
         let source = quote_literal(&self.path(path).to_string_lossy());
         let name = unquoted(table);
-        let exists =
-            self.session.table_names().iter().any(|known| known.eq_ignore_ascii_case(&name));
+        let exists = self.session.has_relation(table)
+            || self.session.table_names().iter().any(|known| known.eq_ignore_ascii_case(&name));
         let prefix = match exists {
             // The file may have its columns in a different order.
             true => format!("INSERT INTO {table} BY NAME"),

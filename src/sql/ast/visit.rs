@@ -7,8 +7,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, ObjectName, Query, Select, Statement, TableFactor, ValueWithSpan, Visit, VisitMut,
-    Visitor, VisitorMut,
+    Expr, ObjectName, Query, Select, Statement, TableAlias, TableFactor, ValueWithSpan, Visit,
+    VisitMut, Visitor, VisitorMut,
 };
 
 use crate::common::error::Result;
@@ -177,4 +177,18 @@ pub(crate) fn change_outside_subqueries<E>(
         }
     }
     result(walk_mut(part, &mut Changer(change, 0, std::marker::PhantomData)))
+}
+
+/// The place for the alias of a table, if it is of a kind that can have one.
+pub(crate) fn alias_mut(table: &mut TableFactor) -> Option<&mut Option<TableAlias>> {
+    match table {
+        TableFactor::Derived { alias, .. }
+        | TableFactor::Function { alias, .. }
+        | TableFactor::NestedJoin { alias, .. }
+        | TableFactor::Pivot { alias, .. }
+        | TableFactor::Table { alias, .. }
+        | TableFactor::UNNEST { alias, .. }
+        | TableFactor::Unpivot { alias, .. } => Some(alias),
+        _ => None,
+    }
 }

@@ -18,7 +18,7 @@ use super::identifiers::{is_same_name, normalize};
 use super::plans::one_row;
 use super::select_list::Item;
 use crate::common::units::HIDDEN;
-use crate::sql::types::json_unquoting::{SqlType, unquote_json};
+use crate::sql::types::json_conversion::{SqlType, convert_json};
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::propagation::ColumnTypes;
 
@@ -261,9 +261,9 @@ impl<'a> Scope<'a> {
     }
 
     /// Prepares the JSON in a value for its conversion to a type.
-    pub(super) fn unquote_json(&self, value: Expr, target: SqlType<'_>) -> Result<Expr> {
+    pub(super) fn convert_json(&self, value: Expr, target: SqlType<'_>) -> Result<Expr> {
         let source = self.logical_type_of(&value);
-        Ok(unquote_json(value, source.as_ref(), target, self.schema())?)
+        Ok(convert_json(value, source.as_ref(), target, self.schema())?)
     }
 
     /// This scope and those around it, from the inside out.

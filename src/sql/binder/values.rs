@@ -44,7 +44,7 @@ impl Binder<'_> {
             let target = targets.get(position).filter(|it| !it.is_inferred);
             if let Some(target) = target {
                 for cell in &mut cells {
-                    **cell = scope.unquote_json(std::mem::take(*cell), target.sql_type())?;
+                    **cell = scope.convert_json(std::mem::take(*cell), target.sql_type())?;
                 }
             } else {
                 let cells = cells.iter_mut().map(|cell| &mut **cell);

@@ -59,7 +59,11 @@ impl Collation {
         }
         let string = std::mem::replace(value, build::null());
         *value = match self.ignores_case {
-            true => build::call("lower", [string]),
+            // `lower` has another form for a sigma at the end of a word.
+            true => {
+                let lower = build::call("lower", [string]);
+                build::call("replace", [lower, build::text("ς"), build::text("σ")])
+            }
             // This changes nothing, but rejects the other types that `strip_accents` would cast.
             false => build::call("repeat", [string, build::number(1)]),
         };

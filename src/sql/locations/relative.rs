@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::sources::{parse_nested_statement, takes_locations};
 use crate::common::platform::paths::{path_text, strip_home, with_slashes};
+use crate::dataset::listing::is_stdin;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::desugar::derived_tables::expand_table_names;
@@ -49,7 +50,8 @@ struct Anchor<'a> {
 
 impl Anchor<'_> {
     fn absolute(&mut self, location: &str) -> Option<String> {
-        if matches!(location, "" | "stdin" | "-")
+        if location.is_empty()
+            || is_stdin(location)
             || strip_home(location).is_some()
             || location.contains("://")
             || location_parameters::key_of(location).is_some()

@@ -360,8 +360,7 @@ impl Binder<'_> {
         for (name, value) in self.context.defaults {
             options.set(name, value, self.context.parse_type)?;
         }
-        // Defaults are for whichever files they fit, so none is reported as ignored.
-        options.format_specific.clear();
+        options.mark_as_defaults();
         Ok(options)
     }
 

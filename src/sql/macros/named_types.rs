@@ -3,11 +3,13 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{ArrayElemTypeDef, DataType, Expr, MacroDefinition};
+use datafusion::sql::sqlparser::ast::{
+    ArrayElemTypeDef, DataType, Expr, MacroDefinition, Query, TableAlias, TableFactor, VisitorMut,
+};
 
 use super::{Macro, Macros};
 use crate::sql::ast::build;
-use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::ast::visit::{alias_mut, walk_mut};
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::statement::Statement;
 use crate::sql::statement::create::CreateType;
@@ -31,18 +33,46 @@ pub(crate) fn define_type(create: &CreateType) -> ((String, usize), Macro) {
     ((type_key(&create.name), 0), Macro::new(Vec::new(), definition))
 }
 
-/// Replaces the names of types in casts and column definitions by their definitions.
+/// Replaces the names of types in casts, column definitions and column lists by their definitions.
 pub(crate) fn expand_types(statement: &mut Statement, session_macros: &Macros) {
     if !session_macros.keys().any(|(name, _)| type_name(name).is_some()) {
         return;
     }
     statement.column_types_mut().into_iter().for_each(|it| expand_type(it, session_macros, &[]));
-    let _ = visit_expressions_mut(statement, |expr| {
+    let _ = walk_mut(statement, &mut TypeExpander(session_macros));
+}
+
+struct TypeExpander<'a>(&'a Macros);
+
+impl TypeExpander<'_> {
+    fn expand_column_list(&self, alias: &mut TableAlias) {
+        let types = alias.columns.iter_mut().filter_map(|column| column.data_type.as_mut());
+        types.for_each(|sql_type| expand_type(sql_type, self.0, &[]));
+    }
+}
+
+impl VisitorMut for TypeExpander<'_> {
+    type Break = ();
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
         if let Expr::Cast { data_type, .. } = expr {
-            expand_type(data_type, session_macros, &[]);
+            expand_type(data_type, self.0, &[]);
         }
-        ControlFlow::<()>::Continue(())
-    });
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+        let ctes = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
+        ctes.for_each(|cte| self.expand_column_list(&mut cte.alias));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+        if let Some(Some(alias)) = alias_mut(table) {
+            self.expand_column_list(alias);
+        }
+        ControlFlow::Continue(())
+    }
 }
 
 /// A type that contains itself keeps its name there, and so is unknown.

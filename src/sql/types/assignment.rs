@@ -1,24 +1,21 @@
 //! Assignments: a value is stored in a column of a given type.
 
-use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
-use datafusion::common::DFSchema;
+use datafusion::arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, when};
 use datafusion::prelude::SessionConfig;
 
-use super::json_unquoting::{SqlType, unquote_json};
-use super::logical::{KEY, LogicalType, VALUE};
+use super::json_conversion::{SqlType, convert_json};
+use super::logical::LogicalType;
 use super::postgres_literals::read_bytea;
 use super::propagation::ColumnTypes;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::nested_types::{contains_type, list_item};
+use crate::common::nested_types::{contains_type, element_of, list_item};
 use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::common::units::format_counted;
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::nested::match_fields;
-use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, element_pairs};
+use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, field_targets};
 use crate::functions::cast::{from_string, lossless};
-use crate::values::nested::entry_types;
 
 /// A column of a table, as the target of an INSERT.
 #[derive(Debug, Clone)]
@@ -51,27 +48,35 @@ impl TargetColumn {
         schema: &DFSchema,
         state: &SessionState,
     ) -> Result<Expr> {
-        let value = unquote_json(value, source, self.sql_type(), schema)?;
-        let value = match self.is_inferred {
-            true => self.convert_losslessly(value, schema, state.config())?,
-            false => assignment_cast(value, &self.field, schema, state.config())?,
-        };
-        Ok(self.convert_to_logical_type(value, state)?.alias(self.field.name()))
+        let value = convert_json(value, source, self.sql_type(), schema)?;
+        self.finish(self.convert(value, schema, state.config())?, state)
     }
 
-    fn convert_to_logical_type(&self, value: Expr, state: &SessionState) -> Result<Expr> {
-        let Some(logical_type) = &self.logical_type else { return Ok(value) };
-        Ok(cast(logical_type.convert(value, false, state)?, self.field.data_type().clone()))
+    /// Converts a value to the Arrow type of the column.
+    fn convert(&self, value: Expr, schema: &DFSchema, config: &SessionConfig) -> Result<Expr> {
+        match self.is_inferred {
+            true => self.convert_losslessly(value, schema, config),
+            false => assignment_cast(value, &self.field, schema, config),
+        }
+    }
+
+    /// Gives a converted value the logical type and the name of the column.
+    fn finish(&self, mut value: Expr, state: &SessionState) -> Result<Expr> {
+        if let Some(logical_type) = &self.logical_type {
+            value =
+                cast(logical_type.convert(value, false, state)?, self.field.data_type().clone());
+        }
+        Ok(value.alias(self.field.name()))
     }
 
     /// Sets the default, so that the places that use it need not know its logical type.
     pub(crate) fn set_default(&mut self, default: Option<Expr>) -> Result<()> {
         let schema = &DFSchema::empty();
-        let unquote = |value| {
+        let convert = |value| {
             let source = ColumnTypes { schema, logical_type: &|_| None }.derive_type(&value);
-            unquote_json(value, source.as_ref(), self.sql_type(), schema)
+            convert_json(value, source.as_ref(), self.sql_type(), schema)
         };
-        self.default = default.map(unquote).transpose()?;
+        self.default = default.map(convert).transpose()?;
         Ok(())
     }
 
@@ -99,8 +104,8 @@ impl TargetColumn {
             _ => {}
         }
         let converted = assignment_cast(value.clone(), &self.field, schema, config)?;
-        if let Some(exact) = unchanged_type(&given, wanted) {
-            return self.check_elements(value, converted, &exact, "");
+        if wanted.is_nested() {
+            return self.check_elements(value, converted, &given);
         }
         let may_cut = wanted.is_integer() && !given.is_integer()
             || *wanted == DataType::Date32
@@ -109,34 +114,42 @@ impl TargetColumn {
             return Ok(converted);
         }
         let text = cast(value.clone(), DataType::Utf8);
-        let instant = |time| cast(time, DataType::Timestamp(TimeUnit::Microsecond, None));
-        let mut is_same = match wanted {
-            DataType::Date32 if given.is_string() => instant(converted.clone()).eq(instant(value)),
-            _ if given.is_numeric() => converted.clone().eq(value),
-            _ => cast(converted.clone(), given).eq(value),
+        let mut is_same = match given.is_numeric() {
+            true => converted.clone().eq(value),
+            false => equals_as(converted.clone(), value, &compared_type(&given, wanted)),
         };
         if self.is_in_path && wanted.is_integer() {
             // The month 01 is the month 1.
             is_same = is_same.or(text.clone().like(lit("0_")));
         }
-        self.fail_unless(is_same, text, converted, "")
+        self.fail_unless(is_same, text, converted, None)
     }
 
-    /// Fails for a nested value whose conversion has changed an element.
-    fn check_elements(
-        &self,
-        value: Expr,
-        converted: Expr,
-        exact: &DataType,
-        wider: &str,
-    ) -> Result<Expr> {
-        let is_same = cast(converted.clone(), exact.clone()).eq(cast(value.clone(), exact.clone()));
-        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, wider)
+    /// Fails for a nested value whose conversion changes an element.
+    fn check_elements(&self, value: Expr, mut converted: Expr, given: &DataType) -> Result<Expr> {
+        let wanted = self.field.data_type();
+        if given != wanted && contains_type(wanted, |it| it.is_integer() || it.is_decimal()) {
+            converted = from_string::exact_call(value.clone(), wanted)?;
+        }
+        let Some(narrow) = replace_changed_elements(given, wanted, |_, to| to.clone()) else {
+            return Ok(converted);
+        };
+        let compared = replace_changed_elements(given, wanted, compared_type);
+        let narrowed = cast(value.clone(), narrow);
+        let is_same = equals_as(narrowed, value.clone(), compared.as_ref().unwrap_or(given));
+        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, None)
     }
 
     /// The converted value, with the check of [`lossless::function`].
-    fn fail_unless(&self, is_same: Expr, text: Expr, converted: Expr, wider: &str) -> Result<Expr> {
-        let arguments = vec![is_same, text, lit(self.field.name()), lit(wider)];
+    fn fail_unless(
+        &self,
+        is_same: Expr,
+        text: Expr,
+        converted: Expr,
+        wider: Option<String>,
+    ) -> Result<Expr> {
+        let wider = if self.is_inferred && wider.is_none() { Some(String::new()) } else { wider };
+        let arguments = vec![is_same, text, lit(self.field.name()), lit(ScalarValue::Utf8(wider))];
         Ok(when(lossless::function().call(arguments), converted).end()?)
     }
 
@@ -149,81 +162,76 @@ impl TargetColumn {
         schema: &DFSchema,
         state: &SessionState,
     ) -> Result<Expr> {
-        let value = unquote_json(value, source, self.sql_type(), schema)?;
+        let value = convert_json(value, source, self.sql_type(), schema)?;
         let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
-        let mut converted = self.assign(value.clone(), None, schema, state)?.unalias();
-        if self.is_inferred && given.is_nested() {
-            return Ok(converted.alias(self.field.name()));
-        }
-        if may_round_strings(&given, wanted) {
-            let parsed = from_string::exact_call(value.clone(), wanted)?;
-            converted = self.convert_to_logical_type(parsed, state)?;
-        }
-        if let Some(exact) = unchanged_type(&given, wanted) {
-            converted = self.check_elements(value, converted, &exact, &sql_type_name(&exact))?;
-        } else if may_change(&given, wanted) && given != *wanted {
-            let wider = wider_type_name(&given);
-            let is_same = cast(converted.clone(), given).eq(value.clone());
+        let mut converted = self.convert(value.clone(), schema, state.config())?;
+        if wanted.is_nested() && !self.is_inferred {
+            converted = self.check_elements(value, converted, &given)?;
+        } else if given.is_string() && wanted.is_decimal() {
+            converted = from_string::exact_call(value, wanted)?;
+        } else if may_change(&given, wanted) || given.is_string() && wanted.is_integer() {
+            let (text, compared) =
+                (cast(value.clone(), DataType::Utf8), compared_type(&given, wanted));
+            let is_same = equals_as(converted.clone(), value, &compared);
             converted =
-                self.fail_unless(is_same, cast(value, DataType::Utf8), converted, &wider)?;
+                self.fail_unless(is_same, text, converted, Some(wider_type_name(&compared)))?;
         }
-        Ok(converted.alias(self.field.name()))
+        self.finish(converted, state)
     }
 }
 
-/// Whether a cast between scalar types can change a number or a time without failing.
+/// Whether a cast between scalar types can change a number or a time without failing. Numbers in
+/// strings are left to [`from_string::exact_call`].
 fn may_change(from: &DataType, to: &DataType) -> bool {
-    let is_moment = matches!(to, DataType::Date32 | DataType::Timestamp(..));
-    from.is_numeric() && (to.is_numeric() || *to == DataType::Boolean)
-        || from.is_string() && to.is_integer()
-        || matches!(from, DataType::Timestamp(..)) && is_moment
+    from != to
+        && match to {
+            DataType::Date32 => from.is_string() || matches!(from, DataType::Timestamp(..)),
+            DataType::Timestamp(..) => matches!(from, DataType::Timestamp(..)),
+            _ => from.is_numeric() && (to.is_numeric() || *to == DataType::Boolean),
+        }
 }
 
-/// Whether a cast reads numbers from strings, in a way that a cast back could not check.
-fn may_round_strings(from: &DataType, to: &DataType) -> bool {
-    if from.is_string() {
-        return contains_type(to, DataType::is_decimal)
-            || to.is_nested() && contains_type(to, DataType::is_integer);
+/// The type in which a value is compared with the result of its cast.
+fn compared_type(from: &DataType, to: &DataType) -> DataType {
+    match to {
+        DataType::Date32 if from.is_string() => DataType::Timestamp(TimeUnit::Microsecond, None),
+        _ => from.clone(),
     }
-    element_pairs(from, to).into_iter().any(|(from, to)| may_round_strings(from, to))
 }
 
-/// The nested type `wanted`, with the type of `given` for each element that a cast may change.
+fn equals_as(converted: Expr, value: Expr, compared: &DataType) -> Expr {
+    cast(converted, compared.clone()).eq(cast(value, compared.clone()))
+}
+
+/// The nested type `given`, with another type for each element that a cast to `wanted` may change.
 /// `None` if there is no such element.
-fn unchanged_type(given: &DataType, wanted: &DataType) -> Option<DataType> {
+fn replace_changed_elements(
+    given: &DataType,
+    wanted: &DataType,
+    replace: fn(&DataType, &DataType) -> DataType,
+) -> Option<DataType> {
     // Vectors are kept as REAL to save space, whatever type their files have.
-    let element = |from: &DataType, to: &DataType| {
-        let is_checked = from != to && may_change(from, to) && !to.is_floating();
-        if is_checked { Some(from.clone()) } else { unchanged_type(from, to) }
+    let element = |from: &DataType, to: &DataType| match may_change(from, to) && !to.is_floating() {
+        true => Some(replace(from, to)),
+        false => replace_changed_elements(from, to, replace),
     };
-    let elements = element_pairs(given, wanted).into_iter().map(|(from, to)| element(from, to));
-    let mut elements =
-        Some(Vec::from_iter(elements)).filter(|it| it.iter().any(Option::is_some))?;
-    let (from, to) = match (given, wanted) {
-        (DataType::Struct(from), DataType::Struct(to)) => (from, to),
-        (_, DataType::Map(..)) => {
-            let (key_type, value_type) = entry_types(wanted).ok()?;
-            // The keys of a struct are its names, and each of its fields becomes a value.
-            let key = if let DataType::Map(..) = given { elements.remove(0) } else { None };
-            let widen = |left: DataType, right: DataType| {
-                common_type(&left, &right, Context::Arguments).unwrap_or(left)
-            };
-            let value = elements.into_iter().flatten().reduce(widen);
-            let key = Field::new(KEY, key.unwrap_or_else(|| key_type.clone()), false);
-            let value = Field::new(VALUE, value.unwrap_or_else(|| value_type.clone()), true);
-            let map = Field::new_map("", "entries", key, value, false, true);
-            return Some(map.data_type().clone());
+    let with_fields = |fields: &Fields| {
+        let mut changed = fields.to_vec();
+        for (at, target) in field_targets(given, wanted) {
+            if let Some(data_type) = element(fields[at].data_type(), target) {
+                changed[at] = fields[at].as_ref().clone().with_data_type(data_type).into();
+            }
         }
-        _ => return Some(DataType::new_list(elements.pop()??, true)),
+        (changed[..] != fields[..]).then(|| DataType::Struct(changed.into()))
     };
-    let mut fields = to.to_vec();
-    let assigned = fields.iter_mut().zip(match_fields(from, to)?).filter(|(_, at)| at.is_some());
-    for ((field, _), exact) in assigned.zip(elements) {
-        if let Some(exact) = exact {
-            *field = Field::new(field.name(), exact, true).into();
+    match given {
+        DataType::Struct(fields) => with_fields(fields),
+        DataType::Map(entry, _) if let DataType::Struct(fields) = entry.data_type() => {
+            let entry = entry.as_ref().clone().with_data_type(with_fields(fields)?);
+            Some(DataType::Map(entry.into(), false))
         }
+        _ => Some(DataType::new_list(element(element_of(given)?, element_of(wanted)?)?, true)),
     }
-    Some(DataType::Struct(fields.into()))
 }
 
 /// Checks that a query has one column for each column of the table that it fills.

@@ -3,7 +3,7 @@
 pub(crate) mod assignment;
 pub(crate) mod explicit_casts;
 pub(crate) mod implicit_casts;
-pub(crate) mod json_unquoting;
+pub(crate) mod json_conversion;
 pub(crate) mod literal_precision;
 pub(crate) mod logical;
 pub(crate) mod postgres_literals;

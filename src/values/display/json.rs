@@ -1,8 +1,10 @@
 //! The values that Arrow's JSON writer would write in another way than the other formats.
 
-use datafusion::arrow::array::{Array, AsArray, MapArray, StringViewArray};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, MapArray, StringViewArray, StructArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, FieldRef, IntervalUnit};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::json::writer::{
     Encoder, EncoderFactory, EncoderOptions, NullableEncoder, make_encoder,
@@ -15,6 +17,12 @@ use crate::common::zone::{array_formatter, has_irregular_offsets};
 
 /// The only field of a struct that wraps raw JSON, which is written without quotes.
 pub(crate) const JSON_WITHIN: &str = "__swath_json";
+
+/// Wraps string views that hold JSON, so that the writer copies them.
+pub(crate) fn mark_json(documents: ArrayRef) -> ArrayRef {
+    let field = Arc::new(Field::new(JSON_WITHIN, documents.data_type().clone(), true));
+    Arc::new(StructArray::from(vec![(field, documents)]))
+}
 
 /// Writes intervals and dates as the other formats do, embeds JSON without quotes, and gives every
 /// map string keys.

@@ -3,23 +3,20 @@
 
 mod split;
 
-use std::collections::HashSet;
-use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, ListArray, MapArray, StringViewArray, StringViewBuilder, StructArray,
-    UInt64Array,
+    Array, ArrayRef, ListArray, StringViewArray, StringViewBuilder, StructArray,
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
-use datafusion::arrow::compute::{CastOptions, cast_with_options, take};
+use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::common::{Result, internal_err};
 
 use super::nested::split::Element;
 use super::postgres::{array_dimensions, split_array};
-use crate::common::comparison_key::key_rows;
 use crate::common::error::Error;
+use crate::common::nested_values::build_maps;
 use crate::common::sql_type::sql_type_name;
 
 /// Converts strings to values of any type.
@@ -157,45 +154,4 @@ pub(crate) fn entry_types(map: &DataType) -> Result<(&DataType, &DataType)> {
         return Ok((key.data_type(), value.data_type()));
     }
     internal_err!("{map} is not a map type")
-}
-
-/// Builds maps from their keys and values. A map with a NULL or repeated key is an error, or NULL
-/// if `is_try` is set.
-pub(crate) fn build_maps(
-    target: &DataType,
-    offsets: &OffsetBuffer<i32>,
-    nulls: Option<&NullBuffer>,
-    [keys, values]: [ArrayRef; 2],
-    is_try: bool,
-) -> Result<ArrayRef> {
-    let DataType::Map(entry, is_sorted) = target else { return internal_err!("not a map type") };
-    let DataType::Struct(fields) = entry.data_type() else {
-        return internal_err!("not a map type");
-    };
-    let (encoded, key_nulls) = (key_rows(&keys)?, keys.logical_nulls());
-    let (mut maps, mut seen) = (Vec::<Option<Range<usize>>>::new(), HashSet::new());
-    for (row, bounds) in offsets.windows(2).enumerate() {
-        let range = bounds[0] as usize..bounds[1] as usize;
-        let is_present = nulls.is_none_or(|nulls| nulls.is_valid(row));
-        seen.clear();
-        let is_valid = range.clone().all(|at| {
-            key_nulls.as_ref().is_none_or(|nulls| nulls.is_valid(at))
-                && seen.insert(encoded.row(at))
-        });
-        if is_present && !is_valid && !is_try {
-            let name = sql_type_name(target);
-            let message = format!("cannot cast to {name}: map keys must be unique and not NULL");
-            return Err(Error::data(message).into());
-        }
-        maps.push((is_present && is_valid).then_some(range));
-    }
-    let kept = maps.iter().flatten().flat_map(Range::clone).map(|at| at as u64).collect::<Vec<_>>();
-    let kept = UInt64Array::from(kept);
-    let columns = vec![take(&keys, &kept, None)?, take(&values, &kept, None)?];
-    let entries = StructArray::try_new(fields.clone(), columns, None)?;
-    let lengths = maps.iter().map(|map| map.as_ref().map_or(0, ExactSizeIterator::len));
-    let (offsets, valid) = (OffsetBuffer::from_lengths(lengths), maps.iter().map(Option::is_some));
-    let maps =
-        MapArray::try_new(Arc::clone(entry), offsets, entries, Some(valid.collect()), *is_sorted);
-    Ok(Arc::new(maps?))
 }

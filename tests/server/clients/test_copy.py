@@ -88,6 +88,21 @@ def test_invalid_values_are_refused(connection, column_type, valid, invalid):
         load(connection, "COPY v FROM STDIN", invalid)
 
 
+def test_a_dot_is_not_written_as_the_end_marker(connection):
+    data = dump(connection, "COPY (VALUES ('.'), ('.a')) TO STDOUT (DELIMITER '.')")
+    assert data == b"\\056\n\\.a\n"
+    connection.execute("CREATE TABLE v (s TEXT)")
+    load(connection, "COPY v FROM STDIN (DELIMITER '.')", data)
+    assert rows(connection, "v") == [(".",), (".a",)]
+
+
+@pytest.mark.parametrize("options", ["CSV NULL 'a,b'", "(DELIMITER '/', NULL 'n/a')"])
+def test_a_null_string_with_the_delimiter_is_not_written(connection, options):
+    assert dump(connection, f"COPY (SELECT 1) TO STDOUT {options}") == b"1\n"
+    with pytest.raises(errors.DataError, match="cannot write NULL"):
+        dump(connection, f"COPY (SELECT NULL, 1) TO STDOUT {options}")
+
+
 def test_output_options(connection):
     sql = "COPY (SELECT 1 AS a, '{}' AS b) TO STDOUT CSV HEADER FORCE QUOTE a ENCODING 'LATIN1'"
     assert dump(connection, sql.format("é")) == b'a,b\n"1",\xe9\n'

@@ -32,7 +32,7 @@ use crate::sql::ast::{Expr as SqlExpr, Query, build};
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::change::{Action, Clause, Rows};
 use crate::sql::types::assignment::{TargetColumn, assignment_cast};
-use crate::sql::types::json_unquoting::unquote_json;
+use crate::sql::types::json_conversion::convert_json;
 use crate::sql::types::logical::LogicalTypes;
 
 /// The column with the index of the clause that a row has chosen.
@@ -213,7 +213,7 @@ impl SelectList {
         for (item, column) in &self.assigned {
             let value = std::mem::take(&mut values[*item]);
             let given_type = given_types.get(*item).and_then(Option::as_ref);
-            let value = unquote_json(value, given_type, column.sql_type(), plan.schema())?;
+            let value = convert_json(value, given_type, column.sql_type(), plan.schema())?;
             values[*item] = assignment_cast(value, &column.field, plan.schema(), config)?;
         }
         if let Some(choice) = self.choice {

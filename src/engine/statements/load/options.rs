@@ -58,6 +58,7 @@ impl LoadOptions {
                     | "batch"
                     | "date_format"
                     | "dateformat"
+                    | "embed_json"
                     | "error"
                     | "keep_load_record"
                     | "overwrite"

@@ -6,7 +6,8 @@ use pgwire::messages::copy::{CopyDone, CopyOutResponse};
 
 use super::BINARY_HEADER;
 use super::format::{CopyFormat, Encoding, Kind};
-use crate::server::error::Result;
+use super::records::Record;
+use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::postgres::connection::Connection;
 use crate::server::postgres::portal::Portal;
 use crate::server::postgres::query::Query;
@@ -39,6 +40,7 @@ impl Connection {
         self.wire.send(&CopyOutResponse::new(i8::from(is_binary), count, formats))?;
         let mut writer = CopyWriter {
             format: format.clone(),
+            is_null_readable: is_null_readable(format, rows.columns.len()),
             is_first: true,
             is_forced: Vec::new(),
             text: BytesMut::new(),
@@ -65,8 +67,18 @@ impl Connection {
     }
 }
 
+/// Whether the NULL string is read back as one NULL, which it is not if it has a delimiter in it.
+fn is_null_readable(format: &CopyFormat, column_count: usize) -> bool {
+    let format = CopyFormat { encoding: Encoding::Utf8, ..format.clone() };
+    let (line, mut record) = (format!("{}\n", format.null), Record::default());
+    record.read(line.as_bytes(), &format).is_ok_and(|len| len.is_some())
+        && matches!(record.fields[..], [(_, true)])
+        && (!record.is_end || column_count > 1)
+}
+
 pub(crate) struct CopyWriter {
     format: CopyFormat,
+    is_null_readable: bool,
     is_first: bool,
     /// Which columns are always quoted. None are in the header.
     is_forced: Vec<bool>,
@@ -92,6 +104,12 @@ impl CopyWriter {
                 output.put_u8(self.format.delimiter);
             }
             if matches!(value, Value::Null) {
+                if !self.is_null_readable {
+                    let message = "cannot write NULL: the NULL string would not be read as NULL";
+                    return Err(ClientError::new(sqlstate::INVALID_VALUE, message).hint(
+                        "use one without the delimiter, quotes, backslashes or line breaks",
+                    ));
+                }
                 output.put_slice(self.format.null.as_bytes());
                 continue;
             }
@@ -101,6 +119,11 @@ impl CopyWriter {
                 Kind::Csv => self.write_quoted(self.is_forced.get(idx) == Some(&true), output),
                 _ => self.write_escaped(output),
             }
+        }
+        // An escaped delimiter `.` that is alone on its line would end the data.
+        if self.format.kind == Kind::Text && output[start..] == *b"\\." {
+            output.truncate(start);
+            output.put_slice(b"\\056");
         }
         if !matches!(self.format.encoding, Encoding::Utf8) {
             let row = self.format.encoding.encode(&String::from_utf8_lossy(&output[start..]))?;

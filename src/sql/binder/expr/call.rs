@@ -27,12 +27,12 @@ use crate::sql::binder::identifiers::{name_parts, normalize};
 use crate::sql::binder::plans::{contains, is_volatile};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
-use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE};
+use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE, TRIED_DIVISION};
 use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::sql::types::explicit_casts::explicit_cast;
 use crate::sql::types::implicit_casts;
-use crate::sql::types::json_unquoting::SqlType;
+use crate::sql::types::json_conversion::SqlType;
 use crate::sql::types::logical::LogicalType;
 
 /// The clauses of a call other than OVER.
@@ -189,6 +189,7 @@ impl Binder<'_> {
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
             BY_TYPE => self.bind_by_type(call, scope)?,
+            TRIED_DIVISION => self.bind_tried_division(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 let is_list =
@@ -226,7 +227,7 @@ impl Binder<'_> {
         {
             let (target, is_try) = (scope.type_of(reference)?, name != "cast_to_type");
             let value =
-                scope.unquote_json(value.clone(), SqlType { arrow: &target, logical: None })?;
+                scope.convert_json(value.clone(), SqlType { arrow: &target, logical: None })?;
             return Ok(explicit_cast(value, target, is_try, scope.schema())?);
         }
         // The meaning of these names depends on their arguments.
@@ -238,7 +239,7 @@ impl Binder<'_> {
             (UUID | TRY_UUID, [value]) => {
                 let uuid =
                     SqlType { arrow: &DataType::Utf8View, logical: Some(&LogicalType::Uuid) };
-                args = vec![scope.unquote_json(value.clone(), uuid)?];
+                args = vec![scope.convert_json(value.clone(), uuid)?];
             }
             ("octet_length", [blob]) if is_a(blob, DataType::is_binary) => {
                 return self.call_builtin("swath_blob_length", args);

@@ -15,7 +15,6 @@ use serde_json::Value;
 use super::call::positional_arguments;
 use super::searched_case;
 use crate::common::error::{Error, ErrorCode};
-use crate::common::nested_types::list_item;
 use crate::common::units::HIDDEN;
 use crate::functions::json::arguments::wrong_arguments;
 use crate::functions::json::documents::JSON_ARRAY;
@@ -80,23 +79,12 @@ impl Binder<'_> {
         target: &ast::DataType,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let Some(mask) = json_leaf_mask(target).filter(|mask| !mask.is_boolean()) else {
-            return Ok(value);
-        };
-        let text = match scope.type_of(&value) {
-            Ok(value_type) if value_type.is_string() => value,
-            // A cast would print the items of a `JSON[]` as SQL does.
-            Ok(value_type)
-                if mask[0].is_boolean()
-                    && list_item(&value_type).is_some_and(|item| {
-                        item.data_type().is_nested() || item.data_type().is_temporal()
-                    }) =>
-            {
-                self.convert_to_json(value, scope)?
+        match json_leaf_mask(target).filter(|mask| !mask.is_boolean()) {
+            Some(mask) if scope.type_of(&value).is_ok_and(|given| given.is_string()) => {
+                self.call_builtin(QUOTE_LEAVES, vec![value, lit(mask.to_string())])
             }
-            _ => return Ok(value),
-        };
-        self.call_builtin(QUOTE_LEAVES, vec![text, lit(mask.to_string())])
+            _ => Ok(value),
+        }
     }
 
     /// Converts the structs, lists and maps that a JSON function looks into. The function could do

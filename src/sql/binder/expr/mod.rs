@@ -37,7 +37,7 @@ use crate::common::traverse::Traverse;
 use crate::functions::cast::common_type::Context;
 use crate::functions::cast::from_string::bytea_call;
 use crate::sql::types::explicit_casts::explicit_cast;
-use crate::sql::types::json_unquoting::SqlType;
+use crate::sql::types::json_conversion::SqlType;
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
 use crate::sql::types::string_literals::far_timestamp_type;
@@ -214,7 +214,7 @@ impl Binder<'_> {
         let target = far_timestamp_type(&value, &target).filter(|_| is_instant).unwrap_or(target);
         let logical = LogicalType::from_sql(sql_type);
         let value =
-            scope.unquote_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;
+            scope.convert_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;
         let is_try = matches!(kind, ast::CastKind::TryCast | ast::CastKind::SafeCast);
         let target = with_dimensions(&value, target, scope.schema());
         if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {

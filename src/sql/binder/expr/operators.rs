@@ -2,13 +2,16 @@
 
 use chrono::NaiveDate;
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::logical_expr::planner::{PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
 
+use super::call::positional_arguments;
 use super::enums::comparable;
 use super::unsupported_syntax;
 use crate::common::error::Error;
+use crate::common::traverse::Traverse;
 use crate::functions::cast::common_type::Context;
 use crate::functions::cast::table::TypeClass;
 use crate::functions::errors::wrong_argument_type;
@@ -105,6 +108,26 @@ impl Binder<'_> {
             true => self.unify([left, right], Context::Arguments, &format!("`{op}`"), scope),
             false => Ok(()),
         }
+    }
+
+    /// Binds [`crate::sql::desugar::TRIED_DIVISION`].
+    pub(super) fn bind_tried_division(
+        &mut self,
+        call: &ast::Function,
+        scope: &Scope<'_>,
+    ) -> Result<Expr> {
+        let [division] = positional_arguments(call)?[..] else {
+            return Err(unsupported_syntax(call));
+        };
+        let division = self.bind_expr(division, scope)?;
+        let result_type = scope.type_of(&division)?;
+        Ok(match division {
+            Expr::BinaryExpr(mut both) if result_type.is_floating() => {
+                *both.right = remove_outermost_nullif(std::mem::take(&mut *both.right))?;
+                Expr::BinaryExpr(both)
+            }
+            other => other,
+        })
     }
 
     pub(super) fn bind_unary(
@@ -213,6 +236,19 @@ impl Binder<'_> {
             other => return Err(unsupported_syntax(other)),
         })
     }
+}
+
+/// Replaces the `nullif` below the implicit casts of a divisor by its first argument.
+fn remove_outermost_nullif(divisor: Expr) -> Result<Expr> {
+    let removed = divisor.transform_down(|part| {
+        Ok(match part {
+            Expr::ScalarFunction(mut call) if call.name() == "nullif" => {
+                Transformed::new(call.args.swap_remove(0), true, TreeNodeRecursion::Stop)
+            }
+            other => Transformed::no(other),
+        })
+    });
+    Ok(removed?.data)
 }
 
 /// A chain of operations can have this type only if its last operand is unsigned.

@@ -1,17 +1,17 @@
 //! `TRY(expr)`: NULL for the rows where the expression fails.
 //!
-//! Casts to scalar types, `%`, `//` and `strptime` have variants that do not fail, which are faster
-//! than catching errors. Any other expression is evaluated in a lambda whose errors are caught.
+//! Casts to scalar types and `strptime` have variants that do not fail, and a zero divisor can be
+//! replaced by NULL, which is faster than catching errors. Any other error is caught in a lambda.
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr, Value};
 
 use crate::functions::list::higher_order;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{is_called, is_subquery, text_in, unparenthesized};
 use crate::sql::ast::visit::{has_outside_subqueries, visit_expressions_mut};
-use crate::sql::desugar::Functions;
+use crate::sql::desugar::{Functions, TRIED_DIVISION};
 
 /// Rewrites `TRY(expr)`, with the variants that do not fail where they exist.
 pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
@@ -38,20 +38,25 @@ pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr>
                 right,
                 ..
             } => {
+                // The smallest integer overflows when it is divided by -1.
+                may_fail |= !is_positive_integer(right);
                 **right = build::call("nullif", [right.as_ref().clone(), build::number(0)]);
+                *part = build::call(TRIED_DIVISION, [std::mem::replace(part, build::null())]);
             }
             Expr::Function(function) if is_called(function, "strptime") => {
                 function.name = build::object_name("try_strptime");
             }
-            // `/` never fails: division by zero gives infinity.
             Expr::Identifier(_)
             | Expr::CompoundIdentifier(_)
             | Expr::Value(_)
-            | Expr::Nested(_)
-            | Expr::BinaryOp { op: BinaryOperator::Divide, .. } => {}
+            | Expr::Nested(_) => {}
             Expr::UnaryOp { .. }
             | Expr::BinaryOp {
-                op: BinaryOperator::Plus | BinaryOperator::Minus | BinaryOperator::Multiply,
+                op:
+                    BinaryOperator::Plus
+                    | BinaryOperator::Minus
+                    | BinaryOperator::Multiply
+                    | BinaryOperator::Divide,
                 ..
             } => may_fail = true,
             // Any other expression may turn a NULL into a value.
@@ -81,6 +86,12 @@ fn catch_errors(mut expr: Expr) -> Expr {
         ControlFlow::<()>::Continue(())
     });
     build::call(higher_order::CAUGHT, [build::lambda(higher_order::GIVEN, build::nested(expr))])
+}
+
+fn is_positive_integer(expr: &Expr) -> bool {
+    let Expr::Value(literal) = unparenthesized(expr) else { return false };
+    let Value::Number(digits, _) = &literal.value else { return false };
+    digits.parse::<i64>().is_ok_and(|number| number > 0)
 }
 
 fn is_nested(sql_type: &DataType) -> bool {

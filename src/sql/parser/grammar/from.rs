@@ -12,6 +12,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::query::{is_query_in_parens, parse_subquery};
 use super::{call, join, nest, pivot, sample, types};
 use crate::sql::ast::build;
+use crate::sql::ast::visit::alias_mut;
 use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
 use crate::sql::parser::location_parameters::marked;
 use crate::sql::parser::names::ends_table_list;
@@ -214,16 +215,7 @@ pub(super) fn parse_alias_columns(parser: &mut Parser<'_>) -> Parse<Vec<TableAli
 }
 
 fn set_alias(parser: &Parser<'_>, table: &mut TableFactor, new: Option<TableAlias>) -> Parse<()> {
-    let (TableFactor::Derived { alias, .. }
-    | TableFactor::Function { alias, .. }
-    | TableFactor::NestedJoin { alias, .. }
-    | TableFactor::Pivot { alias, .. }
-    | TableFactor::Table { alias, .. }
-    | TableFactor::UNNEST { alias, .. }
-    | TableFactor::Unpivot { alias, .. }) = table
-    else {
-        return Ok(());
-    };
+    let Some(alias) = alias_mut(table) else { return Ok(()) };
     if new.is_some() && alias.is_some() {
         return parser.expected_ref("only one alias for a table", parser.get_current_token());
     }

@@ -38,7 +38,7 @@ impl StoredFile {
         let mut parts = self.name.rsplit('/');
         let name = parts.next().unwrap_or_default();
         (name.ends_with(".parquet") || name.starts_with("deletion_vector_"))
-            && parts.all(|directory| directory.contains('=') || directory == CHANGE_DIRECTORY)
+            && parts.all(is_data_directory)
     }
 }
 
@@ -51,8 +51,15 @@ pub(super) fn identify(url: &Url) -> Result<PathBuf> {
     })
 }
 
-fn is_hidden(name: &str) -> bool {
-    name.starts_with(['_', '.']) && !name.contains('=') && name != CHANGE_DIRECTORY
+fn is_data_directory(name: &str) -> bool {
+    name.contains('=') || name == CHANGE_DIRECTORY
+}
+
+/// `path` is relative to the table, and ends with `/` if it is a directory.
+fn is_hidden(path: &str) -> bool {
+    path.split_inclusive('/').any(|part| {
+        part.starts_with(['_', '.']) && !part.strip_suffix('/').is_some_and(is_data_directory)
+    })
 }
 
 impl DeltaTable {
@@ -85,11 +92,14 @@ impl DeltaTable {
         while let Some(prefix) = pending.pop() {
             for entry in if_found(fs::read_dir(root.join(&prefix)))?.into_iter().flatten() {
                 let entry = entry?;
-                let name = entry.file_name().into_string().ok().filter(|name| !is_hidden(name));
+                let name = entry.file_name().into_string().ok();
                 let Some((name, metadata)) = name.zip(if_found(entry.metadata())?) else {
                     continue;
                 };
-                let name = format!("{prefix}{name}");
+                let name = format!("{prefix}{name}{}", if metadata.is_dir() { "/" } else { "" });
+                if is_hidden(&name) {
+                    continue;
+                }
                 if metadata.is_file() {
                     let since = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
                     let modified_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
@@ -97,7 +107,7 @@ impl DeltaTable {
                 } else if metadata.is_dir()
                     && TableFormat::from_root(&entry.path(), sandbox).is_none()
                 {
-                    pending.push(format!("{name}/"));
+                    pending.push(name);
                 }
             }
         }
@@ -114,7 +124,7 @@ impl DeltaTable {
         let table_objects = named.filter(|(name, object)| {
             // An empty object may represent a directory.
             object.len_bytes() > 0
-                && !name.split('/').any(is_hidden)
+                && !is_hidden(name)
                 && !name.match_indices('/').any(|(at, _)| tables.contains(&name[..=at]))
         });
         let files = table_objects.map(|(name, object)| StoredFile {

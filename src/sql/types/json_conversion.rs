@@ -1,5 +1,6 @@
-//! Where a conversion reads a JSON string without its quotes, and JSON null as NULL. Casts,
-//! assignments and comparisons share this rule.
+//! What a conversion does where only one of its types has JSON. A JSON string loses its quotes and
+//! JSON null becomes NULL; casts, assignments and comparisons share this rule. In a cast or an
+//! assignment to JSON, a nested or temporal value is written as JSON.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result};
@@ -9,6 +10,7 @@ use super::logical::{KEY, LogicalType, VALUE};
 use crate::common::nested_types::element_of;
 use crate::functions::cast::nested::match_fields;
 use crate::functions::cast::table::TypeClass;
+use crate::functions::json::encode::{Encoding, Step};
 use crate::functions::json::unquote;
 
 /// A type as SQL sees it.
@@ -60,22 +62,27 @@ impl<'a> SqlType<'a> {
 }
 
 /// Prepares a value of the logical type `source` for a conversion to `target`, at any depth.
-pub(crate) fn unquote_json(
+pub(crate) fn convert_json(
     value: Expr,
     source: Option<&LogicalType>,
     target: SqlType<'_>,
     schema: &DFSchema,
 ) -> Result<Expr> {
-    if !source.is_some_and(LogicalType::has_json) {
+    if ![source, target.logical].into_iter().flatten().any(LogicalType::has_json) {
         return Ok(value);
     }
-    let arrow = value.get_type(schema)?;
+    let mut arrow = value.get_type(schema)?;
     let source = SqlType { arrow: &arrow, logical: source };
-    Ok(unquote_for(&value, source, target).unwrap_or(value))
+    let encodings = find_encodings(source, target);
+    let mut value = unquote_for(&value, source, target).unwrap_or(value);
+    for encoding in encodings {
+        (value, arrow) = encoding.call(value, &arrow)?;
+    }
+    Ok(value)
 }
 
-/// [`unquote_json`] for a value of the type `source`, or a list of such values. `None` if nothing
-/// loses its quotes.
+/// Unquotes the JSON in a value of the type `source`, or in a list of such values. `None` if
+/// nothing loses its quotes.
 pub(crate) fn unquote_for(value: &Expr, source: SqlType<'_>, target: SqlType<'_>) -> Option<Expr> {
     let paths = Some(find_paths(source, target)).filter(|paths| !paths.is_empty())?;
     Some(paths.iter().fold(value.clone(), |value, path| unquote::call(value, path)))
@@ -90,8 +97,46 @@ fn find_paths<'a>(source: SqlType<'a>, target: SqlType<'_>) -> Vec<Vec<&'a str>>
         return find_paths(from, to);
     }
     let (from, to) = (source.fields(), target.fields());
-    // The position of each field of the source, with that of the field that it becomes.
-    let pairs: Vec<(usize, usize)> = match (source.arrow, target.arrow) {
+    let mut paths = Vec::new();
+    for (source_idx, target_idx) in pair_fields(source.arrow, target.arrow) {
+        let (name, field) = from[source_idx];
+        for path in find_paths(field, to[target_idx].1) {
+            paths.push([vec![name], path].concat());
+        }
+    }
+    paths
+}
+
+/// The values that become JSON, and that a cast to a string would not write as such.
+fn find_encodings(source: SqlType<'_>, target: SqlType<'_>) -> Vec<Encoding> {
+    if target.logical == Some(&LogicalType::Json) {
+        let paths = source.logical.map(LogicalType::json_paths).unwrap_or_default();
+        let embedded = paths.iter().map(|path| path.iter().map(ToString::to_string).collect());
+        let encoding = Encoding { steps: Vec::new(), embedded: embedded.collect() };
+        let class = TypeClass::from_type(source.arrow);
+        let is_encoded = class.is_some_and(|class| class.is_nested() || class.is_temporal());
+        return Vec::from_iter(is_encoded.then_some(encoding));
+    }
+    let within = |steps: &[Step], from, to| {
+        let mut encodings = find_encodings(from, to);
+        encodings.iter_mut().for_each(|it| it.steps = [steps, &it.steps].concat());
+        encodings
+    };
+    if let (Some(from), Some(to)) = (source.item(), target.item()) {
+        return within(&[Step::Items], from, to);
+    }
+    let (from, to) = (source.fields(), target.fields());
+    let is_map = matches!(source.arrow, DataType::Map(..));
+    let field = |(source_idx, target_idx): (usize, usize)| {
+        let steps = [Step::Items, Step::Field(source_idx)];
+        within(&steps[usize::from(!is_map)..], from[source_idx].1, to[target_idx].1)
+    };
+    pair_fields(source.arrow, target.arrow).into_iter().flat_map(field).collect()
+}
+
+/// The position of each field of the source, with that of the field that it becomes.
+fn pair_fields(source: &DataType, target: &DataType) -> Vec<(usize, usize)> {
+    match (source, target) {
         (DataType::Struct(from), DataType::Struct(to)) => {
             let sources = match_fields(from, to).unwrap_or_default().into_iter().enumerate();
             sources.filter_map(|(to, from)| Some((from?, to))).collect()
@@ -99,13 +144,5 @@ fn find_paths<'a>(source: SqlType<'a>, target: SqlType<'_>) -> Vec<Vec<&'a str>>
         (DataType::Struct(from), DataType::Map(..)) => (0..from.len()).map(|at| (at, 1)).collect(),
         (DataType::Map(..), DataType::Map(..)) => vec![(0, 0), (1, 1)],
         _ => Vec::new(),
-    };
-    let mut paths = Vec::new();
-    for (source_idx, target_idx) in pairs {
-        let (name, field) = from[source_idx];
-        for path in find_paths(field, to[target_idx].1) {
-            paths.push([vec![name], path].concat());
-        }
     }
-    paths
 }
