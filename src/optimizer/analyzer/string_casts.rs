@@ -63,9 +63,14 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
         return if source.is_some() { parse(expr) } else { Ok(Transformed::no(expr)) };
     }
     let value = std::mem::take(inner);
+    // A literal beyond the range of REAL is left to Arrow, and so compares as infinity.
+    let is_parsed_literal = source.is_some()
+        && value.as_literal().is_some_and(|text| {
+            !target.is_floating() || from_string::cast_constant(text, target).is_some()
+        });
     Ok(Transformed::yes(match source {
         // The binder has chosen a type that holds the literal.
-        Some(_) if value.as_literal().is_some() => parse(cast(value, target.clone()))?.data,
+        Some(_) if is_parsed_literal => parse(cast(value, target.clone()))?.data,
         // Arrow's casts to these types round no string to fewer places.
         Some(_) if !target.is_integer() && !target.is_floating() => {
             from_string::exact_call(value, target)?

@@ -3,7 +3,7 @@
 use datafusion::arrow::datatypes::{DataType, Field, Fields, TimeUnit};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, when};
+use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast, when};
 use datafusion::prelude::SessionConfig;
 
 use super::json_conversion::{SqlType, convert_json};
@@ -116,7 +116,7 @@ impl TargetColumn {
         let text = cast(value.clone(), DataType::Utf8);
         let mut is_same = match given.is_numeric() {
             true => converted.clone().eq(value),
-            false => equals_as(converted.clone(), value, &compared_type(&given, wanted)),
+            false => survives_cast(value, wanted.clone(), compared_type(&given, wanted)),
         };
         if self.is_in_path && wanted.is_integer() {
             // The month 01 is the month 1.
@@ -135,8 +135,8 @@ impl TargetColumn {
             return Ok(converted);
         };
         let compared = replace_changed_elements(given, wanted, compared_type);
-        let narrowed = cast(value.clone(), narrow);
-        let is_same = equals_as(narrowed, value.clone(), compared.as_ref().unwrap_or(given));
+        let is_same =
+            survives_cast(value.clone(), narrow, compared.unwrap_or_else(|| given.clone()));
         self.fail_unless(is_same, cast(value, DataType::Utf8), converted, None)
     }
 
@@ -172,7 +172,7 @@ impl TargetColumn {
         } else if may_change(&given, wanted) || given.is_string() && wanted.is_integer() {
             let (text, compared) =
                 (cast(value.clone(), DataType::Utf8), compared_type(&given, wanted));
-            let is_same = equals_as(converted.clone(), value, &compared);
+            let is_same = survives_cast(value, wanted.clone(), compared.clone());
             converted =
                 self.fail_unless(is_same, text, converted, Some(wider_type_name(&compared)))?;
         }
@@ -199,8 +199,11 @@ fn compared_type(from: &DataType, to: &DataType) -> DataType {
     }
 }
 
-fn equals_as(converted: Expr, value: Expr, compared: &DataType) -> Expr {
-    cast(converted, compared.clone()).eq(cast(value, compared.clone()))
+/// Whether a value, as `compared`, is the same after a cast to `narrow`. A date in a notation that
+/// is not one of a timestamp has no time to lose.
+fn survives_cast(value: Expr, narrow: DataType, compared: DataType) -> Expr {
+    let original = try_cast(value, compared.clone());
+    cast(cast(original.clone(), narrow), compared).eq(original).is_not_false()
 }
 
 /// The nested type `given`, with another type for each element that a cast to `wanted` may change.

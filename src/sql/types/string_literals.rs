@@ -27,9 +27,6 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Op
     Some(match other {
         _ if is_label => return None,
         _ if other.is_integer() || other.is_decimal() => exact_type(text, other),
-        DataType::Float32 if parse(other).is_none() && parse(&DataType::Float64).is_some() => {
-            DataType::Float64
-        }
         // A comparison with a DATE ignores the time, as in DuckDB and PostgreSQL.
         DataType::Date32 | DataType::Date64
             if context != Context::Comparison
