@@ -23,6 +23,15 @@ pub(crate) fn element_of(data_type: &DataType) -> Option<&DataType> {
     list_item(data_type).map(|item| item.data_type())
 }
 
+/// The fields of a struct, or the key and the value of a map.
+pub(crate) fn fields_of(data_type: &DataType) -> &[FieldRef] {
+    match data_type {
+        DataType::Struct(fields) => fields,
+        DataType::Map(entry, _) => fields_of(entry.data_type()),
+        _ => &[],
+    }
+}
+
 /// Whether a type matches, or any scalar type in its lists, maps, structs and dictionaries.
 pub(crate) fn contains_type(data_type: &DataType, matches: fn(&DataType) -> bool) -> bool {
     match data_type {

@@ -6,8 +6,7 @@
 use datafusion::arrow::compute::can_cast_types;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
-use crate::common::nested_types::list_item;
-use crate::values::nested::entry_types;
+use crate::common::nested_types::{fields_of, list_item};
 
 /// Where a cast may happen. Each level includes the contexts of the following ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -153,14 +152,11 @@ pub(crate) fn element_pairs<'a>(
     source: &'a DataType,
     target: &'a DataType,
 ) -> Vec<(&'a DataType, &'a DataType)> {
-    let fields = match source {
-        DataType::Map(entry, _) => entry.data_type(),
-        other => other,
-    };
-    match fields {
-        DataType::Struct(fields) if list_item(target).is_none() => {
-            let targets = field_targets(source, target).into_iter();
-            targets.map(|(at, target)| (fields[at].data_type(), target)).collect()
+    match source {
+        DataType::Struct(_) | DataType::Map(..) if list_item(target).is_none() => {
+            let (from, to) = (fields_of(source), fields_of(target));
+            let pairs = field_pairs(source, target).into_iter();
+            pairs.map(|(at, to_at)| (from[at].data_type(), to[to_at].data_type())).collect()
         }
         _ if source.is_string() => Vec::new(),
         _ => {
@@ -170,24 +166,16 @@ pub(crate) fn element_pairs<'a>(
     }
 }
 
-/// The fields of a struct that a cast converts, or the key and the value of a map: the position of
-/// each, and the type that it gets.
-pub(crate) fn field_targets<'a>(
-    source: &DataType,
-    target: &'a DataType,
-) -> Vec<(usize, &'a DataType)> {
+/// The position in [`fields_of`] the source of each field that a cast converts, with that of the
+/// field that it becomes.
+pub(crate) fn field_pairs(source: &DataType, target: &DataType) -> Vec<(usize, usize)> {
     match (source, target) {
         (DataType::Struct(from), DataType::Struct(to)) => {
-            let positions = super::nested::match_fields(from, to).unwrap_or_default();
-            let pairs = positions.into_iter().zip(to.iter());
-            pairs.filter_map(|(at, to)| Some((at?, to.data_type()))).collect()
+            let sources = super::nested::match_fields(from, to).unwrap_or_default();
+            sources.into_iter().enumerate().filter_map(|(to, from)| Some((from?, to))).collect()
         }
-        (DataType::Struct(fields), _) if let Ok((_, value)) = entry_types(target) => {
-            (0..fields.len()).map(|at| (at, value)).collect()
-        }
-        (DataType::Map(..), _) if let Ok((key, value)) = entry_types(target) => {
-            vec![(0, key), (1, value)]
-        }
+        (DataType::Struct(from), DataType::Map(..)) => (0..from.len()).map(|at| (at, 1)).collect(),
+        (DataType::Map(..), DataType::Map(..)) => vec![(0, 0), (1, 1)],
         _ => Vec::new(),
     }
 }

@@ -227,8 +227,8 @@ fn check_partial_times(args: &[ColumnarValue]) -> Result<()> {
         return Ok(());
     }
     let strings = as_string_arrays(args)?;
-    let (texts, formats) = (strings[0].as_string_view(), &strings[1..]);
-    let lossy_format = texts.iter().enumerate().find_map(|(row, text)| {
+    let (values, formats) = (strings[0].as_string_view(), &strings[1..]);
+    let lossy_format = values.iter().enumerate().find_map(|(row, text)| {
         let formats = formats.iter().filter(|formats| formats.is_valid(row));
         let (format, parsed) = formats
             .map(|formats| formats.as_string_view().value(row))

@@ -1,6 +1,6 @@
 //! Assignments: a value is stored in a column of a given type.
 
-use datafusion::arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast, when};
@@ -11,10 +11,10 @@ use super::logical::LogicalType;
 use super::postgres_literals::read_bytea;
 use super::propagation::ColumnTypes;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::nested_types::{contains_type, element_of, list_item};
+use crate::common::nested_types::{contains_type, element_of, fields_of, list_item};
 use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::common::units::format_counted;
-use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, field_targets};
+use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, field_pairs};
 use crate::functions::cast::{from_string, lossless};
 
 /// A column of a table, as the target of an INSERT.
@@ -218,20 +218,18 @@ fn replace_changed_elements(
         true => Some(replace(from, to)),
         false => replace_changed_elements(from, to, replace),
     };
-    let with_fields = |fields: &Fields| {
-        let mut changed = fields.to_vec();
-        for (at, target) in field_targets(given, wanted) {
-            if let Some(data_type) = element(fields[at].data_type(), target) {
-                changed[at] = fields[at].as_ref().clone().with_data_type(data_type).into();
-            }
+    let (fields, targets) = (fields_of(given), fields_of(wanted));
+    let mut changed = fields.to_vec();
+    for (at, target_at) in field_pairs(given, wanted) {
+        if let Some(data_type) = element(fields[at].data_type(), targets[target_at].data_type()) {
+            changed[at] = fields[at].as_ref().clone().with_data_type(data_type).into();
         }
-        (changed[..] != fields[..]).then(|| DataType::Struct(changed.into()))
-    };
+    }
+    let changed = (changed != fields).then(|| DataType::Struct(changed.into()));
     match given {
-        DataType::Struct(fields) => with_fields(fields),
-        DataType::Map(entry, _) if let DataType::Struct(fields) = entry.data_type() => {
-            let entry = entry.as_ref().clone().with_data_type(with_fields(fields)?);
-            Some(DataType::Map(entry.into(), false))
+        DataType::Struct(_) => changed,
+        DataType::Map(entry, _) => {
+            Some(DataType::Map(entry.as_ref().clone().with_data_type(changed?).into(), false))
         }
         _ => Some(DataType::new_list(element(element_of(given)?, element_of(wanted)?)?, true)),
     }

@@ -8,8 +8,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable};
 
 use super::logical::{KEY, LogicalType, VALUE};
 use crate::common::nested_types::element_of;
-use crate::functions::cast::nested::match_fields;
-use crate::functions::cast::table::TypeClass;
+use crate::functions::cast::table::{TypeClass, field_pairs};
 use crate::functions::json::encode::{Encoding, Step};
 use crate::functions::json::unquote;
 
@@ -98,7 +97,7 @@ fn find_paths<'a>(source: SqlType<'a>, target: SqlType<'_>) -> Vec<Vec<&'a str>>
     }
     let (from, to) = (source.fields(), target.fields());
     let mut paths = Vec::new();
-    for (source_idx, target_idx) in pair_fields(source.arrow, target.arrow) {
+    for (source_idx, target_idx) in field_pairs(source.arrow, target.arrow) {
         let (name, field) = from[source_idx];
         for path in find_paths(field, to[target_idx].1) {
             paths.push([vec![name], path].concat());
@@ -131,18 +130,5 @@ fn find_encodings(source: SqlType<'_>, target: SqlType<'_>) -> Vec<Encoding> {
         let steps = [Step::Items, Step::Field(source_idx)];
         within(&steps[usize::from(!is_map)..], from[source_idx].1, to[target_idx].1)
     };
-    pair_fields(source.arrow, target.arrow).into_iter().flat_map(field).collect()
-}
-
-/// The position of each field of the source, with that of the field that it becomes.
-fn pair_fields(source: &DataType, target: &DataType) -> Vec<(usize, usize)> {
-    match (source, target) {
-        (DataType::Struct(from), DataType::Struct(to)) => {
-            let sources = match_fields(from, to).unwrap_or_default().into_iter().enumerate();
-            sources.filter_map(|(to, from)| Some((from?, to))).collect()
-        }
-        (DataType::Struct(from), DataType::Map(..)) => (0..from.len()).map(|at| (at, 1)).collect(),
-        (DataType::Map(..), DataType::Map(..)) => vec![(0, 0), (1, 1)],
-        _ => Vec::new(),
-    }
+    field_pairs(source.arrow, target.arrow).into_iter().flat_map(field).collect()
 }
