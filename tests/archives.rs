@@ -265,3 +265,14 @@ fn a_bzip2_block_may_be_longer_than_the_sample() {
         assert_eq!(sum(&engine, &path).expect(name), "60000");
     }
 }
+
+#[test]
+fn an_empty_bzip2_file_adds_no_column() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let empty = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
+    fs::write(dir.path().join("b.csv.bz2"), empty.finish().expect("finished")).expect("written");
+    fs::write(dir.path().join("a.csv"), "n\n5\n").expect("written");
+    let engine = Engine::builder().build().expect("an engine");
+    let answer = engine.query(&format!("FROM '{}'", dir.path().display())).expect("read");
+    assert_eq!(answer.schema().fields().len(), 1);
+}
