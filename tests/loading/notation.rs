@@ -93,6 +93,29 @@ fn the_hint_widens_a_column_that_is_too_narrow() {
 }
 
 #[test]
+fn the_hint_widens_only_the_elements_that_are_too_narrow() {
+    let load = "COPY INTO '@/lake' FROM '@/b.parquet'";
+    for (sql_type, value, wider) in [
+        ("INT[]", "[1.5::REAL]", "DOUBLE[]"),
+        ("DATE[]", "['2024-01-02 10:00:00']", "TIMESTAMP[]"),
+        ("MAP(VARCHAR, INT)", "{'a': 1.5::DOUBLE, 'b': 2}", "MAP(VARCHAR, DOUBLE)"),
+        (
+            "STRUCT(b BIGINT, a INT, u UUID)",
+            "{'a': 1.5::DOUBLE, 'b': 2::INT}",
+            r#"STRUCT("b" BIGINT, "a" DOUBLE, "u" UUID)"#,
+        ),
+    ] {
+        let steps = [
+            Run(format!("COPY (SELECT 2 AS id, {value} AS x) TO '@/b.parquet'").leak()),
+            Fails(load, format!("ALTER COLUMN x TYPE {}\"", wider.escape_debug()).leak()),
+            Run(format!("ALTER TABLE '@/lake' ALTER COLUMN x TYPE {wider}").leak()),
+            Gives(load, "1"),
+        ];
+        check_kind("memory", &format!("id BIGINT, x {sql_type}"), &steps);
+    }
+}
+
+#[test]
 fn a_column_is_widened_however_the_value_reaches_it() {
     let first = Write("raw/a.csv", "id,x\n1,10\n");
     let renamed =

@@ -3,15 +3,31 @@
 
 use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::datatypes::DataType;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{Expr, ScalarUDF, lit};
 
 use crate::common::error::{Detail, Error};
 
 pub(crate) const NAME: &str = "swath_unchanged";
 
-/// Its arguments are whether the value is unchanged, the value as a string, the name of its column,
-/// and a type that would hold it: empty for an inferred type, NULL for a nested value in a load. It
-/// returns the first, and fails if that is false.
+/// What the error suggests for storing the value unchanged.
+pub(crate) enum Hint {
+    /// `COPY ... (APPEND)`, which widens an inferred type.
+    Append,
+    /// Changing the column to the type of this name.
+    WiderType(String),
+}
+
+/// Returns `is_same`, and fails where that is false. `text` is the value as a string.
+pub(crate) fn call(is_same: Expr, text: Expr, column: &str, hint: Hint) -> Expr {
+    let wider = match hint {
+        Hint::Append => None,
+        Hint::WiderType(name) => Some(name),
+    };
+    function().call(vec![is_same, text, lit(column), lit(ScalarValue::Utf8(wider))])
+}
+
+/// The function behind [`call`].
 pub(crate) fn function() -> ScalarUDF {
     let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8, DataType::Utf8];
     crate::functions::array_udf(NAME, arguments, DataType::Boolean, |arrays| {
@@ -24,13 +40,12 @@ pub(crate) fn function() -> ScalarUDF {
             "cannot convert {text} to the current type of column `{column}` without changing it"
         ))
         .with_detail(Detail::InvalidValue(text.trim().into()));
-        Err(match wider {
-            _ if arrays[3].is_null(row) => error.hint("if that is intended, add a cast"),
-            "" => error.hint(
+        Err(match arrays[3].is_null(row) {
+            true => error.hint(
                 "if that is intended, add a cast; to write it unchanged and widen the column, use \
                  COPY ... (APPEND)",
             ),
-            _ => error
+            false => error
                 .with_detail(Detail::WiderType(column.into(), wider.into()))
                 .hint("if that is intended, add a cast"),
         }

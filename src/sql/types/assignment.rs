@@ -1,7 +1,7 @@
 //! Assignments: a value is stored in a column of a given type.
 
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
-use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::common::DFSchema;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast, when};
 use datafusion::prelude::SessionConfig;
@@ -14,8 +14,10 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::{contains_type, element_of, fields_of, list_item};
 use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::common::units::format_counted;
+use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::from_string;
+use crate::functions::cast::lossless::{self, Hint};
 use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, field_pairs};
-use crate::functions::cast::{from_string, lossless};
 
 /// A column of a table, as the target of an INSERT.
 #[derive(Debug, Clone)]
@@ -122,7 +124,7 @@ impl TargetColumn {
             // The month 01 is the month 1.
             is_same = is_same.or(text.clone().like(lit("0_")));
         }
-        self.fail_unless(is_same, text, converted, None)
+        self.fail_unless(is_same, text, converted, Hint::Append)
     }
 
     /// Fails for a nested value whose conversion changes an element.
@@ -137,20 +139,19 @@ impl TargetColumn {
         let compared = replace_changed_elements(given, wanted, compared_type);
         let is_same =
             survives_cast(value.clone(), narrow, compared.unwrap_or_else(|| given.clone()));
-        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, None)
+        let hint = match self.is_inferred {
+            true => Hint::Append,
+            false => Hint::WiderType(LogicalType::column_type_name(
+                self.logical_type.as_ref(),
+                &widen_elements(given, wanted),
+            )),
+        };
+        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, hint)
     }
 
-    /// The converted value, with the check of [`lossless::function`].
-    fn fail_unless(
-        &self,
-        is_same: Expr,
-        text: Expr,
-        converted: Expr,
-        wider: Option<String>,
-    ) -> Result<Expr> {
-        let wider = if self.is_inferred && wider.is_none() { Some(String::new()) } else { wider };
-        let arguments = vec![is_same, text, lit(self.field.name()), lit(ScalarValue::Utf8(wider))];
-        Ok(when(lossless::function().call(arguments), converted).end()?)
+    /// The converted value, with the check of [`lossless::call`].
+    fn fail_unless(&self, is_same: Expr, text: Expr, converted: Expr, hint: Hint) -> Result<Expr> {
+        Ok(when(lossless::call(is_same, text, self.field.name(), hint), converted).end()?)
     }
 
     /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a
@@ -172,9 +173,9 @@ impl TargetColumn {
         } else if may_change(&given, wanted) || given.is_string() && wanted.is_integer() {
             let (text, compared) =
                 (cast(value.clone(), DataType::Utf8), compared_type(&given, wanted));
-            let is_same = survives_cast(value, wanted.clone(), compared.clone());
-            converted =
-                self.fail_unless(is_same, text, converted, Some(wider_type_name(&compared)))?;
+            let hint = Hint::WiderType(wider_type_name(&compared));
+            let is_same = survives_cast(value, wanted.clone(), compared);
+            converted = self.fail_unless(is_same, text, converted, hint)?;
         }
         self.finish(converted, state)
     }
@@ -189,6 +190,11 @@ fn may_change(from: &DataType, to: &DataType) -> bool {
             DataType::Timestamp(..) => matches!(from, DataType::Timestamp(..)),
             _ => from.is_numeric() && (to.is_numeric() || *to == DataType::Boolean),
         }
+}
+
+/// Vectors are kept as REAL to save space, whatever type their files have.
+fn is_checked_element(from: &DataType, to: &DataType) -> bool {
+    may_change(from, to) && !to.is_floating()
 }
 
 /// The type in which a value is compared with the result of its cast.
@@ -213,8 +219,7 @@ fn replace_changed_elements(
     wanted: &DataType,
     replace: fn(&DataType, &DataType) -> DataType,
 ) -> Option<DataType> {
-    // Vectors are kept as REAL to save space, whatever type their files have.
-    let element = |from: &DataType, to: &DataType| match may_change(from, to) && !to.is_floating() {
+    let element = |from: &DataType, to: &DataType| match is_checked_element(from, to) {
         true => Some(replace(from, to)),
         false => replace_changed_elements(from, to, replace),
     };
@@ -232,6 +237,30 @@ fn replace_changed_elements(
             Some(DataType::Map(entry.as_ref().clone().with_data_type(changed?).into(), false))
         }
         _ => Some(DataType::new_list(element(element_of(given)?, element_of(wanted)?)?, true)),
+    }
+}
+
+/// The nested type `wanted`, with elements that also hold those of `given`. It keeps all fields and
+/// narrows none, because the rows of the table are converted to it.
+fn widen_elements(given: &DataType, wanted: &DataType) -> DataType {
+    if is_checked_element(given, wanted) {
+        let compared = compared_type(given, wanted);
+        let common = common_type(&compared, wanted, Context::Arguments).unwrap_or(compared);
+        return if common.is_floating() { DataType::Float64 } else { common };
+    }
+    let mut fields = fields_of(wanted).to_vec();
+    for (source_at, at) in field_pairs(given, wanted) {
+        let wider = widen_elements(fields_of(given)[source_at].data_type(), fields[at].data_type());
+        fields[at] = fields[at].as_ref().clone().with_data_type(wider).into();
+    }
+    let fields = DataType::Struct(fields.into());
+    match (wanted, element_of(given).zip(element_of(wanted))) {
+        (DataType::Struct(_), _) => fields,
+        (DataType::Map(entry, _), _) => {
+            DataType::Map(entry.as_ref().clone().with_data_type(fields).into(), false)
+        }
+        (_, Some((from, to))) => DataType::new_list(widen_elements(from, to), true),
+        (_, None) => wanted.clone(),
     }
 }
 
