@@ -302,6 +302,23 @@ fn tables_in_other_schemas_are_listed_imported_into_and_reported_as_lost() {
 }
 
 #[test]
+fn copy_escapes_control_characters_only_on_a_terminal() {
+    let copy = |target: &str| format!("COPY (SELECT 'a' || chr(27) || '[2J' AS x) TO {target};");
+    let state = tempfile::tempdir().expect("dir");
+    let mut shell = shell(state.path(), "dumb", 60_000);
+    for target in ["STDOUT", "'/dev/stdout'", "'/dev/stderr' (FORMAT csv)"] {
+        send_and_wait(&mut shell, &copy(target), r"a\u{1b}[2J");
+    }
+    let file = state.path().join("x.csv");
+    send_and_wait(&mut shell, &copy(&format!("'{}'", file.display())), "1 row");
+    send(&mut shell, ".quit");
+    shell.exp_eof().expect("the end");
+    assert_eq!(std::fs::read_to_string(file).expect("written"), "x\na\u{1b}[2J\n");
+    let piped = command(state.path(), "dumb").arg(copy("STDOUT")).output().expect("runs");
+    assert_eq!(piped.stdout, b"x\na\x1b[2J\n");
+}
+
+#[test]
 fn no_external_pager_is_started_under_allow_dir() {
     let confined = |command: &mut Command| {
         command.args(["--allow-dir", "testdata"]).env("PAGER", "head -n 5; echo paged");

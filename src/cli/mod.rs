@@ -247,6 +247,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     builder.has_fatal_notes = args.fatal_notes;
     builder.allowed_notes.clone_from(&args.allow_notes);
     builder.embeds_json = args.embed_json || args.agent;
+    builder.open_output = Some(crate::console::open_output);
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
         builder = builder.trace_requests(|line| drop(writeln!(std::io::stderr(), "{line}")));

@@ -32,7 +32,9 @@ pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
 pub(crate) use last_result::LastResult;
 pub(crate) use progress::ProgressForm;
-pub(crate) use run_statement::{Destination, Failure, StatementRunner, show_rows, show_text};
+pub(crate) use run_statement::{
+    Destination, Failure, StatementRunner, open_output, show_rows, show_text,
+};
 
 use crate::common::error::Result;
 use crate::engine::Params;

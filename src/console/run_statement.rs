@@ -331,12 +331,12 @@ impl StatementRunner<'_> {
             _ => false,
         };
         let file = self.output(path, format)?;
-        let mut out = file.handle();
+        let mut out = open_output(&file);
         let written = match is_verbatim {
             true => out.write_all(text.as_bytes()),
             false => {
                 let table = self.untruncated_table();
-                write_rows(Box::new(out), answer.schema(), answer.batches(), format, &table, true)
+                write_rows(out, answer.schema(), answer.batches(), format, &table, true)
             }
         };
         written.map_err(|error| Error::cannot_write(path, &error))?;
@@ -358,7 +358,7 @@ impl StatementRunner<'_> {
         let schema = std::sync::Arc::clone(answer.schema());
         let table = self.untruncated_table();
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        let out = Box::new(file.handle());
+        let out = open_output(&file);
         let writer = if format == OutputFormat::Parquet {
             self.parquet_writer(out, &schema)
         } else {
@@ -414,7 +414,7 @@ impl StatementRunner<'_> {
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
         let file = self.output(path, format)?;
         let schema = std::sync::Arc::clone(answer.schema());
-        let out = Box::new(io::BufWriter::new(file.handle()));
+        let out = Box::new(io::BufWriter::new(open_output(&file)));
         let writer = format.writer(out, &schema, &self.untruncated_table(), true).map_err(fail)?;
         let row_count = self.write_rows(writer, answer, format)?;
         file.publish()?;
@@ -474,6 +474,14 @@ fn for_terminal<'a>(
     format: OutputFormat,
 ) -> Box<dyn Write + Send + 'a> {
     if format.is_data() { Box::new(TerminalWriter::new(out)) } else { out }
+}
+
+/// The writer for the content of a file, which may be a terminal, such as `/dev/stdout`.
+pub(crate) fn open_output(file: &OutputFile) -> Box<dyn Write + Send> {
+    match file.direct_file().is_some_and(IsTerminal::is_terminal) {
+        true => Box::new(TerminalWriter::new(file.handle())),
+        false => Box::new(file.handle()),
+    }
 }
 
 fn println_bytes(text: &[u8]) -> Result<(), Failure> {

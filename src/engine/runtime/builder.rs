@@ -1,5 +1,6 @@
 //! The builder that configures an engine.
 
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -18,7 +19,11 @@ use crate::dataset::options::{OptionDoc, OptionValue, ReadOptions};
 use crate::exec::aggregate_cache::AggregateCache;
 use crate::exec::resources::RuntimeResources;
 use crate::formats::source_file::StreamSource;
+use crate::output::OutputFile;
 use crate::storage::sandbox::Sandbox;
+
+/// Returns the writer for the content of a file.
+pub(crate) type OpenOutput = fn(&OutputFile) -> Box<dyn Write + Send>;
 
 /// Configures an [`crate::Engine`].
 #[derive(Debug, Clone, Default)]
@@ -43,6 +48,8 @@ pub struct EngineBuilder {
     pub(crate) allowed_notes: Vec<crate::common::notes::NoteKind>,
     /// The default of `swath.embed_json`.
     pub(crate) embeds_json: bool,
+    /// Lets the command line escape what COPY writes to a terminal, which the engine never detects.
+    pub(crate) open_output: Option<OpenOutput>,
     pub(in crate::engine) plain_plans: bool,
     pub(in crate::engine) remote: Remote,
 }

@@ -19,6 +19,7 @@ use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::common::platform::paths::path_text;
 use crate::engine::planner::Planner;
 use crate::engine::runtime::allocations::spawn_blocking;
+use crate::engine::runtime::builder::OpenOutput;
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::shared::{blocking, done};
 use crate::exec::external_sort::BlockingSortFactory;
@@ -97,7 +98,7 @@ impl Target {
             let Some(batch) = batches.try_next().await? else { return Ok(staged) };
             first = (batch.num_rows() > 0).then_some(batch);
         }
-        let format = self.format;
+        let (format, open_output) = (self.format, runtime.engine().options.open_output);
         let batches = futures::stream::iter(first.map(Ok)).chain(batches).inspect_ok(|batch| {
             if let Some(loss) = format.describe_loss(batch) {
                 executor.notes.add(NoteKind::Lost, loss);
@@ -107,7 +108,7 @@ impl Target {
             if self.overwrites_file {
                 replaced.observe_file(&self.path);
             }
-            Writer::begin(&self, &schema, commit_point, &notes)
+            Writer::begin(&self, &schema, commit_point, &notes, open_output)
         };
         staged.files = match blocking(begin).await? {
             Some(writer) => fill(writer, batches).await?,
@@ -243,6 +244,7 @@ impl Writer {
         schema: &SchemaRef,
         commit_point: CommitPoint,
         notes: &Notes,
+        open_output: Option<OpenOutput>,
     ) -> Result<Option<Self>> {
         let (format, sandbox) = (target.format, target.storage.sandbox.clone());
         if let Some(directory) = &target.directory {
@@ -265,8 +267,11 @@ impl Writer {
             notes.add(NoteKind::NoEffect, message);
         }
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
-        let rows =
-            format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;
+        let out: Box<dyn io::Write + Send> = match open_output {
+            Some(open) => open(&file),
+            None => Box::new(file.handle()),
+        };
+        let rows = format.file_writer(out, schema, &target.file).map_err(fail)?;
         Ok(Some(Writer::File { file, format, rows }))
     }
 

@@ -215,6 +215,15 @@ impl OutputFile {
         &self.target
     }
 
+    /// The open target, if it is written without a temporary file, as a device is.
+    #[cfg(feature = "shell")]
+    pub(crate) fn direct_file(&self) -> Option<&File> {
+        match &self.mode {
+            PublishMode::Direct(file) => Some(file),
+            _ => None,
+        }
+    }
+
     /// Flushes and syncs the file, and verifies it if the format allows that. Returns its size.
     ///
     /// # Errors
