@@ -532,6 +532,11 @@ fn the_types_of_a_call_override_those_of_a_flag() {
         ("zip=BIGINT,n=DOUBLE", ", types => ['VARCHAR']", "00123,1.0"),
         ("zip=BIGINT,n=DOUBLE", ", types => {'zip': 'VARCHAR'}", "00123,1.0"),
         ("BIGINT,DOUBLE", "", "123,1.0"),
+        ("BIGINT,DOUBLE", ", all_varchar => true", "00123,1"),
+        ("zip=BIGINT,n=DOUBLE", ", all_varchar => true", "00123,1"),
+        ("zip=BIGINT,n=DOUBLE", ", types => {'N': 'DOUBLE'}, all_varchar => true", "00123,1.0"),
+        ("VARCHAR,DOUBLE", ", types => ['BIGINT'], all_varchar => true", "123,1"),
+        ("BIGINT,DOUBLE", ", all_varchar => false", "123,1.0"),
     ] {
         let sql = format!("FROM read_csv('stdin'{arguments})");
         let args = ["--format", "csv", "--csv-types", flag, &sql];

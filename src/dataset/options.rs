@@ -123,6 +123,8 @@ pub(crate) struct ReadOptions {
     pub logical_types_in_order: LogicalTypes,
     /// Set if `types_in_order` is only a default: the columns that the call gives a type by name.
     pub overridden_defaults: Option<BTreeSet<String>>,
+    /// The columns whose entry in `types` is only a default.
+    pub default_types: BTreeSet<String>,
     /// The types that inference may choose besides VARCHAR, if not all.
     pub type_candidates: Option<Vec<DataType>>,
     /// Whether `types` may name columns that the files lack.
@@ -389,6 +391,19 @@ impl ReadOptions {
         // Defaults are for whichever files they fit, so none is reported as ignored.
         self.format_specific.clear();
         self.overridden_defaults = (!self.types_in_order.is_empty()).then(BTreeSet::new);
+        self.default_types = self.types.keys().cloned().collect();
+    }
+
+    /// Removes the types that are only defaults, and keeps those of the call.
+    fn remove_default_types(&mut self) {
+        if self.overridden_defaults.take().is_some() {
+            self.types_in_order.clear();
+            self.logical_types_in_order.clear();
+        }
+        for name in std::mem::take(&mut self.default_types) {
+            self.types.remove(&name);
+            self.logical_types.remove(&name);
+        }
     }
 
     /// Sets one option by name.
@@ -422,7 +437,12 @@ impl ReadOptions {
             "comment" => csv.comment = Some(one_byte(name, text(name, value)?)?),
             "header" => csv.header = Some(flag(name, value)?),
             "strict" => csv.lenient = !flag(name, value)?,
-            "all_varchar" => csv.all_varchar = flag(name, value)?,
+            "all_varchar" => {
+                csv.all_varchar = flag(name, value)?;
+                if csv.all_varchar {
+                    self.remove_default_types();
+                }
+            }
             "normalize_names" => csv.normalizes_names = flag(name, value)?,
             "skip" => match value {
                 OptionValue::Number(count @ 0..) => csv.skip_lines = usize::try_from(*count).ok(),
@@ -643,6 +663,7 @@ impl ReadOptions {
             Some(declared) => self.logical_types.insert(name.clone(), declared),
             None => self.logical_types.remove(&name),
         };
+        self.default_types.remove(&name);
         self.types.insert(name, data_type);
     }
 }
