@@ -76,6 +76,27 @@ fn using_a_column_both_ways_gives_a_note() {
 }
 
 #[test]
+fn printing_a_maximum_does_not_change_it() {
+    for (query, expected) in [
+        ("max(price)::VARCHAR FROM stdin", "1200"),
+        ("'from ' || min(price) FROM stdin", "from 900"),
+        ("m::VARCHAR FROM (SELECT max(price) OVER () AS m FROM stdin) LIMIT 1", "1200"),
+        ("arg_max(price, price)::VARCHAR FROM stdin", "1200"),
+        ("quantile_disc(price, 0.1)::VARCHAR FROM stdin", "900"),
+        // These need the strings, or do not depend on the order of `price`.
+        ("arg_max(price, id)::VARCHAR FROM stdin", "$900"),
+        ("max(price::VARCHAR) FROM stdin", "$900"),
+        ("max(price)::VARCHAR FROM stdin WHERE price::VARCHAR = '$900'", "$900"),
+        ("max(price)::VARCHAR LIKE '$%' FROM stdin", "true"),
+    ] {
+        let sql = format!("SELECT {query}");
+        let input = "id,price\n1,\"$1,200\"\n2,$900\n";
+        let run = swath_with_input(&["--format", "csv", &sql], Some(input));
+        assert_eq!(run.stdout.lines().last(), Some(expected), "{sql}\n{}", run.stderr);
+    }
+}
+
+#[test]
 fn standard_input_is_still_read_once() {
     let run = |sql: &str, input| swath_with_input(&["--format", "csv", sql], Some(input));
     let prices = "price\n$1.50\n$2.00\n";

@@ -176,7 +176,7 @@ impl InferredColumn {
     /// Whether a use is only meaningful with the strings as they are written.
     fn is_string_use(&self, how: &Use) -> bool {
         match how {
-            Use::String | Use::MergedWithString => true,
+            Use::String | Use::PrintedAfterRanking | Use::MergedWithString => true,
             // Next to a padded key, strings are cast to numbers, so both '1' and '01' match.
             Use::ComparedWithString => !self.is_padded_key(),
             Use::Literal(text) => {
@@ -214,9 +214,10 @@ impl InferredColumn {
     fn is_expected_string(&self, usage: &Usage) -> bool {
         matches!(&self.inference, Inference::Expected(expected) if expected.is_string())
             && !usage.has(self.origin, &Use::Typed)
-            && usage
-                .uses(self.origin)
-                .any(|how| matches!(how, Use::String | Use::Literal(_)) && self.is_string_use(how))
+            && usage.uses(self.origin).any(|how| {
+                (how.is_string_operation() || matches!(how, Use::Literal(_)))
+                    && self.is_string_use(how)
+            })
     }
 
     /// The override that reads the strings.
@@ -353,7 +354,8 @@ impl Inputs {
         is_respelled: bool,
     ) -> Option<TypeChange> {
         let Inference::Converted { is_final } = column.inference else { return None };
-        let is_served = |how: &Use| *how == Use::String && is_respelled && column.has_lookup(usage);
+        let is_served =
+            |how: &Use| how.is_string_operation() && is_respelled && column.has_lookup(usage);
         let uses = usage.uses(column.origin);
         let uses: Vec<&Use> =
             uses.filter(|how| column.is_string_use(how) && !is_served(how)).collect();
@@ -363,11 +365,13 @@ impl Inputs {
             let keeps_strings = !is_final && is_inferred && column.is_only_stored(usage);
             return keeps_strings.then(|| column.change_to(column.as_written()));
         }
-        // With strings, `price > 5` would fail, and `day > '2024-02-01'` would be wrong.
+        // With strings, `price > 5` would fail, and `day > '2024-02-01'` and
+        // `max(price)::VARCHAR` would be wrong.
         let needs_values = column.needs_conversion()
             && (usage.has(column.origin, &Use::Typed)
+                || uses == [&Use::PrintedAfterRanking]
                 || column.is_compared_as(column.field().data_type(), usage))
-            && uses.iter().all(|how| **how == Use::String);
+            && uses.iter().all(|how| how.is_string_operation());
         if is_final || needs_values {
             explain::report_both_ways(column);
             return None;

@@ -11,7 +11,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecu
 use datafusion::logical_expr::expr::{Cast, TryCast};
 use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_with_udf};
 use datafusion::logical_expr::{
-    Case, Expr, ExprSchemable, Operator, SortExpr, Subquery, WindowFunctionDefinition, lit,
+    Case, Expr, ExprSchemable, Operator, Subquery, WindowFunctionDefinition, lit,
 };
 
 use super::template::prints_as_string;
@@ -76,6 +76,38 @@ impl Node<'_> {
     fn operands(&self) -> Vec<Operand> {
         let children = self.children.iter();
         children.map(|(child, flow)| Operand::new(flow.clone(), &self.type_of(child))).collect()
+    }
+
+    /// The traced columns whose sort order the result of a call depends on.
+    fn find_ordered(&self) -> BTreeSet<Origin> {
+        // The children of an aggregate also include its filter and its partition keys.
+        let (name, keys, argument_count) = match self.expr {
+            Expr::ScalarFunction(call) => (call.name(), &[][..], self.children.len()),
+            Expr::AggregateFunction(call) => (call.func.name(), &call.params.order_by[..], 1),
+            Expr::WindowFunction(call) => (call.fun.name(), &call.params.order_by[..], 1),
+            _ => return BTreeSet::new(),
+        };
+        let mut ordered: BTreeSet<Origin> =
+            keys.iter().flat_map(|key| self.operand(&key.expr).flow.values).collect();
+        let is_quantile =
+            has_property(name, Property::SortsItems) && has_property(name, Property::PicksItem);
+        if is_quantile || has_property(name, Property::ComparesArguments) {
+            for (_, flow) in self.children.iter().take(argument_count) {
+                ordered.extend(&flow.values);
+            }
+        }
+        ordered
+    }
+
+    /// Whether it puts its operands into a string, whatever their notation is.
+    fn only_prints(&self) -> bool {
+        let passes_operands = match self.expr {
+            Expr::Cast(_) | Expr::TryCast(_) => true,
+            Expr::BinaryExpr(binary) => binary.op == Operator::StringConcat,
+            Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments),
+            _ => false,
+        };
+        passes_operands && self.type_of(self.expr).is_string()
     }
 
     /// Whether the call would return strings if its argument were one, as `max` and `lag` do.
@@ -166,12 +198,22 @@ impl Tracer<'_> {
             _ => false,
         };
         let node = Node { expr, children, scope: scope.as_ref() };
-        let values = if all.values.is_empty() { BTreeSet::new() } else { self.classify(&node) };
+        let (ordered, values) = match all.values.is_empty() {
+            true => (BTreeSet::new(), BTreeSet::new()),
+            false => (node.find_ordered(), self.classify(&node)),
+        };
+        self.usage.record(&ordered, &Use::Ordered);
+        let mut ranked = &(&ordered | &all.ranked) & &values;
+        if !all.ranked.is_empty() && node.only_prints() {
+            ranked.extend(&all.ranked);
+        } else {
+            self.usage.record_inspection(&all);
+        }
         if !is_test(expr) {
             self.usage.record(&(&all.values - &values), &Use::Consumed);
         }
         let literals = all.literals.filter(|_| keeps_literals);
-        Flow { is_chosen: !values.is_empty(), values, literals, ..all }
+        Flow { is_chosen: !values.is_empty(), values, ranked, literals, ..all }
     }
 
     /// Records the uses of traced operands, and returns the columns whose values are passed on.
@@ -203,16 +245,13 @@ impl Tracer<'_> {
                 }
             }
             Expr::ScalarFunction(call) => {
-                self.classify_order(node, call.name(), &[]);
                 return self.classify_scalar(node, call.func.as_ref(), &call.args);
             }
             Expr::AggregateFunction(call) => {
-                self.classify_order(node, call.func.name(), &call.params.order_by);
                 let values = self.classify_aggregate(node, call.func.as_ref(), &call.params.args);
                 return if self.tracing.stops_at_aggregates { BTreeSet::new() } else { values };
             }
             Expr::WindowFunction(call) => {
-                self.classify_order(node, call.fun.name(), &call.params.order_by);
                 return match &call.fun {
                     WindowFunctionDefinition::AggregateUDF(function) => {
                         self.classify_aggregate(node, function.as_ref(), &call.params.args)
@@ -243,19 +282,6 @@ impl Tracer<'_> {
         let results = case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr);
         let results: Vec<Operand> = results.map(|result| node.operand(result)).collect();
         self.meet(&results, Meeting::Merge).values
-    }
-
-    fn classify_order(&mut self, node: &Node<'_>, function: &str, order_by: &[SortExpr]) {
-        for key in order_by {
-            self.usage.record(&node.operand(&key.expr).flow.values, &Use::Ordered);
-        }
-        if has_property(function, Property::ComparesArguments) {
-            // The children of an aggregate also include its filter and its partition keys.
-            let is_scalar = matches!(node.expr, Expr::ScalarFunction(_));
-            for (_, flow) in node.children.iter().take(if is_scalar { usize::MAX } else { 1 }) {
-                self.usage.record(&flow.values, &Use::Ordered);
-            }
-        }
     }
 
     fn classify_scalar(
@@ -354,6 +380,9 @@ impl Tracer<'_> {
     pub(super) fn meet(&mut self, operands: &[Operand], meeting: Meeting) -> Flow {
         let is_comparison = meeting.is_comparison();
         for (idx, current) in operands.iter().enumerate() {
+            if is_comparison {
+                self.usage.record_inspection(&current.flow);
+            }
             if current.flow.values.is_empty() {
                 continue;
             }
@@ -387,14 +416,16 @@ impl Tracer<'_> {
     }
 
     fn read_as_string(&mut self, node: &Node<'_>, child: &Expr) {
-        let Operand { flow: Flow { values: origins, .. }, data_type } = node.operand(child);
+        let Operand { flow: Flow { values: origins, ranked, .. }, data_type } = node.operand(child);
         if origins.is_empty() || data_type.is_string() {
             return;
         }
         if node.type_of(child).is_nested() {
             return self.usage.record(&origins, &Use::MergedWithString);
         }
-        self.usage.record(&origins, &Use::String);
+        let is_printed = origins.is_subset(&ranked) && node.only_prints();
+        let how = if is_printed { Use::PrintedAfterRanking } else { Use::String };
+        self.usage.record(&origins, &how);
         let (operation, operand) = (node.expr.clone(), child.clone());
         self.usage.string_operands.push(StringOperand { operation, operand, origins });
     }

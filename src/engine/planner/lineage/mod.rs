@@ -38,6 +38,9 @@ pub(in crate::engine) struct Origin {
 pub(super) enum Use {
     /// A string operation reads them: `x || 'a'`, `x LIKE 'a%'`, `x::VARCHAR`.
     String,
+    /// A cast or `||` prints one that their sort order chose, and nothing parses or compares the
+    /// string: `max(x)::VARCHAR`.
+    PrintedAfterRanking,
     /// They end up in one column with strings: `x UNION name`, `CASE ... THEN x ELSE name END`.
     MergedWithString,
     /// They are compared with strings that are not literals.
@@ -59,6 +62,12 @@ pub(super) enum Use {
     Cast,
     /// The result depends on their sort order: ORDER BY, `max(x)`, `x < y`.
     Ordered,
+}
+
+impl Use {
+    pub(super) fn is_string_operation(&self) -> bool {
+        matches!(self, Use::String | Use::PrintedAfterRanking)
+    }
 }
 
 /// The most that is known of the columns that a value is computed from.
@@ -93,7 +102,7 @@ pub(in crate::engine) struct Assignment {
     pub(super) is_chosen: bool,
 }
 
-/// One occurrence of [`Use::String`].
+/// One occurrence of [`Use::String`] or [`Use::PrintedAfterRanking`].
 #[derive(Debug, Clone)]
 pub(super) struct StringOperand {
     pub(super) operation: Expr,
@@ -183,6 +192,12 @@ impl Usage {
         }
     }
 
+    /// Records that the strings printed in a flow are parsed or compared, which may depend on the
+    /// notation of the file.
+    fn record_inspection(&mut self, flow: &Flow) {
+        self.record(&(&flow.ranked - &flow.values), &Use::String);
+    }
+
     fn record_computation(&mut self, origins: &BTreeSet<Origin>) {
         self.record(origins, &Use::Typed);
         self.record(origins, &Use::Computed);
@@ -210,6 +225,9 @@ pub(super) struct Flow {
     pub(super) inputs: BTreeSet<Origin>,
     /// The traced columns whose values they are, unchanged, or as the items of a list.
     pub(super) values: BTreeSet<Origin>,
+    /// The traced columns whose own sort order chose them, as in `max(x)`. Those that are not among
+    /// `values` have been printed since.
+    ranked: BTreeSet<Origin>,
     /// All of them, if they are string literals or casts of such.
     literals: Option<Vec<String>>,
     basis: Basis,
@@ -226,6 +244,7 @@ impl Flow {
         for flow in flows {
             all.inputs.extend(&flow.inputs);
             all.values.extend(&flow.values);
+            all.ranked.extend(&flow.ranked);
             all.basis = all.basis.max(flow.basis);
             all.is_chosen |= flow.is_chosen;
             match (&mut all.literals, &flow.literals) {
