@@ -178,6 +178,32 @@ fn locations_in_query_table_and_nested_statements_start_at_the_base_directory() 
 }
 
 #[test]
+fn locations_in_query_table_of_a_macro_start_at_the_base_directory() {
+    let dir = scratch();
+    let (project, other) = (dir.path().join("project"), dir.path().join("other"));
+    for (directory, text) in [(&project, "a\n1\n"), (&other, "a\n2\n")] {
+        fs::create_dir_all(directory.join("in")).expect("created");
+        fs::write(directory.join("x.csv"), text).expect("written");
+        fs::write(directory.join("in/x.csv"), text).expect("written");
+    }
+    let create = "CREATE TABLE t AS SELECT 7 AS a;
+        CREATE MACRO own(f) AS TABLE FROM query_table(['x.csv', 'in/' || f]);
+        CREATE MACRO given(f, n) AS TABLE FROM query_table(['x.csv', f, 't', 'main.' || n])";
+    stdout(swath(&project).args(["--catalog", "../db", create]));
+    let sum = |call: &str| {
+        let sql = format!("SELECT sum(a) FROM {call}");
+        stdout(swath(&other).args(["--catalog", "../db", sql.as_str()]))
+    };
+    assert_eq!(sum("own('x.csv')"), "2");
+    // The location of the caller and the names of tables keep their meaning.
+    assert_eq!(sum("given('x.csv', 't')"), "17");
+    // So does a definition without a base directory.
+    let old = "CREATE MACRO old() AS TABLE FROM query_table('x.csv');";
+    fs::write(dir.path().join("db/macros/old.sql"), old).expect("written");
+    assert_eq!(sum("old()"), "2");
+}
+
+#[test]
 fn a_view_depends_on_the_tables_that_it_describes_or_summarizes() {
     let dir = scratch();
     let session = open(dir.path());

@@ -7,10 +7,12 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, TableFactor, VisitorMut,
 };
 
+use super::has_file_extension;
 use super::sources::{parse_nested_statement, takes_locations};
 use crate::common::platform::paths::{path_text, strip_home, with_slashes};
 use crate::dataset::listing::is_stdin;
 use crate::sql::ast::build;
+use crate::sql::ast::inspect::text_in;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::desugar::derived_tables::expand_table_names;
 use crate::sql::parser::{self, location_parameters};
@@ -86,6 +88,29 @@ impl Anchor<'_> {
         }
     }
 
+    /// The same for the argument of `query_table` in a macro, which may also name a table. If it
+    /// `is_prefix`, the rest of the name follows, so only a directory identifies a location.
+    fn anchor_table_name(&mut self, argument: &mut Expr, is_prefix: bool) {
+        match argument {
+            Expr::Array(list) => {
+                list.elem.iter_mut().for_each(|item| self.anchor_table_name(item, false));
+            }
+            Expr::Nested(inner) => self.anchor_table_name(inner, is_prefix),
+            Expr::BinaryOp { left, op: BinaryOperator::StringConcat, .. } => {
+                self.anchor_table_name(left, true);
+            }
+            name => {
+                let is_location = |text: &str| {
+                    let has_directory = text.contains(['/', MAIN_SEPARATOR]) && !text.contains('"');
+                    has_directory || !is_prefix && has_file_extension(text)
+                };
+                if text_in(name).is_some_and(is_location) {
+                    self.anchor_argument(name);
+                }
+            }
+        }
+    }
+
     /// The text of a nested DESCRIBE or SUMMARIZE with absolute locations, if it has relative ones.
     fn anchor_nested_statement(&self, table: &TableFactor) -> Option<String> {
         let mut nested = parse_nested_statement(table).filter(|_| self.base.is_explicit)?;
@@ -113,11 +138,15 @@ impl VisitorMut for Anchor<'_> {
             if let Some(text) = nested {
                 args.args = vec![build::argument(build::text(text))];
                 self.has_changed = true;
-            } else if takes_locations(&name.to_string().to_lowercase())
-                && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) =
-                    args.args.first_mut()
+            } else if let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) =
+                args.args.first_mut()
             {
-                self.anchor_argument(first);
+                let function = name.to_string().to_lowercase();
+                if takes_locations(&function) {
+                    self.anchor_argument(first);
+                } else if function == "query_table" && self.base.is_explicit {
+                    self.anchor_table_name(first, false);
+                }
             }
         } else if let [ObjectNamePart::Identifier(ident)] = &mut name.0[..] {
             let is_location = match ident.quote_style {
