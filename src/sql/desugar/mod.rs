@@ -50,8 +50,8 @@ use crate::sql::parser::markers::{POSITIONAL, sample_of_tables};
 /// types are 'string', 'interval', 'timestamptz' and 'datetime'.
 pub(crate) const BY_TYPE: &str = "swath_by_type";
 
-/// `swath_tried_division(a % nullif(b, 0))` marks a `%` or `//` within TRY. The binder removes the
-/// `nullif` where a zero divisor is not an error.
+/// `swath_tried_division(a % b)` marks a `%` or `//` that may return NULL instead of failing,
+/// because it is within TRY. The binder knows for which types a zero divisor is an error.
 pub(crate) const TRIED_DIVISION: &str = "swath_tried_division";
 
 /// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may

@@ -2,7 +2,7 @@
 
 use chrono::NaiveDate;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
+use datafusion::common::ScalarValue;
 use datafusion::logical_expr::planner::{PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
@@ -11,7 +11,6 @@ use super::call::positional_arguments;
 use super::enums::comparable;
 use super::unsupported_syntax;
 use crate::common::error::Error;
-use crate::common::traverse::Traverse;
 use crate::functions::cast::common_type::Context;
 use crate::functions::cast::table::TypeClass;
 use crate::functions::errors::wrong_argument_type;
@@ -110,24 +109,31 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds [`crate::sql::desugar::TRIED_DIVISION`].
+    /// Binds [`crate::sql::desugar::TRIED_DIVISION`]. A zero divisor becomes NULL where it would
+    /// be an error, which is faster than catching that error.
     pub(super) fn bind_tried_division(
         &mut self,
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let [division] = positional_arguments(call)?[..] else {
+        let [ast::Expr::BinaryOp { left, op, right }] = positional_arguments(call)?[..] else {
             return Err(unsupported_syntax(call));
         };
-        let division = self.bind_expr(division, scope)?;
-        let result_type = scope.type_of(&division)?;
-        Ok(match division {
-            Expr::BinaryExpr(mut both) if result_type.is_floating() => {
-                *both.right = remove_outermost_nullif(std::mem::take(&mut *both.right))?;
-                Expr::BinaryExpr(both)
-            }
-            other => other,
-        })
+        let (dividend, divisor) = (self.bind_expr(left, scope)?, self.bind_decoded(right, scope)?);
+        // A zero of a wider type would change the type of the result, and where it overflows.
+        let zero = match scope.type_of(&divisor) {
+            Ok(divisor_type) if divisor_type.is_numeric() => ScalarValue::new_zero(&divisor_type)?,
+            _ => ScalarValue::from(0_i64),
+        };
+        let is_nonzero = divisor.as_literal().is_some_and(|value| *value != zero);
+        let division = self.apply_operator(dividend.clone(), op, divisor.clone(), scope)?;
+        if scope.type_of(&division).is_ok_and(|result_type| is_nonzero || result_type.is_floating())
+        {
+            return Ok(division);
+        }
+        let divisor =
+            self.with_casts(self.call_builtin("nullif", vec![divisor, lit(zero)])?, scope)?;
+        self.apply_operator(dividend, op, divisor, scope)
     }
 
     pub(super) fn bind_unary(
@@ -236,19 +242,6 @@ impl Binder<'_> {
             other => return Err(unsupported_syntax(other)),
         })
     }
-}
-
-/// Replaces the `nullif` below the implicit casts of a divisor by its first argument.
-fn remove_outermost_nullif(divisor: Expr) -> Result<Expr> {
-    let removed = divisor.transform_down(|part| {
-        Ok(match part {
-            Expr::ScalarFunction(mut call) if call.name() == "nullif" => {
-                Transformed::new(call.args.swap_remove(0), true, TreeNodeRecursion::Stop)
-            }
-            other => Transformed::no(other),
-        })
-    });
-    Ok(removed?.data)
 }
 
 /// A chain of operations can have this type only if its last operand is unsigned.

@@ -5,7 +5,7 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr, Value};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
 
 use crate::functions::list::higher_order;
 use crate::sql::ast::build;
@@ -35,12 +35,10 @@ pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr>
             Expr::Cast { kind, .. } => *kind = CastKind::TryCast,
             Expr::BinaryOp {
                 op: BinaryOperator::Modulo | BinaryOperator::DuckIntegerDivide,
-                right,
                 ..
             } => {
-                // The smallest integer overflows when it is divided by -1.
-                may_fail |= !is_positive_integer(right);
-                **right = build::call("nullif", [right.as_ref().clone(), build::number(0)]);
+                // A division can also overflow, or fail to convert an operand.
+                may_fail = true;
                 *part = build::call(TRIED_DIVISION, [std::mem::replace(part, build::null())]);
             }
             Expr::Function(function) if is_called(function, "strptime") => {
@@ -86,12 +84,6 @@ fn catch_errors(mut expr: Expr) -> Expr {
         ControlFlow::<()>::Continue(())
     });
     build::call(higher_order::CAUGHT, [build::lambda(higher_order::GIVEN, build::nested(expr))])
-}
-
-fn is_positive_integer(expr: &Expr) -> bool {
-    let Expr::Value(literal) = unparenthesized(expr) else { return false };
-    let Value::Number(digits, _) = &literal.value else { return false };
-    digits.parse::<i64>().is_ok_and(|number| number > 0)
 }
 
 fn is_nested(sql_type: &DataType) -> bool {
