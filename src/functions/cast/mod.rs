@@ -11,7 +11,7 @@ pub(crate) mod json_uuid;
 pub(crate) mod lossless;
 pub(crate) mod nested;
 pub(crate) mod nested_to_string;
-mod number_text;
+pub(crate) mod number_text;
 pub(crate) mod opaque;
 pub(crate) mod table;
 pub(crate) mod timestamp_range;

@@ -22,7 +22,7 @@ pub(super) fn as_integer(text: &str) -> Option<String> {
 }
 
 /// A number without an exponent, separators or a radix prefix.
-pub(super) fn as_decimal(text: &str) -> Option<String> {
+pub(crate) fn as_decimal(text: &str) -> Option<String> {
     let text = text.trim();
     // Most strings that fail a cast are not numbers at all, and need no allocation.
     if !text.starts_with(|c: char| c.is_ascii_digit() || "+-.".contains(c)) {

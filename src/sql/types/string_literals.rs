@@ -8,6 +8,7 @@ use datafusion::logical_expr::Expr;
 use super::implicit_casts::string_literal;
 use crate::functions::cast::common_type::{Context, common_type};
 use crate::functions::cast::from_string::cast_constant;
+use crate::functions::cast::number_text::as_decimal;
 
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
@@ -26,7 +27,12 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Op
     };
     Some(match other {
         _ if is_label => return None,
-        _ if other.is_integer() || other.is_decimal() => exact_type(text, other),
+        _ if other.is_integer() || other.is_decimal() => match exact_type(text, other) {
+            DataType::Float64 if context == Context::Comparison => {
+                compared_type(text, other).unwrap_or(DataType::Float64)
+            }
+            number_type => number_type,
+        },
         // A comparison with a DATE ignores the time, as in DuckDB and PostgreSQL.
         DataType::Date32 | DataType::Date64
             if context != Context::Comparison
@@ -43,9 +49,7 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Op
 /// A type that holds the number in a literal without rounding it: `other`, if that does.
 fn exact_type(text: &str, other: &DataType) -> DataType {
     let text = text.trim();
-    let number = text.strip_prefix(['+', '-']).unwrap_or(text);
-    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let (integer, fraction) = (integer.trim_start_matches('0'), fraction.trim_end_matches('0'));
+    let (integer, fraction) = split_digits(text);
     let digit_count = (integer.len() + fraction.len()).max(1);
     let is_plain = integer.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
     match u8::try_from(digit_count) {
@@ -58,6 +62,34 @@ fn exact_type(text: &str, other: &DataType) -> DataType {
         }
         _ => DataType::Float64,
     }
+}
+
+/// The type in which a number with an exponent or with many digits is compared exactly, if it has
+/// at most 38 digits on each side of the point.
+fn compared_type(text: &str, other: &DataType) -> Option<DataType> {
+    let number = as_decimal(text)?;
+    // That notation writes a number that is too small for any DECIMAL as 0.
+    if number == "0" && text.trim().parse().is_ok_and(|double: f64| double.abs() > 0.0) {
+        return None;
+    }
+    let (integer, fraction) = split_digits(&number);
+    if integer.len().max(fraction.len()) > usize::from(DECIMAL128_MAX_PRECISION) {
+        return None;
+    }
+    let precision = u8::try_from(integer.len() + fraction.len()).ok()?.max(1);
+    // With 38 digits, the common type might not hold the other values.
+    let wide = DataType::Decimal256(precision, i8::try_from(fraction.len()).ok()?);
+    let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
+    let exact = parse(&wide)?;
+    let fits = parse(other).and_then(|value| cast_constant(&value, &wide)) == Some(exact);
+    Some(if fits { other.clone() } else { wide })
+}
+
+/// The digits before and after the point, without the sign and the zeros at both ends.
+fn split_digits(text: &str) -> (&str, &str) {
+    let number = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+    (integer.trim_start_matches('0'), fraction.trim_end_matches('0'))
 }
 
 /// The type of a number that prints exactly as this string.
