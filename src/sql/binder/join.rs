@@ -224,7 +224,8 @@ impl Binder<'_> {
                         Operand::new(left_column.expr.clone(), &Scope::new(left, None)),
                         Operand::new(other, &Scope::new(right, None)),
                     ];
-                    self.unify_operands(&mut operands, Context::Arguments, "`USING`")?;
+                    let plans = [&left.plan, &right.plan];
+                    self.unify_operands(&mut operands, Context::Arguments, "`USING`", &plans)?;
                     // `coalesce` repeats its arguments, so nested calls would grow exponentially.
                     let values = operands.into_iter().flat_map(|side| match side.value {
                         Expr::ScalarFunction(call) if call.name() == "coalesce" => call.args,

@@ -271,6 +271,11 @@ impl<'a> Scope<'a> {
         std::iter::successors(Some(self), |scope| scope.outer)
     }
 
+    /// The plans of this scope and those around it.
+    pub(super) fn plans(&self) -> Vec<&LogicalPlan> {
+        self.chain().map(|scope| &scope.input.plan).collect()
+    }
+
     pub(super) fn depth(&self) -> usize {
         self.chain().count()
     }

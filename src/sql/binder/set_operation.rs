@@ -112,7 +112,7 @@ impl Binder<'_> {
                     *value = cast(std::mem::take(value), DataType::Utf8View);
                 }
             } else if !is_compared {
-                self.unify_operands(&mut operands, Context::Branches, &purpose)?;
+                self.unify_operands(&mut operands, Context::Branches, &purpose, &plans.each_ref())?;
             }
             let typed = operands.iter().zip(is_typed).filter(|(_, is_typed)| *is_typed);
             let common = LogicalType::common(
@@ -172,7 +172,7 @@ impl Binder<'_> {
                     logical_types[side].get(position).cloned().flatten(),
                 )
             });
-            self.unify_operands(&mut operands, Context::Comparison, "")?;
+            self.unify_operands(&mut operands, Context::Comparison, "", &[&left, &right])?;
             keys.push(operands.map(|operand| operand.value).into());
         }
         let (left, right, nulls) = (Arc::new(left), Arc::new(right), NullEquality::NullEqualsNull);

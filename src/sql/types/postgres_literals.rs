@@ -4,8 +4,8 @@
 //! of its type; without a cast, the session decides.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{DFSchema, Result, ScalarValue};
-use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan};
+use datafusion::common::{Column, DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
 
@@ -54,11 +54,11 @@ pub(crate) fn read_bytea(
     if applies { from_string::bytea_call(value, target, false) } else { Ok(value) }
 }
 
-/// Whether a list, a subquery or a column of `rows` must be read as `bytea` to be compared with
-/// `target`, because of a literal in it. Other strings may be the text of a BLOB, and stay so.
-pub(crate) fn compares_as_bytea(
+/// Whether a value over `rows` must be read as `bytea` to become a `target`, because it comes from
+/// a literal. The types cannot decide this: stored strings such as `C:\2024` keep their bytes.
+pub(crate) fn comes_from_bytea(
     value: &Expr,
-    rows: Option<&LogicalPlan>,
+    rows: &[&LogicalPlan],
     [source, target]: [&DataType; 2],
     config: &SessionConfig,
 ) -> bool {
@@ -66,14 +66,15 @@ pub(crate) fn compares_as_bytea(
 }
 
 /// Whether a value has a literal that stands for other bytes as a `bytea` than as a BLOB.
-fn has_bytea_literal(value: &Expr, rows: Option<&LogicalPlan>) -> bool {
+fn has_bytea_literal(value: &Expr, rows: &[&LogicalPlan]) -> bool {
     match implicit::as_written(value) {
         Expr::Alias(named) => has_bytea_literal(&named.expr, rows),
+        Expr::Unnest(items) => has_bytea_literal(&items.expr, rows),
         Expr::ScalarFunction(call) if call.name() == "make_array" => {
             call.args.iter().any(|item| has_bytea_literal(item, rows))
         }
         Expr::ScalarSubquery(query) => selects_bytea_literal(&query.subquery, 0),
-        Expr::Column(column) => rows.is_some_and(|rows| {
+        Expr::Column(column) | Expr::OuterReferenceColumn(_, column) => rows.iter().any(|rows| {
             let position = rows.schema().maybe_index_of_column(column);
             position.is_some_and(|position| selects_bytea_literal(rows, position))
         }),
@@ -85,15 +86,18 @@ fn has_bytea_literal(value: &Expr, rows: Option<&LogicalPlan>) -> bool {
 }
 
 fn selects_bytea_literal(rows: &LogicalPlan, position: usize) -> bool {
-    use LogicalPlan::{Filter, Limit, Projection, Sort, SubqueryAlias, Union, Values};
+    use LogicalPlan::{Projection, SubqueryAlias, Union, Values};
     match rows {
-        Projection(select) => has_bytea_literal(&select.expr[position], Some(&*select.input)),
-        Values(list) => list.values.iter().any(|row| has_bytea_literal(&row[position], None)),
-        LogicalPlan::Distinct(Distinct::All(input)) => selects_bytea_literal(input, position),
-        Filter(_) | Limit(_) | Sort(_) | SubqueryAlias(_) | Union(_) => {
+        Projection(select) => has_bytea_literal(&select.expr[position], &[&*select.input]),
+        Values(list) => list.values.iter().any(|row| has_bytea_literal(&row[position], &[])),
+        SubqueryAlias(_) | Union(_) => {
             rows.inputs().into_iter().any(|input| selects_bytea_literal(input, position))
         }
-        _ => false,
+        // Other operators keep the names of the columns that they pass on or unnest.
+        _ => {
+            let column = Column::from(rows.schema().qualified_field(position));
+            has_bytea_literal(&Expr::Column(column), &rows.inputs())
+        }
     }
 }
 

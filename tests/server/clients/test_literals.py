@@ -39,9 +39,15 @@ def test_an_untyped_literal_for_a_blob_is_bytea(writable):
         ("AB", r"IN (SELECT '\x4142')"),
         ("AB", r"IN (SELECT 'x' UNION SELECT '\x4142')"),
         ("AB", r"= (SELECT '\x4142')"),
+        ("AB", r"IN (SELECT unnest(ARRAY['\x4142']))"),
+        ("AB", r"IN (SELECT b FROM t JOIN (SELECT '\x4142' AS x) u ON b = x)"),
+        ("AB", r"IN (SELECT b FROM t, unnest(ARRAY['\x4142']) u(x) WHERE b = x)"),
+        ("AB", r"IN (SELECT b FROM t INTERSECT SELECT '\x4142')"),
+        ("AB", r"IN (SELECT '\x00'::bytea UNION ALL SELECT '\x4142')"),
         # A string that is not a valid bytea, or not a literal, is read as a BLOB.
         (r"a\b", r"= ANY(ARRAY['a\b'])"),
         (r"\x00ab", "IN (SELECT b::VARCHAR FROM t)"),
+        (r"C:\2024", r"IN (SELECT s FROM (SELECT '\x4142') u, (SELECT b::VARCHAR AS s FROM t) v)"),
     ],
 )
 def test_a_literal_in_a_list_or_a_subquery_is_bytea(server, blob, test):

@@ -96,7 +96,7 @@ impl Binder<'_> {
             false => Context::Arguments,
         };
         if operands.len() > 1 {
-            self.unify_operands(&mut operands, context, &format!("`{name}`"))?;
+            self.unify_operands(&mut operands, context, &format!("`{name}`"), &scope.plans())?;
             positions.into_iter().zip(operands).for_each(|(at, operand)| args[at] = operand.value);
         }
         Ok(())

@@ -52,8 +52,9 @@ impl Binder<'_> {
         });
         let rows = rows.into_rows()?;
         let mut operands = [Operand::new(value, scope), Operand::column(&rows, 0, logical_type)];
-        self.read_members_as_bytea(&mut operands, &rows)?;
-        self.unify_operands(&mut operands, Context::Comparison, "")?;
+        let mut plans = scope.plans();
+        plans.push(&rows);
+        self.unify_operands(&mut operands, Context::Comparison, "", &plans)?;
         let [value, member] = operands.map(|operand| match &ordered {
             Some(member_type) => member_type.convert_enums(EnumConversion::ToKey, operand.value),
             None => operand.value,

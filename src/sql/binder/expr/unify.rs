@@ -28,7 +28,7 @@ use crate::sql::types::implicit_casts::{
 };
 use crate::sql::types::json_conversion::{SqlType, unquote_for};
 use crate::sql::types::logical::LogicalType;
-use crate::sql::types::postgres_literals::{compares_as_bytea, read_bytea};
+use crate::sql::types::postgres_literals::{comes_from_bytea, read_bytea};
 use crate::sql::types::string_literals::{far_timestamp_type, literal_type};
 
 /// One of the values that need a common type.
@@ -166,7 +166,7 @@ impl Binder<'_> {
                 *operand = Operand::new(document, scope);
             }
         }
-        self.unify_operands(&mut operands, context, purpose)?;
+        self.unify_operands(&mut operands, context, purpose, &scope.plans())?;
         values.into_iter().zip(operands).for_each(|(value, operand)| *value = operand.value);
         Ok(())
     }
@@ -180,18 +180,20 @@ impl Binder<'_> {
         self.unify(values, Context::Comparison, "", scope)
     }
 
+    /// `rows` are the plans whose columns the operands refer to.
     pub(in crate::sql::binder) fn unify_operands(
         &self,
         operands: &mut [Operand],
         context: Context,
         purpose: &str,
+        rows: &[&LogicalPlan],
     ) -> Result<()> {
         choose_alternatives(operands, context);
         self.convert_beside_json(operands, context)?;
         if context == Context::Comparison {
             unquote_compared_json(operands);
         }
-        self.cast_to_common_type(operands, context, purpose)?;
+        self.cast_to_common_type(operands, context, purpose, rows)?;
         self.normalize_beside_uuids(operands, context)
     }
 
@@ -200,6 +202,7 @@ impl Binder<'_> {
         operands: &mut [Operand],
         context: Context,
         purpose: &str,
+        rows: &[&LogicalPlan],
     ) -> Result<()> {
         let is_compared = context == Context::Comparison;
         // DataFusion compares strings of any layouts, and the unions that `json_get` returns.
@@ -229,7 +232,7 @@ impl Binder<'_> {
             other => other,
         };
         let mut others = operands.iter_mut().filter(|operand| operand.data_type != common);
-        others.try_for_each(|operand| self.cast_operand(operand, &common, context))
+        others.try_for_each(|operand| self.cast_operand(operand, &common, context, rows))
     }
 
     pub(super) fn time_zone(&self) -> &str {
@@ -292,6 +295,7 @@ impl Binder<'_> {
         operand: &mut Operand,
         common: &DataType,
         context: Context,
+        rows: &[&LogicalPlan],
     ) -> Result<()> {
         let target = match &operand.list_type {
             Some(list) => match with_items(list, common) {
@@ -322,30 +326,13 @@ impl Binder<'_> {
                 let (value, schema) = (operand.value.clone(), DFSchema::empty());
                 operand.value = read_bytea(value, &target, &schema, self.state.config())?;
             }
-        } else if context == Context::Comparison {
+        } else {
             let types = [&operand.data_type, &target];
-            if compares_as_bytea(&operand.value, None, types, self.state.config()) {
+            if comes_from_bytea(&operand.value, rows, types, self.state.config()) {
                 operand.value = bytea_call(operand.value.clone(), &target, false)?;
             }
         }
         operand.replace(common.clone(), |value| cast_implicitly(value, target));
-        Ok(())
-    }
-
-    /// Reads the column of a subquery as `bytea`, if its literals are compared with a BLOB.
-    pub(super) fn read_members_as_bytea(
-        &self,
-        [value, member]: &mut [Operand; 2],
-        rows: &LogicalPlan,
-    ) -> Result<()> {
-        let (blob, config) = (DataType::BinaryView, self.state.config());
-        if value.class() == Some(TypeClass::Blob)
-            && member.is_string()
-            && compares_as_bytea(&member.value, Some(rows), [&member.data_type, &blob], config)
-        {
-            let bytes = bytea_call(member.value.clone(), &blob, false)?;
-            member.replace(blob, |_| bytes);
-        }
         Ok(())
     }
 }
