@@ -127,6 +127,19 @@ fn parameters_work_in_every_clause_and_statement() {
 }
 
 #[test]
+fn parameters_reach_a_nested_statement_but_not_a_view() {
+    let session = session();
+    let params = params! { "t" => "testdata/hive/days", "x" => true };
+    let sql = "SELECT column_name FROM (DESCRIBE $t) WHERE column_name = 'day'";
+    assert_eq!(text(&session, sql, &params), "day");
+    let sql = "SELECT column_type FROM (DESCRIBE SELECT $x AS x)";
+    assert_eq!(text(&session, sql, &params), "BOOLEAN");
+    text(&session, "SET VARIABLE x = 'a'", &Params::new());
+    text(&session, &format!("CREATE VIEW v AS {sql}"), &Params::new());
+    assert_eq!(text(&session, "FROM v", &params), "VARCHAR");
+}
+
+#[test]
 fn a_statement_lists_its_parameters_and_tables() {
     let session = session();
     for (sql, parameters, tables) in [
@@ -140,6 +153,7 @@ fn a_statement_lists_its_parameters_and_tables() {
         ("INSERT INTO t FROM u", "", "u"),
         ("DESCRIBE t", "", "t"),
         ("FROM (SUMMARIZE t)", "", "t"),
+        ("SELECT $a FROM (DESCRIBE SELECT $c FROM $b) LIMIT $d", "a b c d", ""),
         ("PREPARE p AS SELECT $1", "", ""),
     ] {
         let statement = parse(&session, sql);

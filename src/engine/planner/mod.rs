@@ -263,7 +263,7 @@ impl<'a> Planner<'a> {
         let headers = statement.as_query().and_then(written_headers);
         self.resolve(&mut statement, request).await?;
         let hints = find_scan_hints(&statement, &request.statement.parsed);
-        let tables = self.open(&mut statement, hints).await?;
+        let tables = self.open(&mut statement, hints, request).await?;
         let is_summary = request.statement.is_summary();
         self.inputs.virtual_columns.extend(tables.virtual_columns());
         self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);

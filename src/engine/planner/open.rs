@@ -8,9 +8,9 @@ use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
 
-use super::Planner;
 use super::materialized_view::{MaterializedViews, Rows};
 use super::opener::SourceUse;
+use super::{Planner, Request};
 use crate::common::error::{Error, Result};
 use crate::dataset::Dataset;
 use crate::dataset::file_selection::ScanHints;
@@ -22,6 +22,8 @@ use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::engine::runtime::allocations::spawn_blocking;
 use crate::formats::InputFormat;
 use crate::formats::csv::reject::OnError;
+use crate::sql::ast::inspect::text_in;
+use crate::sql::ast::visit::has;
 use crate::sql::binder::{HiddenColumns, VirtualColumns, identifiers};
 use crate::sql::locations::scan_hints::NamedJoinKeys;
 use crate::sql::locations::sources::{Purpose, Source};
@@ -107,6 +109,7 @@ impl<'a> Planner<'a> {
         &self,
         statement: &mut SqlStatement,
         scan_hints: ScanHints,
+        request: Request<'_>,
     ) -> Result<Registered<'a>> {
         let join_keys = NamedJoinKeys::find(statement);
         // A sample of the files is not enough for stdin, which cannot be read twice, or for a
@@ -133,7 +136,7 @@ impl<'a> Planner<'a> {
                 overrides.apply(idx, &mut source.options);
             }
             let table = match source.purpose {
-                Purpose::Answer => self.open_nested_statement(&source).await?,
+                Purpose::Answer => self.open_nested_statement(&source, request).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
                 Purpose::Read if has_pipe && source.options.subset.is_none() => {
                     source.options.subset = self.pipes.lock().get(&source.locations).cloned();
@@ -188,12 +191,19 @@ impl<'a> Planner<'a> {
     }
 
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
-    async fn open_nested_statement(&self, source: &Source) -> Result<OpenTable> {
+    async fn open_nested_statement(
+        &self,
+        source: &Source,
+        request: Request<'_>,
+    ) -> Result<OpenTable> {
         let sql = source.locations.join("");
         let statement = self.runner.parse(&sql)?.pop();
         let statement =
             statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
-        let result = self.run_nested(statement, &Params::new()).await?;
+        // The parameters of a statement do not reach into the views that it reads.
+        let is_written = has(&request.statement.parsed, |part| text_in(part) == Some(sql.as_str()));
+        let params = if is_written { request.params } else { &Params::new() };
+        let result = self.run_nested(statement, params).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
         Ok(OpenTable {

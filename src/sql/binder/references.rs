@@ -32,12 +32,19 @@ pub(crate) fn parameters(statement: &Statement) -> Vec<String> {
         return Vec::new();
     }
     let mut found = References::collect(statement).parameters;
-    let _ = location_parameters::substitute(&mut statement.clone(), &mut |key| {
-        found.push((Location::empty(), key.to_string()));
-        Ok(String::new())
-    });
+    found.extend(location_keys(statement).into_iter().map(|key| (Location::empty(), key)));
     found.sort_by_key(|(location, _)| *location);
     distinct(found.into_iter().map(|(_, key)| key))
+}
+
+/// The keys of the parameters that stand for locations.
+fn location_keys(statement: &Statement) -> Vec<String> {
+    let mut keys = Vec::new();
+    let _ = location_parameters::substitute(&mut statement.clone(), &mut |key| {
+        keys.push(key.to_string());
+        Ok(String::new())
+    });
+    keys
 }
 
 /// Replaces `x = ANY($1)` by `x = $1`, which gives the type of the items. Returns the keys of such
@@ -102,12 +109,20 @@ impl References {
         }
     }
 
-    /// Adds the tables of a statement in FROM, such as `(DESCRIBE t)`, which is held as a string.
-    fn add_nested_tables(&mut self, args: &[FunctionArg]) {
+    /// Adds what a statement in FROM refers to, such as `(DESCRIBE t)`, which is held as a string.
+    fn add_nested(&mut self, args: &[FunctionArg]) {
         if let [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(sql)))] = args
             && let Some(Ok(nested)) = build::text_of(&sql.value).map(crate::sql::parser::parse)
         {
-            self.tables.extend(nested.iter().flat_map(table_names));
+            // The string has no position in the text.
+            let position = self.parameters.last().map_or(Location::empty(), |(last, _)| *last);
+            for statement in &nested {
+                let References { parameters, tables, .. } = References::collect(statement);
+                let values = parameters.into_iter().map(|(_, key)| key);
+                let keys = location_keys(statement).into_iter().chain(values);
+                self.parameters.extend(keys.map(|key| (position, key)));
+                self.tables.extend(tables);
+            }
         }
     }
 }
@@ -131,7 +146,7 @@ impl Visitor for References {
             TableFactor::Table { name, args: Some(args), .. }
                 if is_marker(&name.to_string(), NESTED_STATEMENT) =>
             {
-                self.add_nested_tables(&args.args);
+                self.add_nested(&args.args);
             }
             _ => {}
         }
