@@ -9,8 +9,8 @@ use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, BinaryOperator, CaseWhen, DataType as SqlType, Expr, Function, FunctionArg,
     FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition,
-    NullTreatment, ObjectName, ObjectNamePart, Query, TableFactor, ValueWithSpan, VisitorMut,
-    WindowFrame, WindowFrameBound, WindowFrameUnits, WindowType,
+    NullTreatment, ObjectName, Query, TableFactor, ValueWithSpan, VisitorMut, WindowFrame,
+    WindowFrameBound, WindowFrameUnits, WindowType,
 };
 
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
@@ -33,11 +33,11 @@ use crate::sql::ast::visit::{
     flow, has, result, visit_expressions, visit_expressions_mut, walk_mut,
 };
 use crate::sql::binder::has_columns;
-use crate::sql::binder::identifiers::written_name;
+use crate::sql::binder::identifiers::{name_parts, written_name};
 use crate::sql::desugar::BY_TYPE;
 use crate::sql::parser::markers::{IN_ZONE_OF, UNPACK};
 use crate::sql::statement::Statement;
-use crate::sql::statement::table_names::{MAIN_SCHEMA, is_in_main};
+use crate::sql::statement::table_names::without_main;
 
 /// A statement that needs more expansions than this is assumed to call a recursive macro.
 const EXPANSIONS_MAX: usize = 10_000;
@@ -85,8 +85,7 @@ struct Expander<'a> {
 
 impl Expander<'_> {
     fn find(&self, name: &ObjectName, arg_count: usize) -> Option<&Macro> {
-        let [ObjectNamePart::Identifier(name)] = &name.0[..] else { return None };
-        let key = (name.value.to_lowercase(), arg_count);
+        let key = (written_name(name).to_lowercase(), arg_count);
         let builtin = || find_builtin(&key.0, arg_count).filter(|_| !self.is_replaced(&key.0));
         self.session_macros.get(&key).or_else(builtin).or_else(|| {
             // Trailing parameters may have defaults.
@@ -108,27 +107,29 @@ impl Expander<'_> {
                 || self.session_macros.keys().any(|(key_name, _)| key_name == name))
     }
 
-    /// Turns `main.f(x)` into `f(x)` if a macro of the session accepts that call. Otherwise it is a
-    /// method call on a column named `main`.
+    /// Gives `s.f(x)` a name of one part if a macro of the session accepts that call. Otherwise it
+    /// is a method call on a column named `s`.
     fn unqualify_call(&self, expr: &mut Expr) {
-        let is_session_macro = |call: &Function| {
-            call.name.0.last().and_then(ObjectNamePart::as_ident).is_some_and(|name| {
-                let name = name.value.to_lowercase();
-                self.session_macros.keys().any(|(key_name, _)| *key_name == name)
-                    && self.find(&build::object_name(name), arguments(call).len()).is_some()
-            })
+        let macro_name = |qualified: ObjectName, call: &Function| {
+            let name = without_main(qualified);
+            let key = written_name(&name).to_lowercase();
+            let is_found = self.session_macros.keys().any(|(key_name, _)| *key_name == key)
+                && self.find(&name, arguments(call).len()).is_some();
+            is_found.then(|| if name.0.len() == 1 { name } else { Ident::new(key).into() })
         };
         match expr {
-            Expr::Function(call) if is_in_main(&call.name) && is_session_macro(&*call) => {
-                call.name.0.remove(0);
+            Expr::Function(call) if call.name.0.len() > 1 => {
+                if let Some(name) = macro_name(call.name.clone(), &*call) {
+                    call.name = name;
+                }
             }
             Expr::CompoundFieldAccess { root, access_chain } => {
                 if let Expr::Identifier(schema) = root.as_ref()
-                    && schema.value.eq_ignore_ascii_case(MAIN_SCHEMA)
                     && let [AccessExpr::Dot(Expr::Function(call)), _, ..] = &access_chain[..]
-                    && is_session_macro(call)
+                    && let Some(function) = name_parts(&call.name).pop()
+                    && let Some(name) = macro_name(vec![schema.clone(), function].into(), call)
                 {
-                    **root = Expr::Function(call.clone());
+                    **root = Expr::Function(Function { name, ..call.clone() });
                     access_chain.remove(0);
                 }
             }
@@ -453,7 +454,7 @@ impl Expander<'_> {
         let mut query: Box<Query> = query.clone();
         substitute_args(query.as_mut(), names, &values, &named);
         let alias =
-            alias.clone().or_else(|| Some(build::alias(name.0.first()?.as_ident()?.clone())));
+            alias.clone().or_else(|| Some(build::alias(name.0.last()?.as_ident()?.clone())));
         let name = name.clone();
         *table = TableFactor::Derived { lateral: false, subquery: query, alias, sample: None };
         self.count(&name)

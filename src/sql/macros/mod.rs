@@ -150,6 +150,17 @@ mod tests {
     }
 
     #[test]
+    fn a_macro_with_a_schema_is_called_with_it() {
+        let scalar = "CREATE MACRO s.m(a) AS upper(a);";
+        check(&format!("{scalar} SELECT S.m(1), s.m(2).f()"), "SELECT upper(1), f(upper(2))");
+        check(&format!("{scalar} SELECT m(1), t.m(1), s.m()"), "SELECT m(1), m(t, 1), m(s)");
+        check(
+            "CREATE MACRO s.t(k) AS TABLE SELECT k; SELECT * FROM s.t(3)",
+            "SELECT * FROM (SELECT 3) AS t",
+        );
+    }
+
+    #[test]
     fn calls_are_expanded() {
         check("CREATE MACRO f(a, b := 2) AS a * b; SELECT f(x + 1)", "SELECT ((x + 1) * 2)");
         check("CREATE MACRO f(a) AS g(a); CREATE MACRO g(a) AS -a; SELECT f(1)", "SELECT (-1)");
