@@ -196,7 +196,7 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
     {
         string::re2::adapt_pattern(pattern, schema);
     } else if matches!(name, "json_get" | "json_get_array") {
-        strict::reject_truncated(name, args, schema);
+        strict::reject_truncated_or_too_deep(name, args, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
         let is_index = |data_type: &DataType| {
             is_integer_decimal(data_type)

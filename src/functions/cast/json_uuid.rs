@@ -23,6 +23,7 @@ use crate::common::nested_values::cast_values_at;
 use crate::functions::errors::quote_value;
 use crate::functions::json::scan;
 
+const JSON: &str = "swath_json";
 pub(crate) const UUID: &str = "swath_uuid";
 pub(crate) const TRY_UUID: &str = "swath_try_uuid";
 /// Keeps the strings that are not UUIDs.
@@ -31,7 +32,7 @@ pub(crate) const NORMALIZE_UUID: &str = "swath_normalize_uuid";
 /// The functions that conversions to these types call.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     let all = [
-        ("swath_json", Kind::Json, OnInvalid::Fail),
+        (JSON, Kind::Json, OnInvalid::Fail),
         ("swath_try_json", Kind::Json, OnInvalid::Null),
         (UUID, Kind::Uuid, OnInvalid::Fail),
         (TRY_UUID, Kind::Uuid, OnInvalid::Null),
@@ -41,6 +42,13 @@ pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
         let signature = Signature::variadic_any(Volatility::Immutable);
         ScalarUDF::new_from_impl(ValidatingCast { name, kind, on_invalid, signature })
     })
+}
+
+/// Casts strings to JSON, and returns them as views.
+pub(crate) fn cast_to_json(strings: &ArrayRef) -> Result<ArrayRef> {
+    let signature = Signature::variadic_any(Volatility::Immutable);
+    ValidatingCast { name: JSON, kind: Kind::Json, on_invalid: OnInvalid::Fail, signature }
+        .convert(&cast(strings, &DataType::Utf8View)?)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -94,21 +94,31 @@ impl ScalarUDFImpl for ToStringFunction {
                 return Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&strings, 0)?));
             }
         };
-        let part_count = array_bytes(array.as_ref(), Views::Copied).div_ceil(PART_BYTES);
-        if part_count <= 1 {
-            return Ok(ColumnarValue::Array(convert(array)?));
-        }
-        let (bounds, len) = (Bounds::from_options(&args.config_options), array.len());
-        let (part_len, mut parts, mut len_bytes) = (len.div_ceil(part_count).max(1), Vec::new(), 0);
-        for start in (0..len).step_by(part_len) {
-            bounds.check_running()?;
-            let part = convert(&array.slice(start, part_len.min(len - start)))?;
-            len_bytes += array_bytes(part.as_ref(), Views::Copied);
-            bounds.check_size("a cast to VARCHAR", len_bytes)?;
-            parts.push(part);
-        }
-        Ok(ColumnarValue::Array(concat(&Vec::from_iter(parts.iter().map(AsRef::as_ref)))?))
+        let bounds = Bounds::from_options(&args.config_options);
+        convert_in_parts(array, convert, bounds).map(ColumnarValue::Array)
     }
+}
+
+/// Applies [`text`] or [`json`] within the bounds of a statement.
+pub(crate) fn convert_in_parts(
+    array: &ArrayRef,
+    convert: fn(&ArrayRef) -> Result<ArrayRef>,
+    bounds: &Bounds,
+) -> Result<ArrayRef> {
+    let part_count = array_bytes(array.as_ref(), Views::Copied).div_ceil(PART_BYTES);
+    if part_count <= 1 {
+        return convert(array);
+    }
+    let len = array.len();
+    let (part_len, mut parts, mut len_bytes) = (len.div_ceil(part_count).max(1), Vec::new(), 0);
+    for start in (0..len).step_by(part_len) {
+        bounds.check_running()?;
+        let part = convert(&array.slice(start, part_len.min(len - start)))?;
+        len_bytes += array_bytes(part.as_ref(), Views::Copied);
+        bounds.check_size("a cast to VARCHAR", len_bytes)?;
+        parts.push(part);
+    }
+    Ok(concat(&Vec::from_iter(parts.iter().map(AsRef::as_ref)))?)
 }
 
 /// Whether swath writes values of a type differently from Arrow.

@@ -187,6 +187,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ])
         .properties(&[ReturnsJson]),
     unlisted("swath_complete_json").properties(&[HiddenInExplain]),
+    unlisted("swath_embed_json").properties(&[ReturnsJson]),
     unlisted("swath_encode_json"),
     unlisted("swath_json").properties(&[ReturnsJson]),
     unlisted("swath_json_array").properties(&[ReturnsJson]),

@@ -1,5 +1,5 @@
-//! Writes the values at one position within lists, structs and maps as JSON, before they are
-//! converted to a type that has JSON there.
+//! Writes nested values as JSON, or those at one position within lists, structs and maps. The JSON
+//! within them is embedded. It is validated first, because a table may hold any string as JSON.
 
 use std::sync::Arc;
 
@@ -10,10 +10,16 @@ use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{ColumnarValue, Expr, ScalarUDF, lit};
 use serde::{Deserialize, Serialize};
 
+use crate::common::logical_type::LogicalType;
 use crate::common::nested_values::{map_field, map_items, map_values_at};
-use crate::functions::cast::nested_to_string;
+use crate::functions::cast::json_uuid::cast_to_json;
+use crate::functions::cast::nested_to_string::{convert_in_parts, json};
 use crate::functions::polymorphic_function::polymorphic_udf;
 use crate::values::display::json::mark_json;
+
+const ENCODE: &str = "swath_encode_json";
+/// The same function for a whole value. It has its own name because its result has the type JSON.
+const EMBED: &str = "swath_embed_json";
 
 /// A step into a nested value. A map counts as a list of structs.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -27,36 +33,60 @@ pub(crate) enum Step {
 pub(crate) struct Encoding {
     pub(crate) steps: Vec<Step>,
     /// The paths within those values, as for [`map_values_at`], that lead to JSON. It is embedded.
-    pub(crate) embedded: Vec<Vec<String>>,
+    embedded: Vec<Vec<String>>,
 }
 
 impl Encoding {
-    /// Also returns the type of the result, which a typed NULL carries to the function.
-    pub(crate) fn call(&self, value: Expr, given: &DataType) -> Result<(Expr, DataType)> {
-        let result_type = self.apply(&new_empty_array(given), &self.steps)?.data_type().clone();
-        let typed_null = lit(ScalarValue::try_from(&result_type)?);
-        let args = vec![value, typed_null, lit(serde_json::json!(self).to_string())];
-        Ok((function().call(args), result_type))
+    /// Writes a whole value of a logical type.
+    pub(crate) fn new(logical_type: Option<&LogicalType>) -> Self {
+        let paths = logical_type.map(LogicalType::json_paths).unwrap_or_default();
+        let embedded = paths.iter().map(|path| path.iter().map(ToString::to_string).collect());
+        Encoding { steps: Vec::new(), embedded: embedded.collect() }
     }
 
-    fn apply(&self, values: &ArrayRef, steps: &[Step]) -> Result<ArrayRef> {
+    /// Also returns the type of the result, which a typed NULL carries to the function.
+    pub(crate) fn call(&self, value: Expr, given: &DataType) -> Result<(Expr, DataType)> {
+        let result_type =
+            self.apply(&new_empty_array(given), &self.steps, &json)?.data_type().clone();
+        Ok((self.call_named(ENCODE, value, ScalarValue::try_from(&result_type)?), result_type))
+    }
+
+    fn call_named(&self, name: &str, value: Expr, typed_null: ScalarValue) -> Expr {
+        function(name).call(vec![value, lit(typed_null), lit(serde_json::json!(self).to_string())])
+    }
+
+    fn apply(
+        &self,
+        values: &ArrayRef,
+        steps: &[Step],
+        write: &dyn Fn(&ArrayRef) -> Result<ArrayRef>,
+    ) -> Result<ArrayRef> {
         match steps {
-            [Step::Items, rest @ ..] => map_items(values, &|items| self.apply(items, rest)),
+            [Step::Items, rest @ ..] => map_items(values, &|items| self.apply(items, rest, write)),
             [Step::Field(position), rest @ ..] => {
-                map_field(values.as_struct(), *position, &|field| self.apply(field, rest))
+                map_field(values.as_struct(), *position, &|field| self.apply(field, rest, write))
             }
             [] => {
-                let mark = |json: &ArrayRef| Ok(mark_json(cast(json, &DataType::Utf8View)?));
+                let mark = |strings: &ArrayRef| cast_to_json(strings).map(mark_json);
                 let embed = |values: ArrayRef, path: &Vec<_>| map_values_at(&values, path, &mark);
-                nested_to_string::json(&self.embedded.iter().try_fold(Arc::clone(values), embed)?)
+                write(&self.embedded.iter().try_fold(Arc::clone(values), embed)?)
             }
         }
     }
 }
 
-pub(super) fn function() -> ScalarUDF {
+/// Converts a nested value that contains JSON to one document.
+pub(crate) fn to_document(value: Expr, logical_type: &LogicalType) -> Expr {
+    Encoding::new(Some(logical_type)).call_named(EMBED, value, ScalarValue::Utf8View(None))
+}
+
+pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
+    [ENCODE, EMBED].into_iter().map(function)
+}
+
+fn function(name: &str) -> ScalarUDF {
     polymorphic_udf(
-        &["swath_encode_json"],
+        &[name],
         &[3],
         |_, types| Ok(types[1].clone()),
         |call| {
@@ -66,8 +96,9 @@ pub(super) fn function() -> ScalarUDF {
             let Ok(encoding) = serde_json::from_str::<Encoding>(encoding) else {
                 return internal_err!("{} needs an encoding", call.name);
             };
+            let write = |values: &ArrayRef| convert_in_parts(values, json, call.bounds);
             // The optimizer may have changed the layout of the other strings.
-            Ok(cast(&encoding.apply(&call.array(0)?, &encoding.steps)?, call.return_type)?)
+            Ok(cast(&encoding.apply(&call.array(0)?, &encoding.steps, &write)?, call.return_type)?)
         },
     )
 }

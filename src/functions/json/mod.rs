@@ -39,5 +39,6 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
         .chain(lookup::functions())
         .chain(transform::functions())
         .chain(entries::functions())
-        .chain([encode::function(), leaves::function(), unquote::function()])
+        .chain(encode::functions())
+        .chain([leaves::function(), unquote::function()])
 }

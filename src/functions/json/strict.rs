@@ -4,11 +4,16 @@
 //! key, so the strings whose result is NULL are validated. They also stop at the value that they
 //! find, so the other strings are checked for truncation.
 
+use std::sync::Arc;
+
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature, lit,
@@ -49,6 +54,8 @@ pub(crate) fn register(context: &mut SessionContext) {
             SessionContext::register_udf(context, strict);
         }
     }
+    // It only fails for a registry that takes no rewrites.
+    let _ = context.register_function_rewrite(Arc::new(ExtendCheckedPath));
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -94,12 +101,41 @@ impl ScalarUDFImpl for StrictJsonFunction {
 
 /// Makes `json_get` or `json_get_array` reject a document that is truncated or too deep. Other
 /// invalid JSON gives NULL there, and the rewrites of their crate would not recognize a wrapper.
-pub(crate) fn reject_truncated(name: &str, args: &mut [Expr], schema: &DFSchema) {
+pub(crate) fn reject_truncated_or_too_deep(name: &str, args: &mut [Expr], schema: &DFSchema) {
     if let [document, path @ ..] = args
         && document.get_type(schema).is_ok_and(|data_type| decoded(&data_type).is_string())
     {
         let checked = [std::mem::take(document), lit(name == "json_get_array")];
         *document = complete().call(checked.into_iter().chain(path.to_vec()).collect());
+    }
+}
+
+/// Runs after the rewrite that merges `json_get(json_get(j, 'a'), 'b')` into one call. The check of
+/// `j` must follow the merged path, because that call does not read all of the value at `a`.
+#[derive(Debug)]
+struct ExtendCheckedPath;
+
+impl FunctionRewrite for ExtendCheckedPath {
+    fn name(&self) -> &'static str {
+        "extend_checked_json_path"
+    }
+
+    fn rewrite(
+        &self,
+        mut expr: Expr,
+        _: &DFSchema,
+        _: &ConfigOptions,
+    ) -> Result<Transformed<Expr>> {
+        if let Expr::ScalarFunction(call) = &mut expr
+            && let [Expr::ScalarFunction(check), path @ ..] = &mut call.args[..]
+            && check.name() == COMPLETE
+            && let [_, _, checked @ ..] = &check.args[..]
+            && let Some(added @ [_, ..]) = path.get(checked.len()..)
+        {
+            check.args.extend_from_slice(added);
+            return Ok(Transformed::yes(expr));
+        }
+        Ok(Transformed::no(expr))
     }
 }
 

@@ -109,12 +109,9 @@ fn find_paths<'a>(source: SqlType<'a>, target: SqlType<'_>) -> Vec<Vec<&'a str>>
 /// The values that become JSON, and that a cast to a string would not write as such.
 fn find_encodings(source: SqlType<'_>, target: SqlType<'_>) -> Vec<Encoding> {
     if target.logical == Some(&LogicalType::Json) {
-        let paths = source.logical.map(LogicalType::json_paths).unwrap_or_default();
-        let embedded = paths.iter().map(|path| path.iter().map(ToString::to_string).collect());
-        let encoding = Encoding { steps: Vec::new(), embedded: embedded.collect() };
         let class = TypeClass::from_type(source.arrow);
         let is_encoded = class.is_some_and(|class| class.is_nested() || class.is_temporal());
-        return Vec::from_iter(is_encoded.then_some(encoding));
+        return Vec::from_iter(is_encoded.then(|| Encoding::new(source.logical)));
     }
     let within = |steps: &[Step], from, to| {
         let mut encodings = find_encodings(from, to);

@@ -2,22 +2,19 @@
 //! type JSON instead of quoting it, `from_json`, whose structure decides its result type, and casts
 //! to nested types that contain JSON.
 
-use std::sync::Arc;
-
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
-use datafusion::execution::{FunctionRegistry, SessionState};
-use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
-use datafusion::logical_expr::{Expr, Operator, binary_expr, cast, lit};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
 use serde_json::Value;
 
 use super::call::positional_arguments;
-use super::searched_case;
 use crate::common::error::{Error, ErrorCode};
-use crate::common::units::HIDDEN;
 use crate::functions::json::arguments::wrong_arguments;
 use crate::functions::json::documents::JSON_ARRAY;
+use crate::functions::json::encode::to_document;
 use crate::functions::json::is_json_function;
 use crate::functions::json::leaves::QUOTE_LEAVES;
 use crate::functions::json::structure::{blank_trailing_commas, scalar_type_names};
@@ -26,7 +23,7 @@ use crate::functions::registry::{Property, has_property};
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
-use crate::sql::types::logical::{LogicalType, with_logical_type};
+use crate::sql::types::logical::LogicalType;
 use crate::sql::types::{implicit_casts, type_names};
 use crate::values::display::json::JSON_WITHIN;
 
@@ -113,88 +110,56 @@ impl Binder<'_> {
         Ok(())
     }
 
-    pub(super) fn convert_to_json(&self, mut value: Expr, scope: &Scope<'_>) -> Result<Expr> {
-        if let Some(json) = self.as_document(&value, scope)? {
-            return Ok(json);
+    pub(super) fn convert_to_json(&self, value: Expr, scope: &Scope<'_>) -> Result<Expr> {
+        match self.as_document(&value, scope)? {
+            Some(json) => Ok(json),
+            None => self.call_builtin("to_json", vec![value]),
         }
-        self.embed_json(&mut value, scope)?;
-        self.call_builtin("to_json", vec![value])
     }
 
-    /// A value of type JSON or JSON[] as one valid document. A table may hold any string in such a
-    /// column.
+    /// A value that is or contains JSON, as one valid document. A table may hold any string in a
+    /// column of that type.
     fn as_document(&self, value: &Expr, scope: &Scope<'_>) -> Result<Option<Expr>> {
-        let is_a = |property| matches!(value, Expr::ScalarFunction(call) if has_property(call.name(), property));
-        let text = match scope.logical_type_of(value) {
-            Some(LogicalType::Json) if is_a(Property::ReturnsJson) => {
+        if let Expr::ScalarFunction(call) = value {
+            if has_property(call.name(), Property::ReturnsJson) {
                 return Ok(Some(value.clone()));
             }
-            Some(LogicalType::Json) => value.clone(),
-            Some(LogicalType::List(item))
-                if *item == LogicalType::Json && !is_a(Property::Constructor) =>
-            {
-                let items = self
-                    .call_builtin("array_to_string", vec![value.clone(), lit(","), lit("null")])?;
-                binary_expr(
-                    binary_expr(lit("["), Operator::StringConcat, items),
-                    Operator::StringConcat,
-                    lit("]"),
-                )
+            if has_property(call.name(), Property::Constructor) {
+                return self.constructor_as_document(call, scope);
             }
-            _ => return Ok(None),
-        };
-        self.call_builtin("swath_json", vec![text]).map(Some)
-    }
-
-    /// Marks the JSON within a list or a struct, so that the JSON writer copies it.
-    fn embed_json(&self, value: &mut Expr, scope: &Scope<'_>) -> Result<()> {
-        if let Some(json) = self.as_document(value, scope)? {
-            *value = self.call_builtin("named_struct", vec![lit(JSON_WITHIN), json])?;
-            return Ok(());
         }
-        match value {
-            Expr::ScalarFunction(call) if has_property(call.func.name(), Property::Constructor) => {
-                call.args.iter_mut().try_for_each(|part| self.embed_json(part, scope))
+        match scope.logical_type_of(value).filter(LogicalType::has_json) {
+            Some(LogicalType::Json) => {
+                self.call_builtin("swath_json", vec![value.clone()]).map(Some)
             }
-            _ if scope.logical_type_of(value).is_some_and(|value_type| value_type.has_json()) => {
-                *value = self.rebuild_with_json(value, scope)?;
-                Ok(())
-            }
-            _ => Ok(()),
+            nested => Ok(nested.map(|nested| to_document(value.clone(), &nested))),
         }
     }
 
-    /// Takes a struct, a list or a map apart, and builds it again with its JSON marked.
-    fn rebuild_with_json(&self, value: &Expr, scope: &Scope<'_>) -> Result<Expr> {
-        let marked = |mut part: Expr| self.embed_json(&mut part, scope).map(|()| part);
-        let rebuilt = match scope.type_of(value)? {
-            DataType::Struct(fields) => {
-                let mut args = Vec::new();
-                for field in &fields {
-                    args.extend([
-                        lit(field.name()),
-                        marked(self.bind_field(value.clone(), field.name(), scope)?)?,
-                    ]);
-                }
-                self.call_builtin("named_struct", args)?
-            }
-            DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
-                let name = format!("{HIDDEN}json_item");
-                let field = Arc::new(item.as_ref().clone().with_name(&name));
-                let item = Expr::LambdaVariable(LambdaVariable::new(name.clone(), Some(field)));
-                let item_type = scope.logical_type_of(value).and_then(LogicalType::into_item);
-                let body = Box::new(marked(with_logical_type(item, item_type.as_ref()))?);
-                let args = vec![value.clone(), Expr::Lambda(Lambda { params: vec![name], body })];
-                let transform = self.state.higher_order_function("array_transform")?;
-                return Ok(Expr::HigherOrderFunction(HigherOrderFunction::new(transform, args)));
-            }
-            _ => {
-                let values = self.call_builtin("map_values", vec![value.clone()])?;
-                let keys = self.call_builtin("map_keys", vec![value.clone()])?;
-                self.call_builtin("map", vec![keys, self.rebuild_with_json(&values, scope)?])?
-            }
-        };
-        Ok(searched_case([(value.clone().is_not_null(), rebuilt)], None))
+    /// Converts each argument on its own. The logical type of the whole call cannot describe a
+    /// repeated field name, nor a list that has JSON in only some of its items.
+    fn constructor_as_document(
+        &self,
+        call: &ScalarFunction,
+        scope: &Scope<'_>,
+    ) -> Result<Option<Expr>> {
+        let documents = call.args.iter().map(|arg| self.as_document(arg, scope));
+        let documents = documents.collect::<Result<Vec<_>>>()?;
+        if documents.iter().all(Option::is_none) {
+            return Ok(None);
+        }
+        let is_list = has_property(call.name(), Property::ListsArguments);
+        let mut marked = call.clone();
+        for (arg, document) in marked.args.iter_mut().zip(documents) {
+            let json = match document {
+                Some(json) => json,
+                // The items of a list must have one type.
+                None if is_list => self.call_builtin("to_json", vec![std::mem::take(arg)])?,
+                None => continue,
+            };
+            *arg = self.call_builtin("named_struct", vec![lit(JSON_WITHIN), json])?;
+        }
+        self.call_builtin("to_json", vec![Expr::ScalarFunction(marked)]).map(Some)
     }
 
     /// The function gets the structure as a literal, and a typed NULL for each type that it names.
