@@ -180,7 +180,15 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
         ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Notes(load, "KEEP_LOAD")),
         (
             "COPY INTO '@/new' FROM '@/raw/a.csv' (#); COPY (FROM '@/lake') TO '@/new' (APPEND)",
-            Gives(load, "1"),
+            Gives(load, "0"),
+        ),
+        (
+            "COPY (SELECT 0::BIGINT AS id, 'z' AS code) TO '@/new/' (#); COPY '@/lake' TO '@/new' (APPEND)",
+            Gives(load, "0"),
+        ),
+        (
+            "COPY (SELECT 0::BIGINT AS id, 'z' AS code) TO '@/new/' (#); COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND)",
+            Notes(load, "KEEP_LOAD_RECORD"),
         ),
         ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
         ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
@@ -190,6 +198,25 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
     check(&[
         FIRST,
         Fails("COPY (FROM '@/raw') TO '@/new/' (#, KEEP_LOAD_RECORD)", "does not apply"),
+    ]);
+}
+
+#[test]
+fn an_appended_table_adds_to_the_record_of_its_target() {
+    let own = "COPY INTO '@/new' FROM '@/other' (#)";
+    let part = "COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND)";
+    check(&[
+        FIRST,
+        SECOND,
+        Run(LOAD),
+        Write("other/c.csv", "id,code\n3,z\n"),
+        Gives(own, "1"),
+        Notes(part, "KEEP_LOAD_RECORD"),
+        Notes("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND, KEEP_LOAD_RECORD false)", ""),
+        Notes("COPY (FROM '@/lake') TO '@/new' (APPEND)", ""),
+        Notes(part, ""),
+        Gives("COPY INTO '@/new' FROM '@/raw'", "0"),
+        Gives(own, "0"),
     ]);
 }
 

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use datafusion::catalog::MemTable;
-use datafusion::common::tree_node::Transformed;
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, NullEquality, Result};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::expr::{Exists, InSubquery, WindowFunction};
@@ -24,7 +24,7 @@ use crate::common::traverse::Traverse;
 use crate::dataset::Dataset;
 use crate::dataset::provider::DatasetTable;
 use crate::plan::cte_marker::is_volatile;
-use crate::plan::expr_properties::{is_volatile_call, may_need_guard};
+use crate::plan::expr_properties::{is_volatile_call, may_need_guard, propagates_null};
 use crate::plan::outer_refs::{outer_columns, subquery_of};
 
 /// The column of a reduced plan that has the name of the file.
@@ -64,14 +64,7 @@ fn reduce(plan: &LogicalPlan, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
         }
         LogicalPlan::Filter(filter) => {
             let above = [above, &split_conjunction(&filter.predicate)].concat();
-            let apply = |input: LogicalPlan| match path_condition(
-                &filter.predicate,
-                &[input.schema()],
-                false,
-            ) {
-                Some(condition) => LogicalPlanBuilder::from(input).filter(condition)?.build(),
-                None => Ok(input),
-            };
+            let apply = |input| filter_files(input, std::slice::from_ref(&filter.predicate));
             reduce(&filter.input, &above)?.into_iter().map(apply).collect()
         }
         LogicalPlan::Join(join) => reduce_join(plan, join, above),
@@ -85,6 +78,13 @@ fn reduce(plan: &LogicalPlan, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
             Ok(all)
         }
     }
+}
+
+/// Applies to a reduced plan what `conditions` imply for its columns.
+fn filter_files(files: LogicalPlan, conditions: &[Expr]) -> Result<LogicalPlan> {
+    let known = conditions.iter().filter_map(|it| path_condition(it, &[files.schema()], false));
+    let Some(condition) = conjunction(known) else { return Ok(files) };
+    LogicalPlanBuilder::from(files).filter(condition)?.build()
 }
 
 /// For the first columns of a node, their values in terms of `input`, where a condition on them
@@ -182,11 +182,15 @@ fn reduce_join(plan: &LogicalPlan, join: &Join, above: &[&Expr]) -> Result<Vec<L
             all.push(match join_type {
                 JoinType::Inner | JoinType::LeftSemi if is_linked => join_other(files, join_type)?,
                 JoinType::Left | JoinType::LeftAnti if is_exact => join_other(files, join_type)?,
-                JoinType::Inner | JoinType::Left | JoinType::LeftSemi | JoinType::LeftAnti => files,
+                JoinType::Inner | JoinType::LeftSemi => filter_files(files, &join_conditions)?,
+                JoinType::Left | JoinType::LeftAnti => files,
                 // Without a file, rows of the other input would be padded with NULL, so no later
                 // condition can be applied.
                 JoinType::Right if is_linked => {
                     project(join_other(files, JoinType::LeftSemi)?, plan, Vec::new())?
+                }
+                JoinType::Right => {
+                    project(filter_files(files, &join_conditions)?, plan, Vec::new())?
                 }
                 _ => project(files, plan, Vec::new())?,
             });
@@ -215,11 +219,37 @@ fn path_condition(condition: &Expr, schemas: &[&Arc<DFSchema>], is_negated: bool
         {
             subquery_condition(condition, schemas)
         }
-        _ => None,
+        _ => conjunction(scalar_conditions(condition, schemas).ok()?),
     }
 }
 
-/// A condition on the columns of `schemas` that holds if the subquery of EXISTS or IN has a match.
+/// Conditions on the columns of `schemas` without which a scalar subquery makes `condition` NULL.
+fn scalar_conditions(condition: &Expr, schemas: &[&Arc<DFSchema>]) -> Result<Vec<Expr>> {
+    let (value, mut found) = (Column::from_name("__swath_value"), Vec::new());
+    condition.apply(|part| {
+        let Expr::ScalarSubquery(scalar) = part else { return Ok(TreeNodeRecursion::Continue) };
+        let replaced = condition.clone().transform_up(|it| match it == *part {
+            true => Ok(Transformed::yes(Expr::Column(value.clone()))),
+            false => Ok(Transformed::no(it)),
+        })?;
+        let outer = outer_columns(&scalar.subquery)?;
+        if outer.is_empty() || !propagates_null(&replaced.data, &value, &DFSchema::empty()) {
+            return Ok(TreeNodeRecursion::Continue);
+        }
+        // Several rows would be an error, also for a file that other conditions exclude.
+        let can_evaluate = matches!(scalar.subquery.max_rows(), Some(0 | 1))
+            && is_known(part, schemas)
+            && outer.iter().all(|it| has_column(schemas, it));
+        found.extend(match can_evaluate {
+            true => Some(part.clone().is_not_null()),
+            false => subquery_condition(part, schemas),
+        });
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(found)
+}
+
+/// A condition on the columns of `schemas` that holds if a subquery has a row, or for IN a match.
 fn subquery_condition(test: &Expr, schemas: &[&Arc<DFSchema>]) -> Option<Expr> {
     let plan = Arc::new(widen(&subquery_of(test)?.subquery, schemas).ok()?);
     // Unlike `is_known`, this sees the outer references of nested subqueries.
