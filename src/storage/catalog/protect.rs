@@ -56,7 +56,15 @@ fn find_user<'a>(file: &'a Path, sandbox: &Sandbox) -> Option<&'a Path> {
     is_needed.then_some(catalog)
 }
 
-/// Rejects a write to a catalog, to one of its own directories, or over one of its files.
+/// The catalog that would take a new file or directory for a definition, a lock or its journal.
+fn find_reader<'a>(path: &'a Path, sandbox: &Sandbox) -> Option<&'a Path> {
+    let (directory, name) = (path.parent()?, path.file_name()?);
+    let is_definition = name.as_encoded_bytes().ends_with(b".sql") && !directory.ends_with(DATA);
+    find_owner(directory, sandbox).filter(|_| is_definition || directory.ends_with(WORK))
+}
+
+/// Rejects a write to a catalog, to one of its own directories, over one of its files, or to a name
+/// that it would read.
 ///
 /// # Errors
 /// When the local path is one of those.
@@ -68,7 +76,8 @@ pub(crate) fn check_outside_catalog(target: &Path, sandbox: &Sandbox) -> Result<
         }
         let owner =
             if path.is_file() { find_user(&path, sandbox) } else { find_owner(&path, sandbox) };
-        if let Some(catalog) = owner {
+        let reader = || path.ancestors().find_map(|it| find_reader(it, sandbox));
+        if let Some(catalog) = owner.or_else(reader) {
             return Err(protected_target(target, "it is part of", catalog));
         }
     }
@@ -106,4 +115,23 @@ fn protected_target(target: &Path, relation: &str, catalog: &Path) -> Error {
         .hint(format!(
             "name another directory; to change a table of the catalog: swath --catalog {catalog} \"INSERT INTO name ...\""
         ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::catalog::Store;
+
+    #[test]
+    fn a_new_name_is_rejected_only_if_the_catalog_would_read_it() {
+        let dir = tempfile::tempdir().expect("a directory");
+        Store::open(dir.path(), false).expect("a catalog");
+        let check = |path| check_outside_catalog(&dir.path().join(path), &Sandbox::default());
+        for path in ["tables/new.sql", "views/new.sql/below", ".work/journal", ".work/a/b"] {
+            assert!(check(path).is_err(), "{path}");
+        }
+        for path in ["own.sql", "data/own.sql", "tables/own.csv", "tables/own/a.sql"] {
+            assert!(check(path).is_ok(), "{path}");
+        }
+    }
 }
