@@ -14,7 +14,7 @@ from typing import Any, Literal
 
 from . import _config, _frames, _functions, _params, _sql, _transactions, _values
 from ._cursor import Cursor, CursorState, Description
-from ._errors import InterfaceError, IOException, Note, OperationalError, ProgrammingError, caller, warn
+from ._errors import Error, InterfaceError, IOException, Note, OperationalError, ProgrammingError, caller, warn
 from ._execution import Execution, Executions, with_sql
 from ._logical import LogicalTypes
 from ._params import Params
@@ -91,7 +91,7 @@ class Connection(Exports):
         statement, registered = statements[0], self._registered.copy()
         values = _params.bind(params, statement.parameters())
         named = {name: registered[name.lower()] for name in statement.table_names() if name.lower() in registered}
-        inputs = {name: each[1] for name, each in named.items() if not _is_replaced(session, each[0], each[2])}
+        inputs = {name: each[1] for name, each in named.items() if self._is_registered(session, each[0], each[2])}
         return Relation(self, query, statement, values, inputs | self._find_variables(session, statement))
 
     def table(self, name: str) -> Relation:
@@ -146,7 +146,8 @@ class Connection(Exports):
                 raise ProgrammingError(message, ["drop it, or use another name"])
             if isinstance(source, Relation):
                 session = with_inputs(self, {"__rows": source})
-                self._run_internal(session, f"CREATE TEMP VIEW public.{_sql.identifier(name)} AS FROM __rows")
+                query = f"FROM __rows AS {_view_marker(name)}"
+                self._run_internal(session, f"CREATE TEMP VIEW public.{_sql.identifier(name)} AS {query}")
                 self._registered[name.lower()] = (name, source, session)
             else:
                 self._registered[name.lower()] = (name, source, session.register(name, source))
@@ -155,10 +156,11 @@ class Connection(Exports):
         """Removes a registered frame or relation, if there is one of that name."""
         session = self._open_session()
         with self._lock:
-            if registered := self._registered.pop(name.lower(), None):
+            registered = self._registered.pop(name.lower(), None)
+            if registered and self._is_registered(session, registered[0], registered[2]):
                 if isinstance(registered[1], Relation):
-                    self._run_internal(session, f"DROP VIEW IF EXISTS public.{_sql.identifier(name)}")
-                elif not _is_replaced(session, registered[0], registered[2]):
+                    self._run_internal(session, f"DROP VIEW IF EXISTS {_view_name(name)}")
+                else:
                     session.deregister(registered[0])
 
     def create_function(
@@ -250,6 +252,20 @@ class Connection(Exports):
 
     def _is_in_transaction(self) -> bool:
         return self._open_session().transaction_status() != "idle"
+
+    def _is_registered(self, session: Session, name: str, registration: Session | Registration) -> bool:
+        """False once a statement has dropped, renamed or replaced the table of a frame or the view of a relation."""
+        if isinstance(registration, Registration):
+            return session.is_registered(name, registration)
+        try:
+            definition = self._run_internal(session, f"SHOW CREATE VIEW {_view_name(name)}")
+        except Error as error:
+            if error.code == "in_failed_sql_transaction":
+                return self._is_registered(session.committed_view(), name, registration)
+            if error.code == "undefined_table":
+                return False
+            raise
+        return str(_values.column(definition, 0)[0]).endswith(_view_marker(name))
 
     def _new_last_cursor(self) -> Cursor:
         cursor = self.cursor()
@@ -448,9 +464,14 @@ def _find_shared_session(name: str, options: object) -> Session | None:
     return None
 
 
-def _is_replaced(session: Session, name: str, registration: Session | Registration) -> bool:
-    """Whether a statement has dropped, renamed or replaced the table of a registered frame."""
-    return isinstance(registration, Registration) and not session.is_registered(name, registration)
+def _view_name(name: str) -> str:
+    """The full name of the view of a registered relation, which a TEMP table does not hide."""
+    return f"datafusion.public.{_sql.identifier(name)}"
+
+
+def _view_marker(name: str) -> str:
+    """The alias that ends the view of a registered relation, and distinguishes it from other views of that name."""
+    return _sql.identifier(f"__registered_{name.lower()}")
 
 
 def _words(statement: Statement) -> str:

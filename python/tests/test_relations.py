@@ -38,6 +38,39 @@ def test_a_relation_keeps_its_parameters_and_inputs(con):
         con.sql("FROM named")
 
 
+@pytest.mark.parametrize(
+    ("sql", "value"),
+    [
+        ("CREATE OR REPLACE VIEW g AS SELECT 2", 2),
+        ("DROP VIEW g; CREATE TABLE g AS SELECT 2", 2),
+        ("DROP VIEW g; ALTER VIEW other RENAME TO g", 2),
+        ("DROP VIEW g", None),
+        ("BEGIN; CREATE OR REPLACE VIEW g AS SELECT 2; ROLLBACK", 1),
+    ],
+)
+def test_what_replaces_a_relation_is_not_registered(con, sql, value):
+    con.register("G", con.query("SELECT 1"))
+    con.register("other", con.query("SELECT 2"))
+    con.sql(sql)
+    relation = con.table("g")
+    con.unregister("g")
+    assert (("g",) in con.sql("SHOW TABLES").fetchall()) == (value == 2)
+    if value:
+        assert relation.fetchall() == [(value,)]
+    else:
+        pytest.raises(swath.ProgrammingError, relation.fetchall)
+
+
+def test_a_relation_stays_registered_in_a_failed_transaction(con):
+    con.register("g", con.query("SELECT 1"))
+    with pytest.raises(swath.DataError):
+        con.sql("BEGIN; CREATE TABLE t AS SELECT error('failed')")
+    relation = con.table("g")
+    con.rollback()
+    con.unregister("g")
+    assert relation.fetchall() == [(1,)]
+
+
 def test_filters_and_projections_are_pushed_in(con):
     relation = con.query("SELECT i, 6 // i AS quotient, error('read ' || i) AS unused FROM range(3) t(i)")
     assert con.sql("SELECT quotient FROM relation WHERE i = 2").fetchall() == [(3,)]
