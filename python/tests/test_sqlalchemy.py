@@ -124,6 +124,18 @@ def test_others_see_changes_only_after_the_commit(engine):
         assert reader.scalar(COUNT) == 1
 
 
+def test_a_variable_is_set_from_committed_rows(engine):
+    run(engine, "CREATE SCHEMA s; CREATE TABLE s.t AS SELECT 1 AS a; CREATE MACRO m() AS (FROM s.t)")
+    with engine.begin() as writer, engine.connect() as reader:
+        writer.exec_driver_sql("UPDATE s.t SET a = 2")
+        for value in ("(FROM s.t)", "(FROM query('FROM s.t'))", "m()", "CAST('1 day' AS INTERVAL)"):
+            reader.exec_driver_sql(f'SET VARIABLE "a Z" = {value}')
+            assert reader.exec_driver_sql(f"SELECT getvariable('a z') = {value}").scalar()
+        with pytest.raises(sa.exc.OperationalError, match="write in progress"):
+            reader.exec_driver_sql("SET timezone = 'UTC'; SET VARIABLE z = (FROM s.t)")
+        assert writer.exec_driver_sql("SET VARIABLE z = (FROM s.t); SELECT getvariable('z')").scalar() == 2
+
+
 def test_a_block_that_is_not_committed_is_lost_with_a_warning(engine, tmp_path):
     run(engine, "CREATE TABLE t (a INTEGER CHECK (a > 0)); INSERT INTO t VALUES (1)")
     run(engine, f"COPY t TO '{tmp_path}/d/'")
@@ -210,6 +222,8 @@ def interleave(read, other_write, write, setup="SELECT 1"):
         ("FROM t", "UPDATE (t) SET u = 1", "DELETE FROM t"),
         ("SET timezone = 'UTC'; FROM t", "UPDATE t SET u = 1", "DELETE FROM t"),
         ("SET VARIABLE z = (SELECT max(u) FROM s1.t)", "UPDATE s1.t SET u = 1", "DELETE FROM s1.t"),
+        ("COMMIT; FROM t", "UPDATE t SET u = 1", "DELETE FROM t"),
+        ("DELETE FROM u; ROLLBACK; SET VARIABLE z = (SELECT max(u) FROM t)", "UPDATE t SET u = 1", "DELETE FROM t"),
     ],
 )
 def test_a_conflict_is_found_under_any_name(steps):
@@ -229,6 +243,8 @@ def test_a_conflict_is_found_under_any_name(steps):
         ("FROM u", "WITH x AS (FROM u) DELETE FROM t USING x", "UPDATE u SET u = 1"),
         ("FROM u", "INSERT OR REPLACE INTO t FROM u", "UPDATE u SET u = 1"),
         ("PREPARE p AS FROM t; FROM u", "UPDATE t SET u = 1", "DELETE FROM t"),
+        ("FROM t; COMMIT; FROM u", "UPDATE t SET u = 1", "DELETE FROM t"),
+        ("UPDATE t SET u = 1; COMMIT; FROM t", "UPDATE u SET u = 1", "DELETE FROM t"),
     ],
 )
 def test_a_table_whose_rows_were_not_replaced_is_no_conflict(steps):

@@ -8,16 +8,17 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import itertools
 import re
 import sys
 import threading
 import weakref
 from collections.abc import Iterator
 
-from .. import _connection, _transactions, _values, dbapi
+from .. import _connection, _sql, _transactions, _values, dbapi
 from .._errors import Error, TransactionException
 from .._swath import Statement
-from .tables import TableName, find_named, find_replaced, parse_search_path
+from .tables import TableName, find_called, find_named, find_replaced, find_variable, has_subquery, parse_search_path
 
 AUTOCOMMIT, READ_UNCOMMITTED = "AUTOCOMMIT", "READ UNCOMMITTED"
 READ_COMMITTED, SERIALIZABLE = "READ COMMITTED", "SERIALIZABLE"
@@ -118,13 +119,16 @@ class Connection(dbapi.Connection):
         is_transactional = self.level in (READ_COMMITTED, SERIALIZABLE)
         begins = is_transactional and (writes or is_control or self.level == SERIALIZABLE and only_reads)
         has_names = any(each.table_names() for each in statements)
-        readers = queries + [each for each, sql in zip(statements, normalized) if sql.startswith("SET VARIABLE ")]
-        read = {table for each in readers for table in find_named(each)} if is_transactional else set()
+        assignments = list(filter(find_variable, statements))
+        read = {table for each in queries + assignments for table in find_named(each)} if is_transactional else set()
+        read_at_end = self._find_read_after_control(statements) if is_transactional and is_control else set()
         replaced = {table for each in statements for table in find_replaced(each)} if writes else set()
         with turns.lock:
+            assigns_read = turns.owner not in (None, self) and any(map(self._may_read, assignments))
+            can_use_view = only_reads or assigns_read and len(statements) == 1
             # Any other statement that reads would see the changes of the owner.
-            is_setting = not has_names and not queries
-            if turns.owner is not self and (writes or is_control or begins or not (only_reads or is_setting)):
+            is_setting = not has_names and not queries and not assigns_read
+            if turns.owner is not self and (writes or is_control or begins or not (can_use_view or is_setting)):
                 self._wait(is_exclusive=begins or is_control)
             self._check_unchanged(replaced)
             self._read = dict.fromkeys(read, turns.version) | self._read
@@ -132,21 +136,27 @@ class Connection(dbapi.Connection):
                 self._begin(is_implicit=begins and not re.match("BEGIN|START", normalized[0]))
             if turns.owner is self:
                 turns.owner_thread = threading.get_ident()
-            elif turns.owner and only_reads:
+            elif turns.owner and can_use_view:
                 native = copy.copy(native)
                 native._session = native._open_session().committed_view()
             is_outside = turns.owner is None
             turns.outside_count += is_outside
         try:
-            with self._ending() if is_control else contextlib.nullcontext():
-                if any(re.match("COMMIT|END", sql) for sql in normalized):
-                    turns.record_commit(self._replaced)
-                yield native
-            with turns.lock:
-                if turns.owner is self:
-                    self._replaced |= replaced
-                else:
-                    turns.record_commit(replaced)
+            # No other commit may come between the reads of a script and the version that is recorded for them.
+            with turns.lock if is_control else contextlib.nullcontext():
+                with self._ending() if is_control else contextlib.nullcontext():
+                    if any(re.match("COMMIT|END", sql) for sql in normalized):
+                        turns.record_commit(self._replaced)
+                    yield native
+                with turns.lock:
+                    if turns.owner is self:
+                        self._replaced |= replaced
+                    else:
+                        turns.record_commit(replaced)
+                    self._read = dict.fromkeys(read_at_end, turns.version) | self._read
+            if native is not self.native and (variable := find_variable(statements[0])):
+                value = native.query(f"SELECT getvariable({_sql.literal(variable)})")
+                self.native._run(f"SET VARIABLE {_sql.identifier(variable)} = (FROM __value)", None, {"__value": value})
             self._has_failed &= not any(sql.startswith("ROLLBACK") for sql in normalized)
         except (Error, TypeError, ValueError):
             self._has_failed |= writes and turns.owner is self
@@ -155,6 +165,21 @@ class Connection(dbapi.Connection):
             with turns.lock:
                 turns.outside_count -= is_outside
                 turns.lock.notify_all()
+
+    def _find_read_after_control(self, statements: list[Statement]) -> set[TableName]:
+        """The tables that a script reads after its last COMMIT or ROLLBACK, and so in the next transaction."""
+        session = self.native._open_session()
+        last = itertools.takewhile(lambda each: not _transactions.is_control(each), reversed(statements))
+        return {table for each in last if session.only_reads(each) or find_variable(each) for table in find_named(each)}
+
+    def _may_read(self, assignment: Statement) -> bool:
+        """Whether the value of a SET VARIABLE has a subquery, or calls a macro, which can have one."""
+        if has_subquery(assignment):
+            return True
+        if not (called := find_called(assignment)):
+            return False
+        sql = "SELECT lower(function_name) FROM duckdb_functions() WHERE NOT internal"
+        return not called.isdisjoint(_values.column(self.native._run_internal(self.native._open_session(), sql), 0))
 
     def _wait(self, is_exclusive: bool) -> None:
         turns = self._turns

@@ -26,6 +26,8 @@ _REPLACING_VERB = (
     r"|(?:replace|insert or replace|insert(?= .* do update ))(?: into)?(?: table)?"
 )
 _REPLACES_ROWS = re.compile(rf"(?:with .*? \) )?(?:{_REPLACING_VERB}) (?P<target>{_NAME})?", re.DOTALL)
+_SETS_VARIABLE = re.compile(rf"set variable (?P<name>{_PART}) (?:=|to) ")
+_QUERY_KEYWORDS = ("select", "from", "with", "table", "values", "pivot", "unpivot", "describe", "summarize", "show")
 
 
 def find_named(statement: Statement) -> set[TableName]:
@@ -49,6 +51,24 @@ def find_replaced(statement: Statement) -> set[TableName]:
     return {_split_qualified(match["target"])[-1]} if match["target"] else find_named(statement)
 
 
+def find_variable(statement: Statement) -> str | None:
+    """The name that a SET VARIABLE assigns, in lower case."""
+    text = statement.text().lower()
+    match = _SETS_VARIABLE.match(_outline(text)) if text.startswith("set") else None
+    return _unquote(match["name"]) if match else None
+
+
+def has_subquery(statement: Statement) -> bool:
+    """Whether a query starts after a parenthesis."""
+    return any(before == "(" and word in _QUERY_KEYWORDS for before, word in pairwise(_words(statement)))
+
+
+def find_called(statement: Statement) -> set[str]:
+    """The names before a parenthesis, in lower case and without a schema."""
+    pairs = pairwise(_words(statement))
+    return {_split_qualified(name)[-1][1] for name, after in pairs if name != "(" and after == "("}
+
+
 def parse_search_path(setting: str) -> set[str]:
     """The schemas in which an unqualified name may be."""
     return {_DEFAULT_SCHEMA, *map(_unquote, re.findall(_PART, setting.lower()))}
@@ -62,6 +82,11 @@ def _outline(text: str) -> str:
         if depth == 0 and not token["comment"]:
             tokens.append(token[0])
     return " ".join(tokens)
+
+
+def _words(statement: Statement) -> list[str]:
+    """Only the names, keywords and opening parentheses, in lower case."""
+    return [token[0] for token in _TOKEN.finditer(statement.text().lower()) if token["name"] or token[0] == "("]
 
 
 def _split_qualified(name: str) -> list[TableName]:
