@@ -190,6 +190,16 @@ def test_objects_in_a_schema_lose_no_update(engine):
     assert run(engine, "SELECT v FROM s1.t") == [(101,)]
 
 
+def test_a_commit_counts_although_its_script_fails(engine):
+    run(engine, "CREATE TABLE t AS SELECT 1 AS a")
+    with engine.connect() as reader, engine.connect() as writer:
+        reader.exec_driver_sql("FROM t").close()
+        with pytest.raises(sa.exc.DBAPIError, match="failed"):
+            writer.exec_driver_sql("UPDATE t SET a = 2; COMMIT; SELECT error('failed')").all()
+        with pytest.raises(sa.exc.OperationalError, match="has changed"):
+            reader.exec_driver_sql("UPDATE t SET a = 3")
+
+
 def interleave(read, other_write, write, setup="SELECT 1"):
     """Another connection commits a write between the read and the write of a transaction."""
     engine = sa.create_engine("swath://")

@@ -145,8 +145,9 @@ class Connection(dbapi.Connection):
             # No other commit may come between the reads of a script and the version that is recorded for them.
             with turns.lock if is_control else contextlib.nullcontext():
                 with self._ending() if is_control else contextlib.nullcontext():
-                    if any(re.match("COMMIT|END", sql) for sql in normalized):
-                        turns.record_commit(self._replaced)
+                    # The statements after a COMMIT may fail, so it is recorded before the script runs.
+                    if commits := [at for at, sql in enumerate(normalized) if re.match("COMMIT|END", sql)]:
+                        turns.record_commit(self._replaced.union(*map(find_replaced, statements[: commits[-1]])))
                     yield native
                 with turns.lock:
                     if turns.owner is self:
