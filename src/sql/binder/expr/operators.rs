@@ -120,19 +120,16 @@ impl Binder<'_> {
             return Err(unsupported_syntax(call));
         };
         let (dividend, divisor) = (self.bind_expr(left, scope)?, self.bind_decoded(right, scope)?);
-        // A zero of a wider type would change the type of the result, and where it overflows.
-        let zero = match scope.type_of(&divisor) {
-            Ok(divisor_type) if divisor_type.is_numeric() => ScalarValue::new_zero(&divisor_type)?,
-            _ => ScalarValue::from(0_i64),
-        };
-        let is_nonzero = divisor.as_literal().is_some_and(|value| *value != zero);
+        let is_nonzero =
+            matches!(divisor.as_literal(), Some(ScalarValue::Int64(Some(n))) if *n != 0);
         let division = self.apply_operator(dividend.clone(), op, divisor.clone(), scope)?;
         if scope.type_of(&division).is_ok_and(|result_type| is_nonzero || result_type.is_floating())
         {
             return Ok(division);
         }
+        // This zero widens a smaller integer to BIGINT, which is the released type of the result.
         let divisor =
-            self.with_casts(self.call_builtin("nullif", vec![divisor, lit(zero)])?, scope)?;
+            self.with_casts(self.call_builtin("nullif", vec![divisor, lit(0_i64)])?, scope)?;
         self.apply_operator(dividend, op, divisor, scope)
     }
 
