@@ -44,7 +44,13 @@ impl SessionCatalog {
     pub(in crate::engine) fn directory_table(&self, name: &str) -> Option<View> {
         let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
         let query = build::select_table(location_name(location));
-        Some(View { query, is_materialized: false, source: None, unexpanded: None })
+        Some(View {
+            query,
+            is_materialized: false,
+            is_temporary: false,
+            source: None,
+            unexpanded: None,
+        })
     }
 
     /// Rejects dropping an entry of the directory.

@@ -53,6 +53,8 @@ pub(in crate::engine) struct SessionCatalog {
 pub(in crate::engine) struct View {
     pub(in crate::engine) query: Query,
     pub(in crate::engine) is_materialized: bool,
+    /// Whether it was declared TEMP, so that it may hide a table of its name.
+    pub(in crate::engine) is_temporary: bool,
     /// Its statement as written, if its query would print with markers.
     pub(in crate::engine) source: Option<Arc<str>>,
     /// What a view in memory is expanded from again, if it calls macros of the session.

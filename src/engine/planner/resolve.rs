@@ -88,7 +88,7 @@ impl Resolver<'_> {
         anchor_locations(&mut statement, &stored.base, &|name| self.catalog.is_relation(name));
         let SqlStatement::CreateView(view) = statement else { return None };
         let (query, is_materialized) = (view.renamed_query(), view.is_materialized);
-        Some(View { query, is_materialized, source: None, unexpanded: None })
+        Some(View { query, is_materialized, is_temporary: false, source: None, unexpanded: None })
     }
 
     /// The query of a view, expanded with these macros.

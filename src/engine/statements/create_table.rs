@@ -14,6 +14,7 @@ use crate::engine::catalog::ddl::{creates, stored_name};
 use crate::engine::catalog::memory_tables::TableDetails;
 use crate::engine::catalog::names::relation_key;
 use crate::engine::catalog::temporary_tables::shown_name;
+use crate::engine::planner::materialized_view::discard_view_store;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::table::create::{NewTable, plan_new_rows};
 use crate::engine::table::definition::{Definition, TableKind};
@@ -66,6 +67,7 @@ async fn create_plain_table(
         planner.executor.notes.add(NoteKind::Layout, message);
     }
     let name = table_reference(&table.name)?;
+    let key = relation_key(&name);
     let (kind, existing) = match catalog.has_catalog() && !table.is_temporary {
         true => (
             TableKind::Catalog,
@@ -73,6 +75,12 @@ async fn create_plain_table(
         ),
         // A temporary table hides a stored one.
         false if catalog.is_stored(&name) => (TableKind::Memory, None),
+        false
+            if table.if_exists != IfExists::Replace
+                && catalog.temporary_view(&key).is_some_and(|view| !view.is_temporary) =>
+        {
+            (TableKind::Memory, Some(Kind::View))
+        }
         false => {
             (TableKind::Memory, catalog.context().table_exist(name.clone())?.then_some(Kind::Table))
         }
@@ -94,10 +102,15 @@ async fn create_plain_table(
             .await?
             .commit()
             .await?;
-        catalog.drop_session_relation(&relation_key(&name))?;
+        catalog.drop_session_relation(&key)?;
     } else {
         let details = TableDetails { is_temporary: table.is_temporary, ..TableDetails::default() };
         create_in_memory(planner, name, new, details).await?.commit().await?;
+        if table.if_exists == IfExists::Replace
+            && catalog.remove_view(&key).is_some_and(|view| view.is_materialized)
+        {
+            discard_view_store(catalog, &planner.executor.runtime, &key);
+        }
     }
     if table.if_exists == IfExists::Replace && !table.is_temporary {
         catalog.drop_hiding_table(&view_key(&table.name))?;

@@ -86,7 +86,8 @@ pub(super) async fn create_view(
             request.statement.source.clone().filter(|_| without_markers(&printed) != printed);
         let unexpanded =
             (!macros.is_empty()).then(|| Arc::new(UnexpandedView { statement: *written, macros }));
-        let view = View { query, is_materialized: view.is_materialized, source, unexpanded };
+        let CreateView { is_materialized, is_temporary, .. } = **view;
+        let view = View { query, is_materialized, is_temporary, source, unexpanded };
         planner.catalog.add_view(name, view);
     }
     Ok(Planned::done())
