@@ -405,6 +405,21 @@ fn a_watched_query_of_files_runs_again_when_a_table_changes() {
 }
 
 #[test]
+fn watch_and_column_names_see_the_names_of_a_clone() {
+    let dir = tempfile::tempdir().expect("dir");
+    let (session, params) = (session_with_table_and_file(dir.path(), false), Params::new());
+    let query = session.parse("SELECT key FROM f").expect("valid").remove(0);
+    let clone =
+        session.with_query("t", &session, &query, &params).expect("valid").expect("a query");
+    for (session, column, row_count) in [(&clone, "key", 1), (&session, "x", 0)] {
+        assert_eq!(session.column_names("FROM t"), [column]);
+        let watch = session.watch("FROM t", &params, Duration::ZERO, &Handle::default());
+        let answer = watch.expect("valid").next().expect("a result").expect("no error");
+        assert_eq!(answer.row_count(), row_count);
+    }
+}
+
+#[test]
 fn a_watched_statement_does_not_run_again_without_a_change_by_others() {
     for sql in ["FROM t, f", "INSERT INTO t SELECT count(*) FROM t, f"] {
         let dir = tempfile::tempdir().expect("dir");

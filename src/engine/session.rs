@@ -76,6 +76,12 @@ impl Session {
         }
     }
 
+    /// Replaces the names that [`Session::with_table`] and [`Session::with_query`] have given.
+    fn scoped(&self, mut statement: Statement) -> Statement {
+        apply_scope(&self.scope, &self.catalog, &mut statement.parsed);
+        statement
+    }
+
     /// Parses one or more statements.
     ///
     /// # Errors
@@ -190,6 +196,7 @@ impl Session {
         let mut statements = self.parse(sql)?;
         match (statements.pop(), statements.is_empty()) {
             (Some(statement), true) => {
+                let statement = self.scoped(statement);
                 let reads_no_files = self.resolver().sources(&statement, params)?.is_empty();
                 let session = self.clone();
                 let (params, handle) = (params.clone(), handle.clone());
@@ -213,7 +220,7 @@ impl Session {
         let Some(statement) = parsed.ok().and_then(|mut statements| statements.pop()) else {
             return Vec::new();
         };
-        let session = self.clone();
+        let (session, statement) = (self.clone(), self.scoped(statement));
         let work = async move {
             let executor = Executor {
                 files: FileSelection::quick_sample(),
@@ -322,11 +329,11 @@ impl Session {
     /// When it cannot be planned, or fails before its first row.
     pub async fn start(
         &self,
-        mut statement: Statement,
+        statement: Statement,
         params: Params,
         cancel: Handle,
     ) -> Result<AnswerStream> {
-        apply_scope(&self.scope, &self.catalog, &mut statement.parsed);
+        let statement = self.scoped(statement);
         self.runner().start(statement, params, cancel).await
     }
 }
