@@ -710,6 +710,73 @@ fn watch_notes_what_its_format_loses() {
 }
 
 #[test]
+fn watch_runs_commands_first_and_discards_their_results() {
+    let setup = "CREATE VIEW v AS SELECT 5 AS x; SELECT 7";
+    let mut child = isolated_swath()
+        .args(["watch", "FROM v", "-c", setup])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("starts");
+    let mut stdout = std::io::BufReader::new(child.stdout.take().expect("a pipe"));
+    let mut line = String::new();
+    std::io::BufRead::read_line(&mut stdout, &mut line).expect("a line");
+    child.kill().expect("stopped");
+    child.wait().expect("ends");
+    assert!(line.starts_with(r#"{"rows":[{"x":5}]"#), "{line}");
+    // The query is invalid, so that the command ends in any case.
+    for (setup, code) in [("SELECT 'x'::INTEGER", 3), (".timer on", 2), ("-- nothing\n", 1)] {
+        assert_eq!(swath(&["-c", setup, "watch", "SELECT nothing"]).code, code, "{setup}");
+    }
+}
+
+#[test]
+fn commands_run_after_a_subcommand_wherever_they_appear() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let target = dir.path().join("out.parquet").display().to_string();
+    let run = swath(&["-c", &format!("DESCRIBE '{target}'"), "convert", "testdata/sales", &target]);
+    assert!(run.code == 0 && run.stdout.contains("region"), "{}", run.show());
+}
+
+#[test]
+fn explain_html_writes_a_file_or_gives_a_note() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("plan.html");
+    let (target, sql) = (path.display().to_string(), "FROM 'testdata/sales' LIMIT 1");
+    for (args, is_written) in [(&[".timer off", sql][..], false), (&["man"], false), (&[sql], true)]
+    {
+        let run = swath(&[&["--explain-html", target.as_str()][..], args].concat());
+        let has_note = run.stderr.contains("--explain-html");
+        assert_eq!((run.code, path.exists(), has_note), (0, is_written, !is_written), "{args:?}");
+    }
+}
+
+#[test]
+fn convert_applies_the_output_flags_to_every_text_format() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = |name: &str| dir.path().join(name).display().to_string();
+    let from = file("in.csv");
+    std::fs::write(&from, "a,b\n1,\n2,x\n").expect("written");
+    for format in "table box csv tsv json jsonl markdown line html insert list".split(' ') {
+        for (idx, flags) in
+            [&["--no-header", "--null", "NA"][..], &["--null", ""], &[]].into_iter().enumerate()
+        {
+            let convert = |to: &str| {
+                swath(&[flags, &["--format", format, "convert", from.as_str(), to]].concat())
+            };
+            let to = file(&format!("{format}{idx}.out"));
+            assert_eq!(convert(&to).code, 0, "{format} {flags:?}");
+            let written = std::fs::read_to_string(to).expect("read");
+            assert_eq!(written, convert("-").stdout, "{format} {flags:?}");
+        }
+    }
+    for option in ["NULLSTR 'NA'", "HEADER false"] {
+        let run = swath(&[&format!("COPY (SELECT 1) TO '{}' ({option})", file("out.json"))]);
+        assert!(run.stderr.contains("does not apply to the json format"), "{}", run.show());
+    }
+}
+
+#[test]
 fn convert_applies_the_csv_output_flags() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = |name: &str| dir.path().join(name).display().to_string();

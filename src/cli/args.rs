@@ -91,11 +91,11 @@ pub(super) struct Args {
     #[arg(long, value_name = "COUNT")]
     pub(super) max_rows: Option<usize>,
 
-    /// Omit the column names from CSV and table output
+    /// Omit the column names from CSV, table, list and xlsx output; does not affect COPY
     #[arg(long)]
     pub(super) no_header: bool,
 
-    /// In CSV and TSV output, put ' before strings that spreadsheets would take for formulas
+    /// In CSV and TSV output, put ' before strings that spreadsheets would take for formulas; does not affect COPY
     #[arg(long)]
     pub(super) escape_formulas: bool,
 
@@ -103,7 +103,7 @@ pub(super) struct Args {
     #[arg(long)]
     pub(super) embed_json: bool,
 
-    /// Print this string for NULL values in text formats other than json, jsonl and insert
+    /// Print this string for NULL values in text formats other than json, jsonl and insert; does not affect COPY
     #[arg(long, value_name = "TEXT")]
     pub(super) null: Option<String>,
 
@@ -145,7 +145,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE")]
     pub(super) cluster_key: Option<PathBuf>,
 
-    /// Also run this fraction of the files locally and fail if the results differ, e.g. 0.01
+    /// Also run this fraction of the file splits locally and fail if the results differ, e.g. 0.01
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "SHARE", requires = "cluster")]
     pub(super) verify_local: Option<f64>,
@@ -154,7 +154,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FORMAT", default_value = "auto")]
     pub(super) progress: ProgressArg,
 
-    /// Write the stages and metrics of the last query, or else of the last statement, to an HTML file
+    /// Write the stages and metrics of the last statement that returns rows or a row count to an HTML file
     #[arg(long, value_name = "FILE")]
     pub(super) explain_html: Option<PathBuf>,
 
@@ -162,7 +162,7 @@ pub(super) struct Args {
     #[arg(long, conflicts_with = "no_cache")]
     pub(super) reuse: bool,
 
-    /// Polling interval for `swath watch`
+    /// Polling interval for `swath watch`; a query that reads no files reruns at each interval
     #[arg(long, value_name = "TIME", default_value = "2s")]
     pub(super) every: String,
 

@@ -26,7 +26,9 @@ use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::platform::root::PINS_DIRECTORIES;
 use crate::common::units::format_bytes;
 use crate::console::platform::process::{home, run_main};
-use crate::console::{Interrupt, ProgressForm, Report, Settings, is_dumb, terminal_width, watch};
+use crate::console::{
+    Interrupt, OpenTransaction, ProgressForm, Report, Settings, is_dumb, terminal_width, watch,
+};
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::engine::Engine;
 use crate::exec::aggregate_cache::AggregateCache;
@@ -140,6 +142,11 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
         let error = Error::usage("--agent requires statements, or a subcommand that runs one");
         return Err(report_error(error.hint("example: swath --agent \"SELECT 42\"")));
     }
+    if args.explain_html.is_some() && !runs_statements {
+        settings.report.warn(
+            "--explain-html: no file is written without statements or a subcommand that runs one",
+        );
+    }
     match &task {
         Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(report_error),
         Some(Task::Completions(shell)) => {
@@ -183,6 +190,8 @@ fn run_task(
             ));
         }
         let session = engine.default_session();
+        let _end = OpenTransaction { session, report: &settings.report };
+        one_shot::run_before_watch(args, session, settings, interrupt)?;
         return watch(session, sql, every, settings, interrupt).map_err(|error| {
             settings.report.error(&error, Some(sql));
             error.kind()

@@ -15,7 +15,7 @@ use crate::console::{
 };
 use crate::engine::{Engine, Session, Statement};
 use crate::formats::database_error;
-use crate::output::OutputFormat;
+use crate::output::{OutputFormat, TableOptions};
 use crate::shell;
 
 /// Runs everything that the arguments name; errors are shown here, where the text is known.
@@ -29,12 +29,7 @@ pub(super) fn run(
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<(), ErrorKind> {
-    let failed = |error: &Error, script: Option<&Script>| {
-        let file = script.and_then(|script| script.file.clone());
-        let report = Report { script: file, ..settings.report.clone() };
-        report.error(error, script.map(|script| script.text.as_str()));
-        error.kind()
-    };
+    let failed = |error: &Error, script: Option<&Script>| report_error(settings, error, script);
     if let Some(error) = args.sql.first().and_then(|word| database_argument(word, engine)) {
         return Err(failed(&error, None));
     }
@@ -60,14 +55,13 @@ pub(super) fn run(
                 Error::usage("--single-transaction cannot be combined with dot-commands or \\G");
             return Err(failed(&error.hint("use BEGIN and COMMIT in the script"), None));
         }
+        if args.explain_html.is_some() {
+            settings.report.warn("--explain-html: no file is written with dot-commands or \\G");
+        }
         return shell::run_scripts(engine, settings.clone(), interrupt, &scripts);
     }
     let session = engine.default_session();
-    let mut statements = Vec::new();
-    for script in &scripts {
-        let parsed = parse(session, &script.text).map_err(|error| failed(&error, Some(script)))?;
-        statements.extend(parsed.into_iter().map(|statement| (statement, script)));
-    }
+    let statements = parse_scripts(session, &scripts, settings)?;
     let last = last_with_rows(args, &statements).map_err(|error| failed(&error, None))?;
     let output = args.output.as_deref().filter(|_| last.is_some());
     let last = last.unwrap_or(statements.len() - 1);
@@ -119,6 +113,66 @@ pub(super) fn run(
     control("COMMIT")?;
     // `swath check` is for scripts: any finding makes it fail.
     if found_any { Err(ErrorKind::Data) } else { Ok(()) }
+}
+
+/// Runs the statements of `-c` and `-f`. Their results are discarded, because stdout is for those
+/// of the watched statement.
+///
+/// # Errors
+/// As [`run`].
+pub(super) fn run_before_watch(
+    args: &Args,
+    session: &Session,
+    settings: &Settings,
+    interrupt: &Interrupt,
+) -> Result<(), ErrorKind> {
+    if args.commands.is_empty() && args.files.is_empty() {
+        return Ok(());
+    }
+    let failed = |error: Error| report_error(settings, &error, None);
+    let scripts = scripts(args, Some(Vec::new())).map_err(failed)?;
+    if scripts.iter().any(|script| shell::has_commands(&script.text)) {
+        let error = Error::usage("`swath watch` cannot be combined with dot-commands or \\G");
+        return Err(failed(error.hint("use .watch SQL at the end of the script")));
+    }
+    let job = StatementRunner {
+        session,
+        params: &settings.params,
+        destination: Destination::Nowhere,
+        format: None,
+        table: TableOptions::default(),
+        stage_page: None,
+        last_result: None,
+    };
+    for (statement, script) in parse_scripts(session, &scripts, settings)? {
+        if let Err(Failure::Error(error)) = job.run(&statement, &settings.report, interrupt) {
+            return Err(report_error(settings, &error, Some(script)));
+        }
+    }
+    Ok(())
+}
+
+/// Shows an error, with its position in the script.
+fn report_error(settings: &Settings, error: &Error, script: Option<&Script>) -> ErrorKind {
+    let file = script.and_then(|script| script.file.clone());
+    let report = Report { script: file, ..settings.report.clone() };
+    report.error(error, script.map(|script| script.text.as_str()));
+    error.kind()
+}
+
+/// The statements of all scripts, each with its script. Shows the first syntax error.
+fn parse_scripts<'a>(
+    session: &Session,
+    scripts: &'a [Script],
+    settings: &Settings,
+) -> Result<Vec<(Statement, &'a Script)>, ErrorKind> {
+    let mut statements = Vec::new();
+    for script in scripts {
+        let parsed = parse(session, &script.text)
+            .map_err(|error| report_error(settings, &error, Some(script)))?;
+        statements.extend(parsed.into_iter().map(|statement| (statement, script)));
+    }
+    Ok(statements)
 }
 
 /// The error for `swath sales.duckdb`, which is how other programs open a database.

@@ -77,7 +77,7 @@ pub(super) struct Args {
     /// Listen on addresses other than loopback without TLS
     #[arg(long, conflicts_with = "tls_cert")]
     allow_plaintext: bool,
-    /// Maximum number of clients that are logged in
+    /// Maximum number of clients that are logged in, plus three for administrators
     #[arg(long, value_name = "COUNT", default_value_t = Limits::default().connections)]
     max_connections: usize,
     /// Maximum number of statements that run at once

@@ -124,8 +124,8 @@ fn copy_options(target: &str, format_name: Option<&str>, table: &TableOptions) -
         None => OutputFormat::from_path(path).ok(),
     };
     let is_csv = matches!(format, Some(OutputFormat::Csv | OutputFormat::Tsv));
-    let has_header_option = is_csv || format == Some(OutputFormat::Xlsx);
-    let null = table.null.as_deref().filter(|_| is_csv);
+    let has_header_option = format.is_some_and(OutputFormat::has_optional_header);
+    let null = table.null.as_deref().filter(|_| format.is_some_and(OutputFormat::has_null_text));
     let options = [
         format_name.map(|name| format!("FORMAT {name}")),
         (has_header_option && !table.header).then(|| "HEADER false".to_string()),

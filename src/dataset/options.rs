@@ -257,7 +257,11 @@ pub(crate) const OPTIONS: [OptionDoc; 45] = [
         "BOOL",
         "Turn the names in the header into lower-case identifiers, such as net_total [false]",
     ),
-    csv("nullstr", "LIST", "Strings to read as NULL in every column [NA, NULL, - and similar]"),
+    csv(
+        "nullstr",
+        "LIST",
+        "Strings to read as NULL in every column [NA, NULL, - and similar, except in VARCHAR columns]",
+    ),
     csv("decimal", "BYTE", "Decimal separator: '.' or ',' [.]"),
     csv("thousands", "BYTE", "Thousands separator [none]"),
     csv(

@@ -89,10 +89,10 @@ pub(crate) struct FileOptions {
     pub template: Option<std::sync::Arc<super::ParquetTemplate>>,
     /// The CSV field delimiter.
     pub delimiter: Option<u8>,
-    /// Whether CSV has no header.
+    /// Whether the column names are omitted, in a format that allows it.
     pub no_header: bool,
-    /// What CSV writes for NULL.
-    pub null_text: String,
+    /// The string for NULL, in a format that has no null value.
+    pub null_text: Option<String>,
     /// Whether CSV escapes strings that a spreadsheet would evaluate as formulas.
     pub escapes_formulas: bool,
     /// Whether CSV starts with a byte order mark, without which Excel does not read it as UTF-8.
@@ -260,6 +260,16 @@ impl OutputFormat {
         matches!(self, OutputFormat::Arrow | OutputFormat::Parquet | OutputFormat::Xlsx)
     }
 
+    /// Whether the column names can be omitted.
+    pub(crate) fn has_optional_header(self) -> bool {
+        matches!(self, Self::Csv | Self::Tsv | Self::Table | Self::Box | Self::List | Self::Xlsx)
+    }
+
+    /// Whether NULL is written as a string that the user can choose.
+    pub(crate) fn has_null_text(self) -> bool {
+        !self.is_binary() && !matches!(self, Self::Json | Self::Jsonl | Self::Insert)
+    }
+
     /// Whether it is read by programs, and not by people.
     pub(crate) fn is_data(self) -> bool {
         !matches!(
@@ -369,6 +379,7 @@ impl OutputFormat {
                 let table = TableOptions {
                     rows_max: usize::MAX,
                     header,
+                    null: options.null_text.clone(),
                     thread_count: options.thread_count,
                     ..TableOptions::default()
                 };
@@ -399,7 +410,7 @@ impl OutputFormat {
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
                 let options = FileOptions {
                     no_header: !table.header,
-                    null_text: table.null.clone().unwrap_or_default(),
+                    null_text: table.null.clone(),
                     escapes_formulas: table.escapes_formulas,
                     thread_count: table.thread_count,
                     ..FileOptions::default()

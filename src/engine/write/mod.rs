@@ -356,7 +356,7 @@ impl Target {
             file.delimiter = csv.dialect.delimiter;
             file.no_header = !csv.dialect.header;
             let null_words = dataset.options.format.csv.null_words.iter().flatten();
-            file.null_text = null_words.min().cloned().unwrap_or_default();
+            file.null_text = null_words.min().cloned();
         }
         let is_tsv = format == OutputFormat::Csv && kind.format(&path) == Some(OutputFormat::Tsv);
         let format = if is_tsv { OutputFormat::Tsv } else { format };

@@ -32,8 +32,8 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 24] = [
     ("BLOOM_FILTER", "(column, ...)", "Parquet: write Bloom filters for these columns"),
     ("STATISTICS", "boolean", "Parquet: write min/max statistics (default true)"),
     ("DELIMITER", "'character'", "CSV: the field delimiter"),
-    ("HEADER", "boolean", "CSV, xlsx: write a header row (default true)"),
-    ("NULLSTR", "'string'", "CSV: the string written for NULL"),
+    ("HEADER", "boolean", "CSV, xlsx, table, box, list: write a header row (default true)"),
+    ("NULLSTR", "'string'", "Text formats except JSON and insert: the string written for NULL"),
     (
         "ESCAPE_FORMULAS",
         "boolean",
@@ -130,7 +130,7 @@ impl CopyOptions {
                 "timestampformat" | "timestamp_format" => {
                     file.timestamp_format = Some(value.time_format()?);
                 }
-                "nullstr" | "null" | "null_value" => file.null_text = value.text(),
+                "nullstr" | "null" | "null_value" => file.null_text = Some(value.text()),
                 _ => {
                     return Err(Error::sql(format!("unknown COPY option `{name}`"))
                         .with_code(ErrorCode::InvalidParameterValue)
@@ -221,11 +221,7 @@ pub(super) fn check_keys(if_exists: IfExists, keys: &[String]) -> Result<()> {
 /// Rejects options that the format would ignore.
 pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<()> {
     let is_csv = matches!(format, OutputFormat::Csv | OutputFormat::Tsv);
-    let of_csv = file.delimiter.is_some()
-        || file.no_header && format != OutputFormat::Xlsx
-        || !file.null_text.is_empty()
-        || file.escapes_formulas
-        || file.has_byte_order_mark;
+    let of_csv = file.delimiter.is_some() || file.escapes_formulas || file.has_byte_order_mark;
     let of_parquet =
         file.row_group_rows.is_some() || !file.bloom_filters.is_empty() || file.no_statistics;
     let wrong = |what: &str| {
@@ -233,7 +229,13 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
             .hint("remove the option or choose another FORMAT"))
     };
     if of_csv && !is_csv {
-        return wrong("DELIMITER, HEADER, NULLSTR, BOM or ESCAPE_FORMULAS");
+        return wrong("DELIMITER, BOM or ESCAPE_FORMULAS");
+    }
+    if file.no_header && !format.has_optional_header() {
+        return wrong("HEADER");
+    }
+    if file.null_text.as_ref().is_some_and(|text| !text.is_empty()) && !format.has_null_text() {
+        return wrong("NULLSTR");
     }
     let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
     if (file.embeds_json == Some(true) || file.is_json_array.is_some()) && !is_json {

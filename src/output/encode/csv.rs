@@ -67,7 +67,7 @@ impl<W: Write> CsvWriter<W> {
     ) -> io::Result<Self> {
         let dialect = Dialect {
             delimiter: options.delimiter.unwrap_or(delimiter),
-            null_text: options.null_text.clone(),
+            null_text: options.null_text.clone().unwrap_or_default(),
             escapes_formulas: options.escapes_formulas,
         };
         if options.has_byte_order_mark {
