@@ -286,6 +286,42 @@ fn serializable_prevents_write_skew_between_a_catalog_and_a_location() {
 }
 
 #[test]
+fn maintenance_keeps_the_reads_of_a_transaction() {
+    const APPEND: &str = "INSERT INTO # VALUES (5, 50, 1)";
+    const BEGIN: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT sum(n) FROM #";
+    let (session, other) = (open(None), open(None));
+    let commands = ["VACUUM #", "OPTIMIZE #", "OPTIMIZE #; VACUUM # RETAIN 0 HOURS FORCE"];
+    let cases = kinds().flat_map(|kind| commands.map(|command| (kind, command)));
+    for (kind, command) in cases.chain([(KINDS[1], "OPTIMIZE '{dir}/t/k=1'")]) {
+        let lake = Lake::new(kind, &session);
+        // Without another writer, it commits.
+        lake.run(&format!("{APPEND}; {BEGIN}; {command}; UPDATE # SET n = n + 1; COMMIT"));
+        assert_eq!(lake.run("SELECT sum(n) FROM #"), "155", "{kind}: {command}");
+
+        let before = lake.run(&format!("{APPEND}; {BEGIN}"));
+        lake.run(command);
+        run(&other, &lake.expand(APPEND));
+        assert_eq!(lake.run("SELECT sum(n) FROM #"), before, "{kind}: {command}");
+        let skew = "COPY (SELECT 1 AS a) TO '{dir}/e/' (FORMAT parquet, APPEND); COMMIT";
+        assert_eq!(lake.code(skew), ErrorCode::SerializationFailure, "{kind}: {command}");
+
+        lake.run(BEGIN);
+        run(&other, &lake.expand(APPEND));
+        lake.run(command);
+        assert_eq!(lake.code(skew), ErrorCode::SerializationFailure, "{kind}: {command}");
+    }
+}
+
+#[test]
+fn an_append_to_an_overwritten_directory_reports_the_other_writer() {
+    let lake = Lake::new(KINDS[0], &open(None));
+    lake.run("BEGIN; INSERT INTO # VALUES (5, 5, 5)");
+    run(&open(None), &lake.expand(CHANGES[9]));
+    let error = lake.session.query("COMMIT").map(drop).expect_err("conflicts");
+    assert!(error.to_string().contains("another writer"), "{error}");
+}
+
+#[test]
 fn a_commit_to_a_part_of_what_was_read_is_a_conflict() {
     let (session, other) = (open(None), open(None));
     let reads = ["FROM #", "FROM '{dir}/t/*/*.parquet'", "FROM '{dir}/**/*.parquet'"];

@@ -19,7 +19,7 @@ use crate::storage::sandbox::{Sandbox, resolve_links};
 #[derive(Debug, Default)]
 pub(crate) struct FileTransaction {
     pub(crate) writes: Arc<PendingWrites>,
-    pub(super) listings: FirstListings,
+    pub(crate) listings: FirstListings,
     #[cfg(feature = "iceberg")]
     iceberg_tables: PinnedTables,
 }
@@ -41,7 +41,7 @@ impl FileTransaction {
     /// Fails if another writer has changed anything that it has read.
     pub(crate) fn check_reads(&self) -> Result<()> {
         #[cfg(feature = "delta")]
-        self.writes.tables.logs.check_unchanged(None)?;
+        self.writes.tables.logs.check_unchanged()?;
         #[cfg(feature = "iceberg")]
         self.iceberg_tables.check_unchanged()?;
         self.listings.check_unchanged(None)
@@ -59,7 +59,7 @@ impl StorageContext {
     }
 
     /// The context for maintenance of a location, which takes effect at once. If that `may_commit`,
-    /// the transaction reads the latest version from then on.
+    /// the transaction must have no changes there.
     pub(crate) fn leave_transaction(
         &self,
         location: &str,
@@ -77,24 +77,26 @@ impl StorageContext {
         };
         #[cfg(feature = "delta")]
         {
-            let logs = &transaction.writes.tables.logs;
             let log = DeltaLog::new(location, &self.objects, &self.sandbox)?;
-            if logs.has_commits(log.url()) {
+            if transaction.writes.tables.logs.has_commits(log.url()) {
                 return Err(is_changed());
             }
-            logs.check_unchanged(Some(log.url()))?;
-            logs.forget(log.url());
         }
         if let Some(path) =
             resolve_links(Path::new(location)).filter(|_| !object_store::is_url(location))
+            && transaction.writes.has_changed_directory(&path)
         {
-            if transaction.writes.has_changed_directory(&path) {
-                return Err(is_changed());
-            }
-            transaction.listings.check_unchanged(Some(&path))?;
-            transaction.listings.forget(&path);
+            return Err(is_changed());
         }
         Ok(outside)
+    }
+
+    /// Keeps the transaction from conflicting with its own OPTIMIZE or VACUUM of a Delta table.
+    #[cfg(feature = "delta")]
+    pub(crate) fn follow_maintenance(&self, location: &str) -> Result<()> {
+        let Some(transaction) = &self.transaction else { return Ok(()) };
+        let log = DeltaLog::new(location, &self.objects, &self.sandbox)?;
+        transaction.writes.tables.logs.follow_maintenance(location, log)
     }
 
     /// The log at a location as a statement sees it, if that is the root of a table.

@@ -17,7 +17,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::DirectoryId;
 use crate::common::platform::paths::canonicalize;
 use crate::formats::source_file::{Identity, SourceFile};
-use crate::output::commit::JournalState;
+use crate::output::commit::{JournalState, JournalStep};
 
 /// The canonical directory at which a walk starts, and the pattern below it.
 pub(super) type Patterns = BTreeMap<(PathBuf, String), Option<DirectoryId>>;
@@ -35,6 +35,8 @@ struct FirstListing {
     /// An overwrite replaces a directory by another one.
     inodes: BTreeMap<PathBuf, (u64, u64)>,
     files: HashSet<u64>,
+    /// The files that the transaction has merged into another one of `files`.
+    merged: HashSet<u64>,
     /// Whether a later listing has found another version.
     is_outdated: bool,
 }
@@ -67,6 +69,7 @@ impl FirstListing {
             journals,
             inodes,
             files,
+            merged: HashSet::new(),
             is_outdated: false,
         }
     }
@@ -117,7 +120,7 @@ impl FirstListings {
             first.files = now.files;
             return Ok(());
         };
-        if !first.files.is_subset(&now.files) {
+        if !first.files.difference(&now.files).all(|id| first.merged.contains(id)) {
             return Err(changed(directory).hint("run ROLLBACK, and then the transaction again"));
         }
         first.is_outdated = true;
@@ -141,18 +144,40 @@ impl FirstListings {
         Ok(())
     }
 
-    /// Lets the next read of a canonical directory see its latest version.
-    pub(crate) fn forget(&self, directory: &Path) {
-        let overlaps = |path: &PathBuf| path.starts_with(directory) || directory.starts_with(path);
-        self.0.lock().retain(|first| !first.patterns.keys().any(|(start, _)| overlaps(start)));
+    /// Accepts the commit of the transaction's own OPTIMIZE, unless another one came before it.
+    pub(crate) fn follow_commit(&self, steps: &[JournalStep]) {
+        for first in self.0.lock().iter_mut() {
+            for JournalStep { directory, before, after } in steps {
+                if let Some(state) = first.journals.get_mut(directory)
+                    && *state == *before
+                {
+                    state.clone_from(after);
+                }
+            }
+        }
+    }
+
+    /// Lets a file that this commit has added take the place of its origins, if all were read.
+    pub(crate) fn follow_merge(&self, name: &str, identity: Identity, origins: &[&SourceFile]) {
+        let origins: HashSet<u64> =
+            origins.iter().map(|file| file_id(&file.name, file.identity)).collect();
+        for first in self.0.lock().iter_mut().filter(|first| origins.is_subset(&first.files)) {
+            first.merged.extend(&origins);
+            first.files.insert(file_id(name, identity));
+        }
     }
 }
 
 /// `None` for a file that the transaction has written.
 fn committed_id(file: &SourceFile, listing: &Listing) -> Option<u64> {
+    let is_committed = listing.staged.find_staged(Path::new(&file.name)).is_none();
+    is_committed.then(|| file_id(&file.name, file.identity))
+}
+
+fn file_id(name: &str, identity: Identity) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (file.name.rsplit('/').next(), file.identity).hash(&mut hasher);
-    listing.staged.find_staged(Path::new(&file.name)).is_none().then(|| hasher.finish())
+    (name.rsplit('/').next(), identity).hash(&mut hasher);
+    hasher.finish()
 }
 
 fn changed(directory: &Path) -> Error {

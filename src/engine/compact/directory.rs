@@ -26,7 +26,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
-use crate::output::commit::{Replacement, RowChangeLock};
+use crate::output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX};
 use crate::output::{OutputFile, key_and_value};
 use crate::storage::catalog;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
@@ -307,8 +307,13 @@ fn estimate(group: &[Candidate], job: &Job, report: &mut CompactReport) {
     }
 }
 
-/// The size of a new file, and the files that it replaces.
-type Merged<'a> = (u64, Vec<&'a Candidate>);
+/// A new file, and the files that it replaces.
+#[derive(Clone)]
+struct Merged<'a> {
+    name: String,
+    identity: Identity,
+    origins: Vec<&'a Candidate>,
+}
 
 fn merge_and_commit(
     root: &Path,
@@ -325,10 +330,17 @@ fn merge_and_commit(
     for result in in_parallel(groups.len(), task_count, merge) {
         merged.extend(result.ok_or_else(|| Error::internal("merging files failed"))??);
     }
-    let replaced = merged.iter().flat_map(|(_, files)| files);
+    let replaced = merged.iter().flat_map(|file| &file.origins);
     let replaced = replaced.map(|file| (relative(&file.path, root).into(), file.metadata.clone()));
-    merger.commit.into_inner().publish(replaced.collect())?;
-    merged.iter().for_each(|(len, files)| report.record(lens(files), *len));
+    let steps = merger.commit.into_inner().publish(replaced.collect())?;
+    merged.iter().for_each(|file| report.record(lens(&file.origins), file.identity.len));
+    if let Some(transaction) = &job.transaction {
+        transaction.listings.follow_commit(&steps);
+        for Merged { name, identity, origins } in &merged {
+            let origins: Vec<&SourceFile> = origins.iter().map(|it| it.source.as_ref()).collect();
+            transaction.listings.follow_merge(name, *identity, &origins);
+        }
+    }
     Ok(())
 }
 
@@ -370,7 +382,12 @@ impl Merger<'_> {
                 .map_err(|error| Error::cannot_write(file.target(), &error))?;
             let origins = files[..count].iter().map(|it| (it.path.as_path(), &it.metadata));
             self.commit.lock().set_origins(&file, origins);
-            merged.push((output.metadata()?.len(), files[..count].to_vec()));
+            let name = file.target().file_name().unwrap_or_default().to_string_lossy();
+            merged.push(Merged {
+                name: name.strip_suffix(STAGED_SUFFIX).unwrap_or(&name).to_string(),
+                identity: Identity::from_path(file.target(), &output.metadata()?),
+                origins: files[..count].to_vec(),
+            });
             files = &files[count..];
         }
         Ok(merged)

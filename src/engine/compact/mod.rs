@@ -22,6 +22,7 @@ use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{Note, Notes};
 use crate::dataset::listing::{self, StorageContext};
+use crate::dataset::transaction::FileTransaction;
 use crate::storage::object_store;
 
 const TARGET_LEN_DEFAULT_BYTES: u64 = 128_000_000;
@@ -93,6 +94,8 @@ struct Job {
     options: CompactOptions,
     runtime: Arc<SessionRuntime>,
     commit_point: CommitPoint,
+    /// The transaction of the statement. The compaction takes effect outside it.
+    transaction: Option<Arc<FileTransaction>>,
     /// Whether large files are rewritten too if they have a deletion vector.
     #[cfg(feature = "delta")]
     purges: bool,
@@ -148,10 +151,13 @@ pub(super) fn optimize(location: &str, executor: &Executor) -> Result<[u64; 4]> 
         options: CompactOptions::default(),
         runtime: Arc::clone(&executor.runtime),
         commit_point: executor.cancellation.commit_point.clone(),
+        transaction: executor.storage.transaction.clone(),
         #[cfg(feature = "delta")]
         purges: true,
     };
     let report = job.run(location)?;
+    #[cfg(feature = "delta")]
+    executor.storage.follow_maintenance(location)?;
     report.notes.iter().for_each(|note| executor.notes.add(note.kind, note.message.clone()));
     Ok([report.files_removed, report.files_added, report.bytes_removed, report.bytes_added])
 }
@@ -178,6 +184,7 @@ pub(super) fn compact(
         options: options.clone(),
         runtime: Arc::clone(runtime),
         commit_point: cancellation.commit_point.clone(),
+        transaction: None,
         #[cfg(feature = "delta")]
         purges: false,
     };

@@ -61,7 +61,7 @@ pub(super) struct Change {
 /// The journal of a directory, locked for as long as this value exists.
 pub(super) struct Journal {
     disk: Disk,
-    target: PathBuf,
+    pub(super) target: PathBuf,
     pub(super) directory: PathBuf,
     _lock: File,
 }
@@ -102,6 +102,11 @@ impl Journal {
             return Err(io::Error::new(io::ErrorKind::NotFound, message));
         }
         Ok(Journal { disk: disk.clone(), target: target.to_path_buf(), directory, _lock: lock })
+    }
+
+    /// The state that recovery leaves.
+    pub(super) fn state(&self) -> io::Result<JournalState> {
+        Ok(JournalState::read(&self.target)?.unwrap_or_default().after_recovery())
     }
 
     pub(super) fn file_path(&self, name: &str) -> PathBuf {
@@ -225,6 +230,14 @@ fn read_regular_file(path: &Path) -> io::Result<Option<Vec<u8>>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         bytes => bytes,
     }
+}
+
+/// The journal of a canonical directory before and after one commit, both read under its lock.
+#[derive(Debug)]
+pub(crate) struct JournalStep {
+    pub(crate) directory: PathBuf,
+    pub(crate) before: JournalState,
+    pub(crate) after: JournalState,
 }
 
 /// The version and the unfinished entries of a journal at one moment.

@@ -52,7 +52,7 @@ pub(crate) use self::declarations::{
 pub(crate) use self::directory_schema::DirectorySchema;
 use self::fs_ops::Disk;
 use self::journal::batch_marker_name;
-pub(crate) use self::journal::{JOURNAL, JournalState};
+pub(crate) use self::journal::{JOURNAL, JournalState, JournalStep};
 pub(super) use self::journal::{check_journal, check_within};
 pub(crate) use self::listing::{DirectoryVersion, contains_files};
 pub(crate) use self::origins::{Origin, OriginFinder, origin_key};

@@ -78,7 +78,12 @@ impl Commit {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             self.stage.create_dir_all(Path::new(&directory))?;
             let staged = changes.workspace.staged_path(path);
-            self.disk.rename(&staged, &self.staged_path(&directory, &name))?;
+            let moved = self.disk.rename(&staged, &self.staged_path(&directory, &name));
+            // An overwrite deletes the staged files with the old directory.
+            moved.map_err(|error| match error.kind() {
+                io::ErrorKind::NotFound => conflict("another writer has replaced it"),
+                _ => error,
+            })?;
             self.files.push((directory, name));
         }
         self.replaced = changes.removed.clone().into_iter().collect();

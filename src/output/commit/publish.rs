@@ -173,6 +173,11 @@ impl Commit {
     /// Moves the staged files to their final paths under a journal entry.
     pub(super) fn publish_through_journal(&self) -> io::Result<bool> {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
+        self.publish_locked(&journal).map(|()| true)
+    }
+
+    /// Like [`Commit::publish_through_journal`], for a caller that holds the lock.
+    pub(super) fn publish_locked(&self, journal: &Journal) -> io::Result<()> {
         self.check_staged()?;
         self.check_replaced()?;
         let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
@@ -247,7 +252,7 @@ impl Commit {
         if !REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite {
             self.remove_empty_directories(&self.parent_directories(change.remove.iter()));
         }
-        self.keep_late_writes(&moved).map(|()| true)
+        self.keep_late_writes(&moved)
     }
 
     /// The directories between the target and `files`, which are relative to it.

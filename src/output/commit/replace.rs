@@ -13,8 +13,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::fs_ops::Disk;
-use super::journal::check_journal;
+use super::journal::{Journal, JournalStep, check_journal};
 use super::origins::{COMPACTED, compaction_markers, origin_key_from_metadata};
+use super::publish::bump_versions;
 use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX};
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -113,14 +114,34 @@ impl Replacement {
     }
 
     /// Adds the staged files and removes the `replaced` ones: paths below the target, each with
-    /// its metadata from before it was read.
+    /// its metadata from before it was read. Returns how the journals have changed.
     ///
     /// # Errors
     /// When a replaced file has changed or the disk fails. The directory is then unchanged, unless
     /// the error names a file that was written to after the commit point.
-    pub(crate) fn publish(mut self, replaced: Vec<(PathBuf, Metadata)>) -> Result<()> {
+    pub(crate) fn publish(
+        mut self,
+        replaced: Vec<(PathBuf, Metadata)>,
+    ) -> Result<Vec<JournalStep>> {
+        if self.commit.files.is_empty() {
+            return Ok(Vec::new());
+        }
         self.commit.replaced = replaced;
-        self.commit.publish().map(drop)
+        self.lock_and_publish().map_err(|error| self.commit.to_error(&error))
+    }
+
+    fn lock_and_publish(&self) -> io::Result<Vec<JournalStep>> {
+        let parents = self.commit.lock_parent_datasets()?;
+        let Some(journal) = self.commit.lock_journal()? else { return Ok(Vec::new()) };
+        let locked: Vec<&Journal> = parents.iter().chain([&journal]).collect();
+        let before = locked.iter().copied().map(Journal::state).collect::<io::Result<Vec<_>>>()?;
+        self.commit.publish_locked(&journal)?;
+        bump_versions(&parents);
+        // The commit has taken effect, so it must not report an error.
+        let steps = locked.into_iter().zip(before).filter_map(|(it, before)| {
+            Some(JournalStep { directory: it.target.clone(), before, after: it.state().ok()? })
+        });
+        Ok(steps.collect())
     }
 }
 
@@ -244,7 +265,7 @@ mod tests {
         commit.create("k=2", "part-00001", "csv")?.handle().write_all(b"bc").expect("written");
         commit.discard(unused);
         meanwhile();
-        commit.publish(replaced.into())
+        commit.publish(replaced.into()).map(drop)
     }
 
     fn dataset() -> (tempfile::TempDir, PathBuf) {

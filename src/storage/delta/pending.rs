@@ -91,9 +91,18 @@ impl PendingLogs {
         self.all().get(table).is_some_and(|log| !log.commits.lock().strings.is_empty())
     }
 
-    /// Lets the next read of a table without commits see its latest version.
-    pub(crate) fn forget(&self, table: &Url) {
-        self.0.lock().as_mut().map(|all| all.remove(table));
+    /// Moves a table that was only read to its latest version, if only maintenance has led to that.
+    pub(crate) fn follow_maintenance(&self, location: &str, log: DeltaLog) -> Result<()> {
+        let url = log.url.clone();
+        let Some(read) = self.all().remove(&url) else { return Ok(()) };
+        let latest = PendingLog::new(location, log)?;
+        if latest.base.is_maintained_version_of(&read.base)?
+            && !self.has_commits(&url)
+            && let Some(all) = self.0.lock().as_mut()
+        {
+            all.insert(url, Arc::new(latest));
+        }
+        Ok(())
     }
 
     pub(crate) fn save(&self) -> SavedLogs {
@@ -114,9 +123,9 @@ impl PendingLogs {
         all
     }
 
-    /// Fails if this table, or any, has a later version than the one that was read.
-    pub(crate) fn check_unchanged(&self, table: Option<&Url>) -> Result<()> {
-        for log in self.all().values().filter(|log| table.is_none_or(|it| it == log.base.url())) {
+    /// Fails if a table has a later version than the one that was read.
+    pub(crate) fn check_unchanged(&self) -> Result<()> {
+        for log in self.all().values() {
             let (mut latest, name) = (log.base.clone(), log.base.shown());
             latest.refresh()?;
             if latest.version() != log.base.version() {

@@ -65,22 +65,29 @@ async fn run_command(
         MaintainedTable::Location(location) => evaluate(planner, location, request).await?,
     };
     let path = resolve_location(&planner.executor, &location)?;
+    // A transaction must learn of its own commits, which take effect outside it.
+    let inside = planner;
     let planner = &mut planner.clone();
     if matches!(command, Command::Optimize | Command::Vacuum { .. }) {
         let may_commit = !matches!(command, Command::Vacuum { is_dry_run: true, .. });
         planner.executor.storage = planner.executor.storage.leave_transaction(&path, may_commit)?;
     }
     if *command == Command::Optimize {
-        let counts = blocking(planner, move |executor| optimize(&path, executor)).await?;
+        let counts = blocking(inside, move |executor| optimize(&path, executor)).await?;
         return count_row(command, &counts);
     }
     #[cfg(feature = "delta")]
     if let Some(table) = delta::open_table(planner, &path).await? {
-        if !table.is_remote() && matches!(command, Command::Vacuum { is_dry_run: false, .. }) {
+        let deletes_files = matches!(command, Command::Vacuum { is_dry_run: false, .. });
+        if deletes_files && !table.is_remote() {
             let Executor { storage, cancellation, .. } = &planner.executor;
             Replacement::recover(Path::new(&path), &storage.sandbox, &cancellation.commit_point)?;
         }
-        return delta::run_command(planner, table, command, request).await;
+        let planned = delta::run_command(planner, table, command, request).await?;
+        if deletes_files {
+            blocking(inside, move |executor| executor.storage.follow_maintenance(&path)).await?;
+        }
+        return Ok(planned);
     }
     let command = command.clone();
     blocking(planner, move |executor| vacuum_directory(executor, &command, &path)).await

@@ -15,6 +15,7 @@ struct Action {
     commit_info: Option<Value>,
     add: Option<FileAction>,
     remove: Option<FileAction>,
+    txn: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -45,22 +46,54 @@ impl DeltaTable {
 
     /// Fails if a commit after the version `checked`, up to this one, conflicts with a row change.
     pub(super) fn check_commits_after(&self, checked: Option<u64>) -> Result<()> {
-        let Some((checked, latest)) = checked.zip(self.version()) else { return Ok(()) };
+        match self.all_commits_after(checked, is_compatible)? {
+            true => Ok(()),
+            false => Err(self.conflict("another writer changed it after the statement read it")),
+        }
+    }
+
+    /// Whether this version follows `read` through commits such as OPTIMIZE and VACUUM alone.
+    pub(crate) fn is_maintained_version_of(&self, read: &DeltaTable) -> Result<bool> {
+        Ok(read.version() < self.version()
+            && read.check_conflict(self, false).is_ok()
+            && self.all_commits_after(read.version(), is_maintenance)?)
+    }
+
+    /// Whether each commit after the version `checked`, up to this one, exists and passes a test.
+    fn all_commits_after(
+        &self,
+        checked: Option<u64>,
+        test: fn(&[u8]) -> Option<bool>,
+    ) -> Result<bool> {
+        let Some((checked, latest)) = checked.zip(self.version()) else { return Ok(true) };
         for version in checked..latest {
             let commit = self.read_commit(&self.commit_url(version + 1)?);
             let commit = commit.map_err(|error| self.log.error(error))?;
-            if commit.and_then(|bytes| is_compatible(&bytes)) != Some(true) {
-                return Err(self.conflict("another writer changed it after the statement read it"));
+            if commit.and_then(|bytes| test(&bytes)) != Some(true) {
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
     }
+}
+
+fn changes_data(action: Option<FileAction>) -> bool {
+    action.is_some_and(|it| it.data_change != Some(false))
+}
+
+/// Whether a commit changes no data and records no load or batch; `None` if it cannot be parsed.
+fn is_maintenance(commit: &[u8]) -> Option<bool> {
+    for action in serde_json::Deserializer::from_slice(commit).into_iter::<Action>() {
+        let action = action.ok()?;
+        if changes_data(action.add) || changes_data(action.remove) || action.txn.is_some() {
+            return Some(false);
+        }
+    }
+    Some(true)
 }
 
 /// Whether a commit is a blind append or changes no data; `None` if it cannot be parsed.
 fn is_compatible(commit: &[u8]) -> Option<bool> {
-    let changes_data =
-        |action: Option<FileAction>| action.is_some_and(|it| it.data_change != Some(false));
     let (mut info, mut adds, mut removes) = (Value::Null, false, false);
     for action in serde_json::Deserializer::from_slice(commit).into_iter::<Action>() {
         let action = action.ok()?;
