@@ -191,6 +191,30 @@ fn values_that_keep_or_widen_the_type_are_added() {
 }
 
 #[test]
+fn embedded_json_is_checked_as_it_is_written() {
+    for (stored, accepted, refused) in [
+        ("1", vec!["-5", " 1.5 ", "null"], vec!["\"x\"", "\"5\"", "true", "[2]", "{}"]),
+        ("true", vec!["false"], vec!["5", "\"x\""]),
+        ("DATE '2024-01-01'", vec!["\"2024-01-02\""], vec!["\"soon\"", "5"]),
+        ("'x'", vec!["5", "\"y\""], vec![]),
+        ("{'k': 1}", vec!["{\"k\": null}", "{\"m\": []}"], vec![]),
+    ] {
+        let dir = Scratch::new(&[]);
+        dir.run(&format!("COPY (SELECT {stored} AS v) TO '$/d/' (FORMAT jsonl)"));
+        let append =
+            |json: &str| format!("COPY (SELECT '{json}'::JSON AS v) TO '$/d' (APPEND, EMBED_JSON)");
+        for json in refused {
+            dir.refuse(&append(json));
+        }
+        for json in accepted {
+            dir.run(&append(json));
+        }
+        let is_string = dir.run("SELECT DISTINCT typeof(v) FROM '$/d'") == "VARCHAR";
+        assert_eq!(is_string, stored == "'x'", "{stored}");
+    }
+}
+
+#[test]
 fn the_column_type_comes_from_the_whole_directory() {
     let append = |value: &str| format!("COPY (SELECT 1 AS n, {value} AS v) TO '$/d' (APPEND)");
     // The first file lacks the column, or has no value in it.

@@ -32,12 +32,14 @@ use crate::engine::planner::Planner;
 use crate::engine::runtime::read_set::ReadSet;
 use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::json::shape_of;
 use crate::formats::text::type_inference::Evidence;
 use crate::functions::cast::table::TypeClass;
-use crate::output::OutputFormat;
 use crate::output::partition::names::is_varchar_key;
+use crate::output::{OutputFormat, is_embedded_json};
 use crate::storage::object_store::shown;
-use crate::values::parse::{DateOrder, Notation};
+use crate::values::parse::DateOrder;
 
 /// Checks the rows of one write. Only columns whose type in the query is in doubt are checked.
 #[derive(Debug, Clone)]
@@ -60,9 +62,38 @@ enum Check {
     /// The file records the type, so strings are converted to the stored one.
     Convert,
     /// Readers infer the type, so the values are added to the evidence of the stored files.
-    Infer { evidence: Box<Evidence>, notation: Box<Notation>, are_quoted: bool },
+    Infer { evidence: Box<Evidence>, options: Box<CsvOptions>, encoding: Encoding },
     /// The values are directory names. It holds those that have passed.
     Key(HashSet<String>),
+}
+
+/// How a text file holds the values of a column.
+#[derive(Debug, Clone, Copy)]
+enum Encoding {
+    CsvField,
+    JsonString,
+    EmbeddedJson,
+}
+
+impl Encoding {
+    fn choose(given: &Field, target: &Target) -> Self {
+        match target.format {
+            OutputFormat::Csv | OutputFormat::Tsv => Encoding::CsvField,
+            _ if is_embedded_json(given) => Encoding::EmbeddedJson,
+            _ => Encoding::JsonString,
+        }
+    }
+
+    /// Adds a value to the evidence, as readers will find it in the file.
+    fn observe(self, text: &str, options: &CsvOptions, evidence: &mut Evidence) {
+        match self {
+            Encoding::CsvField => evidence.observe(text, &options.notation),
+            Encoding::JsonString => evidence.observe_text(text, &options.notation),
+            Encoding::EmbeddedJson => {
+                evidence.merge(&shape_of(text.trim_ascii(), options).column_evidence());
+            }
+        }
+    }
 }
 
 /// How a column of the query relates to some stored files.
@@ -83,8 +114,7 @@ pub(super) async fn plan_type_guard(
     read_set: &ReadSet,
 ) -> Option<TypeGuard> {
     let (directory, existing) = target.directory.as_ref().zip(target.existing.as_ref())?;
-    let fit =
-        |stored: &Dataset, field: &Field| compare(field, stored, &directory.keys, target.format);
+    let fit = |stored: &Dataset, field: &Field| compare(field, stored, &directory.keys, target);
     let is_safe =
         |first: &Dataset| given.fields().iter().all(|field| matches!(fit(first, field), Fit::Safe));
     let stored = match &target.stored {
@@ -117,7 +147,7 @@ pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> R
         let Some(value) = value else { continue };
         let given = Field::new(&name, infer_key_type(&value).unwrap_or(DataType::Utf8View), true);
         let keys = [name];
-        let fit = |stored: &Dataset| compare(&given, stored, &keys, target.format);
+        let fit = |stored: &Dataset| compare(&given, stored, &keys, target);
         let is_safe = |first: &Dataset| matches!(fit(first), Fit::Safe);
         if let Some(stored) = open_unless_safe(planner, existing, is_safe).await
             && let Fit::Guarded(key, _) = fit(&stored)
@@ -147,17 +177,16 @@ async fn open_unless_safe(
     open_stored(planner, &existing.directory).await
 }
 
-fn compare(given: &Field, stored: &Dataset, keys: &[String], format: OutputFormat) -> Fit {
+fn compare(given: &Field, stored: &Dataset, keys: &[String], target: &Target) -> Fit {
     let (given_type, is_named) =
         (given.data_type(), |name: &String| name.to_lowercase() == given.name().to_lowercase());
-    // Embedded JSON is not written as the string that holds it.
-    if given_type.is_null() || crate::output::is_embedded_json(given) {
+    if given_type.is_null() {
         return Fit::Safe;
     }
     let conflicts = |stored: &DataType| match widen(stored, given_type) {
         Some(common) => becomes_string(stored, &common),
         // `append_check` rejects this by its type.
-        None if format == OutputFormat::Parquet && given_type.is_nested() => false,
+        None if target.format == OutputFormat::Parquet && given_type.is_nested() => false,
         // A text file would hold such a value as a string, and other files could not be merged.
         None => TypeClass::from_type(stored).is_some_and(|class| {
             class != TypeClass::Blob
@@ -189,27 +218,39 @@ fn compare(given: &Field, stored: &Dataset, keys: &[String], format: OutputForma
         // Other files may settle the reading of `01/02/2024`.
         return if !column.guessed || evidence.is_text() { Fit::Safe } else { Fit::Unknown };
     }
-    let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
-    let is_inferred = match format {
-        OutputFormat::Csv | OutputFormat::Tsv => !given_type.is_nested(),
-        _ => {
-            is_json
-                && stored_type.is_temporal()
-                && (is_string(given_type) || given_type.is_temporal())
-        }
-    };
+    // The type of embedded JSON says nothing about its fields, and its values cannot change a
+    // declared type.
+    if is_embedded_json(given) && (stored_type.is_nested() || !column.guessed) {
+        return Fit::Safe;
+    }
+    let is_inferred = is_checked_by_inference(given, stored_type, target.format);
     // A standard value can conflict with the notation of the stored ones.
     let has_other_notation = is_inferred
         && (column.is_converted || stored_type.is_temporal() && column.order != DateOrder::Iso);
     if !conflicts(stored_type) && !has_other_notation {
         return Fit::Safe;
     }
-    let notation = Box::new(stored.options.format.csv.notation.clone());
+    let options = Box::new(stored.options.format.csv.clone());
+    let encoding = Encoding::choose(given, target);
     let check = match is_inferred {
-        true => Check::Infer { evidence: Box::new(evidence), notation, are_quoted: is_json },
+        true => Check::Infer { evidence: Box::new(evidence), options, encoding },
         false => Check::Convert,
     };
     Fit::Guarded(Field::new(&column.name, stored_type.clone(), true), check)
+}
+
+/// Whether the written values themselves decide if readers keep the `stored` type.
+fn is_checked_by_inference(given: &Field, stored: &DataType, format: OutputFormat) -> bool {
+    let given_type = given.data_type();
+    match format {
+        _ if given_type.is_nested() => false,
+        OutputFormat::Csv | OutputFormat::Tsv => true,
+        OutputFormat::Json | OutputFormat::Jsonl => {
+            is_embedded_json(given)
+                || stored.is_temporal() && (is_string(given_type) || given_type.is_temporal())
+        }
+        _ => false,
+    }
 }
 
 /// What the text files say about a column. `None` if no file has a value in it, because readers
@@ -314,11 +355,9 @@ impl GuardedColumn {
         let strings = strings.as_string_view();
         let refused = match &mut self.check {
             Check::Convert => return convert(strings.iter(), stored),
-            Check::Infer { evidence, notation, are_quoted } => {
-                let observe = |evidence: &mut Evidence, text: &str| match *are_quoted {
-                    true => evidence.observe_text(text, notation),
-                    false => evidence.observe(text, notation),
-                };
+            Check::Infer { evidence, options, encoding } => {
+                let observe =
+                    |evidence: &mut Evidence, text: &str| encoding.observe(text, options, evidence);
                 let is_typed = |evidence: &Evidence| {
                     evidence.is_empty()
                         || widen_without_strings(stored, &evidence.decide().data_type).is_some()

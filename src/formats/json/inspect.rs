@@ -66,13 +66,9 @@ pub(super) fn inspect(
             member.shape.evidence.force_text();
         }
     }
-    let columns = findings.members.iter().map(|member| {
-        let mut evidence = member.shape.evidence.clone();
-        // Schema merging takes the type of such a column from its shape.
-        if member.shape.is_nested() {
-            evidence.force_text();
-        }
-        FileColumn { name: member.name.clone(), found: Found::Sniffed(evidence) }
+    let columns = findings.members.iter().map(|member| FileColumn {
+        name: member.name.clone(),
+        found: Found::Sniffed(member.shape.column_evidence()),
     });
     let columns = columns.collect();
     Ok(FileLayout {

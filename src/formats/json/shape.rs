@@ -50,6 +50,16 @@ impl Shape {
         self.item.is_some() || self.members.is_some() || self.is_opaque
     }
 
+    /// The evidence of a column of this shape. Schema merging takes the type of a nested column
+    /// from its shape instead.
+    pub(crate) fn column_evidence(&self) -> Evidence {
+        let mut evidence = self.evidence.clone();
+        if self.is_nested() {
+            evidence.force_text();
+        }
+        evidence
+    }
+
     /// Adds the values of another shape.
     pub(crate) fn merge(&mut self, other: &Shape) {
         self.evidence.merge(&other.evidence);
