@@ -1,9 +1,11 @@
 """DB-API, errors, notes, cancellation and processes."""
 
+import mmap
 import os
 import pickle
 import signal
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pyarrow as pa
@@ -197,3 +199,17 @@ result = swath.sql("FROM frame")
 print(result.fetchone())
 """
     assert run_python(program) == "(0,)"
+
+
+def test_a_session_without_the_column_cache_keeps_no_parquet_statistics(con, tmp_path):
+    path, other = tmp_path / "a.parquet", tmp_path / "b.parquet"
+    for value, file in [(1, path), (9, other)]:
+        con.execute(f"COPY (SELECT {value} AS a) TO '{file}' (COMPRESSION uncompressed)")
+    con.execute("SET swath.column_cache = off")
+    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+        # Only the first write to a page changes the times, and a file that just changed is not cached.
+        mapped[:] = path.read_bytes()
+        time.sleep(0.1)
+        assert con.execute(f"SELECT max(a) FROM '{path}'").fetchall() == [(1,)]
+        mapped[:] = other.read_bytes()
+        assert con.execute(f"SELECT max(a) FROM '{path}'").fetchall() == [(9,)]

@@ -171,6 +171,9 @@ impl DatasetOpener {
             && !usage.reuses_aggregates
             && !executor.remote.is_set()
             && !engine.options.plain_plans;
+        // A layout holds the Parquet footer, whose statistics answer queries as cached columns do.
+        let layouts =
+            if settings.column_cache { Arc::clone(&self.layouts) } else { Arc::default() };
         let request = OpenRequest {
             id: source.id,
             locations: &source.locations,
@@ -185,7 +188,7 @@ impl DatasetOpener {
             mentioned,
             hints: usage.hints,
             selection: &executor.files,
-            layouts: &self.layouts,
+            layouts: &layouts,
             zone: zone.filter(|zone| zone != type_names::UTC).map(Into::into),
             cache: engine.options.cache.as_ref(),
             // A view has the states of the files already, so only a filter could use their bounds.

@@ -20,7 +20,7 @@ pub(in crate::engine) const TIME_ZONE: &str = "datafusion.execution.time_zone";
 pub(in crate::engine) struct Settings {
     /// Whether partial aggregates of files are cached and reused.
     pub(in crate::engine) reuse: bool,
-    /// Whether columns that are read more than once stay in memory.
+    /// Whether file layouts, and columns that are read more than once, stay in memory.
     pub(in crate::engine) column_cache: bool,
     /// Whether operators spill without waiting for memory to run out.
     pub(in crate::engine) low_memory: bool,
