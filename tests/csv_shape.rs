@@ -486,6 +486,17 @@ fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
 }
 
 #[test]
+fn a_nullstr_value_is_not_reported_as_a_header() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = write(dir.path(), "t.csv", b"k,x\nr1,\nr2,foo\nr3,NA\nr4,1\n");
+    for (word, is_reported) in [("foo", false), ("bar", true)] {
+        let run = query(&format!("SELECT k, x FROM read_csv('{path}', nullstr => '{word}')"));
+        assert_eq!(run.stdout.lines().count(), 5, "{word}");
+        assert_eq!(run.stderr.contains("skip =>"), is_reported, "{word}: {}", run.stderr);
+    }
+}
+
+#[test]
 fn a_header_with_few_names_points_to_skip() {
     let dir = tempfile::tempdir().expect("dir");
     let text = "Table 7/Cars and;;;;/bicycles;;;;/;Homes;Share;Share;Share/;;Goods;Goods;Goods/\

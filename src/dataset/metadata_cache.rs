@@ -15,7 +15,7 @@ use crate::storage::disk_cache::DiskCache;
 /// Must be increased when [`LayoutEntry`] changes, because its encoding is not self-describing. It
 /// must also be increased when type inference or the wording of a cached note changes, because an
 /// entry holds the inferred types and the finished notes.
-const LAYOUTS_VERSION: u32 = 14;
+const LAYOUTS_VERSION: u32 = 15;
 /// The size limit of all entries together.
 const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;
 

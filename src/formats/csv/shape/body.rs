@@ -132,12 +132,16 @@ impl Sample<'_> {
                 shape.filter.classify(&text[row.start..row.end], offset_of(row), row.values.len());
             (start..end).contains(&row.start) && skipped.is_none()
         });
-        notes.extend(self.report_later_header(&records).or_else(|| self.report_details(&records)));
+        let later_header = self.report_later_header(&records, options);
+        notes.extend(later_header.or_else(|| self.report_details(&records)));
         Body { rows: records, start, shape, needs_totals }
     }
 
-    fn report_later_header(&self, rows: &[Record<'_>]) -> Option<FileNote> {
+    fn report_later_header(&self, rows: &[Record<'_>], options: &CsvOptions) -> Option<FileNote> {
         let idx = rows.iter().position(|row| Some(row.start) == self.later_header)?;
+        if has_only_null_names(&rows[idx], &rows[idx + 1..], options) {
+            return None;
+        }
         // If only labels lie between the first header and the data, its names may be the better
         // ones.
         let labels = &rows[..rows.iter().position(has_typed_value).unwrap_or(0)];
@@ -346,6 +350,16 @@ impl Sample<'_> {
         notes.push(self.excerpt.rows_note(kind, &message));
         verdict == Verdict::Skip
     }
+}
+
+/// Whether a row resembles a header only because it has `nullstr` values above typed columns.
+fn has_only_null_names(row: &Record<'_>, below: &[Record<'_>], options: &CsvOptions) -> bool {
+    let Some(null_words) = &options.null_words else { return false };
+    let is_name = |&(idx, cell): &(usize, &str)| {
+        !columns::is_typed_value(cell) && columns::is_mostly_typed(below, idx)
+    };
+    let mut names = row.filled().filter(is_name).peekable();
+    names.peek().is_some() && names.all(|(_, cell)| null_words.iter().any(|word| word == cell))
 }
 
 /// Whether the first row may be the total of rows that go on after the sample.
