@@ -24,6 +24,7 @@ _TOKEN = re.compile(rf"(?P<comment>--[^\n]*|/\*.*?\*/)|{_STRING}|(?P<name>{_NAME
 _REPLACING_VERB = (
     r"update|delete(?: from)?|merge(?: into)?|truncate(?: table)?(?: if exists)?(?: only)?"
     r"|(?:replace|insert or replace|insert(?= .* do update ))(?: into)?(?: table)?"
+    r"|create or replace table"
 )
 _REPLACES_ROWS = re.compile(rf"(?:with .*? \) )?(?:{_REPLACING_VERB}) (?P<target>{_NAME})?", re.DOTALL)
 _SETS_VARIABLE = re.compile(rf"set variable (?P<name>{_PART}) (?:=|to) ")
