@@ -211,6 +211,11 @@ fn an_appended_table_adds_to_the_record_of_its_target() {
         Run(LOAD),
         Write("other/c.csv", "id,code\n3,z\n"),
         Gives(own, "1"),
+        Notes(
+            "COPY (FROM '@/lake' UNION FROM '@/new') TO '@/u/' (KEEP_LOAD_RECORD)",
+            "first table",
+        ),
+        Notes("COPY (FROM '@/lake' UNION FROM '@/lake') TO '@/v/' (KEEP_LOAD_RECORD)", ""),
         Notes(part, "KEEP_LOAD_RECORD"),
         Notes("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND, KEEP_LOAD_RECORD false)", ""),
         Notes("COPY (FROM '@/lake') TO '@/new' (APPEND)", ""),

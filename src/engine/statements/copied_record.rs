@@ -59,6 +59,9 @@ impl CopiedRecord {
             );
             return if is_asked { Err(error) } else { Ok(None) };
         };
+        if is_asked {
+            warn_of_other_records(planner, query, &[&path, target.path()]);
+        }
         if is_target(&path) {
             return Ok(None);
         }
@@ -115,6 +118,25 @@ fn remove_known(mut copied: LoadRecord, known: &LoadRecord) -> LoadRecord {
         copied.columns.clear();
     }
     copied
+}
+
+/// Warns of each loaded table that a query reads besides those at `kept`. Its record is not copied,
+/// because the query may only look values up in it.
+fn warn_of_other_records(planner: &Planner<'_>, query: &Query, kept: &[&Path]) {
+    let storage = &planner.executor.storage;
+    let sources = planner.resolver().bind(&mut query.clone().into()).unwrap_or_default();
+    let read = sources.iter().filter(|source| source.purpose == Purpose::Read);
+    for location in read.flat_map(|source| &source.locations) {
+        let path = path_of(location, storage);
+        if !kept.iter().any(|kept| canonical_address(kept) == canonical_address(&path))
+            && read_record_at(&path, storage).is_ok_and(|parts| !parts.is_empty())
+        {
+            let message = format!(
+                "KEEP_LOAD_RECORD keeps the record of the first table, but not that of {location}; if its rows are copied too, append them with a COPY of their own"
+            );
+            planner.executor.notes.add(NoteKind::Duplicate, message);
+        }
+    }
 }
 
 /// The first location that a query reads, if it reads its latest version.
