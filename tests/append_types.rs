@@ -215,6 +215,18 @@ fn embedded_json_is_checked_as_it_is_written() {
 }
 
 #[test]
+fn a_string_that_is_escaped_as_a_formula_is_not_a_number() {
+    let dir = Scratch::new(&[("d/a.csv", "v,s\n1,x\n")]);
+    let append = |value: &str| {
+        format!("COPY (SELECT {value} AS v, '=x' AS s) TO '$/d' (APPEND, ESCAPE_FORMULAS)")
+    };
+    dir.refuse(&append("'-5'"));
+    dir.run(&format!("{}; {}", append("'7'"), append("-5")));
+    dir.run("COPY (SELECT '-1' AS v, 'y' AS s) TO '$/d' (APPEND)");
+    assert_eq!(dir.run("SELECT sum(v) FROM '$/d'"), "2");
+}
+
+#[test]
 fn the_column_type_comes_from_the_whole_directory() {
     let append = |value: &str| format!("COPY (SELECT 1 AS n, {value} AS v) TO '$/d' (APPEND)");
     // The first file lacks the column, or has no value in it.

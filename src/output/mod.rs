@@ -15,6 +15,7 @@ pub(crate) mod transaction;
 
 pub(crate) use self::commit::atomic_file::OutputFile;
 pub(crate) use self::commit::store_directory::StoreDirectory;
+pub(crate) use self::encode::csv::is_formula;
 pub(crate) use self::encode::embedded_json::{EMBEDDED_JSON, is_embedded_json};
 #[cfg(feature = "shell")]
 pub(crate) use self::encode::html::escape;

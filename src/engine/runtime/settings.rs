@@ -195,7 +195,7 @@ impl ExtensionOptions for Settings {
         let max_scan_bytes = self.max_scan_bytes.map_or("off".to_string(), |len| len.to_string());
         let descriptions = [
             "Cache the partial aggregates of files, and read only new or changed files",
-            "Keep columns that are read more than once in memory",
+            "Keep file metadata, and columns that are read more than once, in memory",
             "Operators spill to disk from the start, instead of when memory runs out",
             "Make ties and row order independent of the thread count, at some cost in speed",
             "Maximum time for planning a statement",

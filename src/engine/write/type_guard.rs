@@ -37,7 +37,7 @@ use crate::formats::json::shape_of;
 use crate::formats::text::type_inference::Evidence;
 use crate::functions::cast::table::TypeClass;
 use crate::output::partition::names::is_varchar_key;
-use crate::output::{OutputFormat, is_embedded_json};
+use crate::output::{OutputFormat, is_embedded_json, is_formula};
 use crate::storage::object_store::shown;
 use crate::values::parse::DateOrder;
 
@@ -71,13 +71,17 @@ enum Check {
 #[derive(Debug, Clone, Copy)]
 enum Encoding {
     CsvField,
+    /// With `'` before a formula.
+    EscapedCsvField,
     JsonString,
     EmbeddedJson,
 }
 
 impl Encoding {
     fn choose(given: &Field, target: &Target) -> Self {
+        let escapes = target.file.escapes_formulas && !given.data_type().is_numeric();
         match target.format {
+            OutputFormat::Csv | OutputFormat::Tsv if escapes => Encoding::EscapedCsvField,
             OutputFormat::Csv | OutputFormat::Tsv => Encoding::CsvField,
             _ if is_embedded_json(given) => Encoding::EmbeddedJson,
             _ => Encoding::JsonString,
@@ -87,7 +91,10 @@ impl Encoding {
     /// Adds a value to the evidence, as readers will find it in the file.
     fn observe(self, text: &str, options: &CsvOptions, evidence: &mut Evidence) {
         match self {
-            Encoding::CsvField => evidence.observe(text, &options.notation),
+            Encoding::EscapedCsvField if is_formula(text) => evidence.force_text(),
+            Encoding::CsvField | Encoding::EscapedCsvField => {
+                evidence.observe(text, &options.notation)
+            }
             Encoding::JsonString => evidence.observe_text(text, &options.notation),
             Encoding::EmbeddedJson => {
                 evidence.merge(&shape_of(text.trim_ascii(), options).column_evidence());
@@ -326,12 +333,16 @@ impl TypeGuard {
             arrays[column.position] = match column.check_values(given).map_err(data_error)? {
                 Ok(checked) => checked,
                 Err(text) => {
-                    return Err(self.refused.explain(
-                        &column.stored,
-                        given.data_type(),
-                        text,
-                        commit_point,
-                    ));
+                    let is_escaped = is_formula(&text)
+                        && matches!(
+                            column.check,
+                            Check::Infer { encoding: Encoding::EscapedCsvField, .. }
+                        );
+                    let error =
+                        self.refused.explain(&column.stored, given.data_type(), text, commit_point);
+                    let cause =
+                        "ESCAPE_FORMULAS puts ' before strings that start with =, +, - or @";
+                    return Err(if is_escaped { error.hint(cause) } else { error });
                 }
             };
         }

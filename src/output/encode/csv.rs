@@ -336,7 +336,7 @@ fn append_string(strings: &StringViewArray, row: usize, out: &mut Vec<u8>) {
 }
 
 /// Whether a spreadsheet would evaluate a string.
-fn is_formula(text: &str) -> bool {
+pub(crate) fn is_formula(text: &str) -> bool {
     text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 
