@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, FieldRef, Fields, IntervalUnit, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef, Fields, IntervalUnit,
+    TimeUnit,
 };
 use datafusion::logical_expr::binary::binary_numeric_coercion;
 
@@ -29,6 +30,8 @@ pub(crate) enum Context {
 
 /// A DOUBLE distinguishes all decimals with this many digits.
 const DOUBLE_DIGITS: u8 = 15;
+/// No integer type has more digits.
+const INTEGER_DIGITS: i16 = 20;
 
 pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -> Option<DataType> {
     if left == right || right.is_null() {
@@ -54,7 +57,7 @@ pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -
         // DataFusion would choose DECIMAL(30,15), which holds neither 1e-20 nor 1e30.
         TypeClass::Float if right.is_decimal() => DataType::Float64,
         TypeClass::Boolean | TypeClass::Integer | TypeClass::Decimal | TypeClass::Float => {
-            binary_numeric_coercion(&with_128_bits(left), &with_128_bits(right))?
+            common_number(left, right)?
         }
         TypeClass::Blob => DataType::BinaryView,
         TypeClass::Date => DataType::Date64,
@@ -82,6 +85,29 @@ pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -
             _ => return None,
         },
     })
+}
+
+fn common_number(left: &DataType, right: &DataType) -> Option<DataType> {
+    let (digit_count, scale) = common_digits(left, right);
+    // DataFusion counts the digits in an `i8`, and panics if they do not fit.
+    if digit_count > i16::from(i8::MAX) {
+        return Some(DataType::Decimal256(DECIMAL256_MAX_PRECISION, scale));
+    }
+    binary_numeric_coercion(&with_128_bits(left), &with_128_bits(right))
+}
+
+/// How many digits it takes to write the values of two integer or decimal types alike, and the
+/// larger scale.
+pub(crate) fn common_digits(left: &DataType, right: &DataType) -> (i16, i8) {
+    let split = |number: &DataType| match with_128_bits(number) {
+        DataType::Decimal128(precision, scale) | DataType::Decimal256(precision, scale) => {
+            (i16::from(precision) - i16::from(scale), scale)
+        }
+        _ => (INTEGER_DIGITS, 0),
+    };
+    let ((left_digits, left_scale), (right_digits, right_scale)) = (split(left), split(right));
+    let scale = left_scale.max(right_scale);
+    (left_digits.max(right_digits) + i16::from(scale.max(0)), scale)
 }
 
 /// The common type of a string and another type.

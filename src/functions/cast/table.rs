@@ -127,6 +127,15 @@ pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLev
 /// The type by way of which a cast of the table goes if Arrow has no direct one.
 pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataType> {
     use TypeClass::{Blob, Boolean, Date, Decimal, Integer, String, Time};
+    // Arrow adds the new decimal places to the precision in an `i8`, and panics if the sum does not
+    // fit. So the digits for which the target has no room are removed from the type first.
+    if let (DataType::Decimal256(precision, scale), DataType::Decimal256(room, new_scale)) =
+        (source, target)
+        && let Ok(added) = u8::try_from(i16::from(*new_scale) - i16::from(*scale))
+        && i8::try_from(precision.saturating_add(added)).is_err()
+    {
+        return Some(DataType::Decimal256(room.saturating_sub(added).max(1), *scale));
+    }
     let step = match (TypeClass::from_type(source)?, TypeClass::from_type(target)?) {
         (Decimal, Boolean) => DataType::Float64,
         (Blob, String) => DataType::Binary,

@@ -7,7 +7,7 @@
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, try_cast};
 
 use crate::functions::cast::from_string;
 use crate::functions::cast::table::{counts_time_of_day, intermediate_type};
@@ -44,7 +44,8 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
         && let Some(step) = intermediate_type(&inner.get_type(schema)?, into)
     {
-        *inner = cast(std::mem::take(inner), step);
+        let value = std::mem::take(inner);
+        *inner = if is_try { try_cast(value, step) } else { cast(value, step) };
         return Ok(Transformed::yes(expr));
     }
     if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)

@@ -1,12 +1,14 @@
 //! The type of a string literal beside values of another type. It takes that type, or a wider one
 //! if it would lose digits or its time of day.
 
-use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, TimeUnit};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, TimeUnit,
+};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::Expr;
 
 use super::implicit_casts::string_literal;
-use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::common_type::{Context, common_digits, common_type};
 use crate::functions::cast::from_string::cast_constant;
 use crate::functions::cast::number_text::as_decimal;
 
@@ -65,7 +67,7 @@ fn exact_type(text: &str, other: &DataType) -> DataType {
 }
 
 /// The type in which a number with an exponent or with many digits is compared exactly, if it has
-/// at most 38 digits on each side of the point.
+/// at most 38 digits on each side of the point and one DECIMAL holds it and the other values.
 fn compared_type(text: &str, other: &DataType) -> Option<DataType> {
     let number = as_decimal(text)?;
     // That notation writes a number that is too small for any DECIMAL as 0.
@@ -82,7 +84,8 @@ fn compared_type(text: &str, other: &DataType) -> Option<DataType> {
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
     let exact = parse(&wide)?;
     let fits = parse(other).and_then(|value| cast_constant(&value, &wide)) == Some(exact);
-    Some(if fits { other.clone() } else { wide })
+    let holds_both = common_digits(other, &wide).0 <= i16::from(DECIMAL256_MAX_PRECISION);
+    if fits { Some(other.clone()) } else { holds_both.then_some(wide) }
 }
 
 /// The digits before and after the point, without the sign and the zeros at both ends.
