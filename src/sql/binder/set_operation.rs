@@ -114,10 +114,10 @@ impl Binder<'_> {
             } else if !is_compared {
                 self.unify_operands(&mut operands, Context::Branches, &purpose, &plans.each_ref())?;
             }
-            let typed = operands.iter().zip(is_typed).filter(|(_, is_typed)| *is_typed);
-            let common = LogicalType::common(
-                typed.map(|(result_column, _)| result_column.logical_type.clone()),
-            );
+            let types = operands.each_ref().map(|operand| operand.logical_type.clone());
+            let common = LogicalType::common_ignoring_nulls(&types, |side| {
+                Some(plans[side].schema().field(position).data_type().clone())
+            });
             for (side, operand) in operands.into_iter().enumerate() {
                 if !is_compared {
                     columns[side][position].logical_type.clone_from(&common);

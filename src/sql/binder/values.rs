@@ -50,9 +50,10 @@ impl Binder<'_> {
                 let cells = cells.iter_mut().map(|cell| &mut **cell);
                 self.unify(cells, Context::Arguments, "a column of `VALUES`", &scope)?;
             }
-            let logical_type = propagation::unify(cells.iter().map(|cell| &**cell), &|cell| {
-                scope.logical_type_of(cell)
-            });
+            let logical_type =
+                propagation::unify(cells.iter().map(|cell| &**cell), scope.schema(), &|cell| {
+                    scope.logical_type_of(cell)
+                });
             let synonym =
                 Some(format!("col{position}")).filter(|name| self.mentioned.contains(name));
             columns.push(ResultColumn { logical_type, is_quoted: false, synonym });

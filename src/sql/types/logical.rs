@@ -11,6 +11,7 @@ use datafusion::sql::sqlparser::ast;
 
 use super::implicit_casts::string_literal;
 pub(crate) use crate::common::logical_type::{KEY, LogicalType, LogicalTypes, VALUE};
+use crate::common::nested_types::{element_of, fields_of};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::functions::annotation;
@@ -91,6 +92,57 @@ impl LogicalType {
     pub(crate) fn common(mut types: impl Iterator<Item = Option<Self>>) -> Option<Self> {
         let first = types.next()??;
         types.try_fold(first, |common, other| common.intersect(&other?))
+    }
+
+    /// [`Self::common`], in which an untyped NULL at any depth agrees with every type. `data_type`
+    /// gives the Arrow type that the value at a position has before it is cast to the common type.
+    pub(crate) fn common_ignoring_nulls(
+        types: &[Option<Self>],
+        data_type: impl Fn(usize) -> Option<DataType>,
+    ) -> Option<Self> {
+        let mut distinct: Vec<&Self> = Vec::new();
+        for logical_type in types.iter().flatten() {
+            if !distinct.contains(&logical_type) {
+                distinct.push(logical_type);
+            }
+        }
+        Self::common(types.iter().enumerate().map(|(position, own)| {
+            let mut filled = own.clone();
+            for other in distinct.iter().filter(|other| own.as_ref() != Some(**other)) {
+                if let Some(data_type) = data_type(position) {
+                    filled = other.fill_nulls(filled, &data_type);
+                }
+            }
+            filled
+        }))
+    }
+
+    /// The logical type `own` of a value, with the parts of this one where it has untyped NULLs.
+    fn fill_nulls(&self, own: Option<Self>, data_type: &DataType) -> Option<Self> {
+        let fill_fields = |row: &Self, own: Option<Self>, names: &[&str]| {
+            Self::new_struct(names.iter().zip(fields_of(data_type)).map(|(name, field)| {
+                let own = own.as_ref().and_then(|own| own.field(name)).cloned();
+                match row.field(name) {
+                    Some(other) => (*name, other.fill_nulls(own, field.data_type())),
+                    None => (*name, own),
+                }
+            }))
+        };
+        match (self, data_type) {
+            (_, DataType::Null) => own.or_else(|| Some(self.clone())),
+            (Self::List(item), _) if let Some(item_type) = element_of(data_type) => {
+                item.fill_nulls(own.and_then(Self::into_item), item_type).map(Self::into_list)
+            }
+            (Self::Struct(_), DataType::Struct(fields)) => {
+                let names = Vec::from_iter(fields.iter().map(|field| field.name().as_str()));
+                fill_fields(self, own, &names)
+            }
+            (Self::Map(entry), DataType::Map(..)) => {
+                let own = own.and_then(Self::into_item);
+                fill_fields(entry, own, &[KEY, VALUE]).map(Box::new).map(Self::Map)
+            }
+            _ => own,
+        }
     }
 
     fn intersect(&self, other: &Self) -> Option<Self> {

@@ -208,20 +208,33 @@ impl ColumnTypes<'_> {
     }
 
     fn unify<'e>(&self, values: impl Iterator<Item = &'e Expr> + Clone) -> Option<LogicalType> {
-        unify(values, &|value| self.derive_type(value))
+        unify(values, self.schema, &|value| self.derive_type(value))
     }
 }
 
 /// The logical type of some values. A literal takes it from the others, if it is valid for it.
 pub(crate) fn unify<'e>(
     values: impl Iterator<Item = &'e Expr> + Clone,
+    schema: &DFSchema,
     type_of: &dyn Fn(&Expr) -> Option<LogicalType>,
 ) -> Option<LogicalType> {
-    let is_empty_list = |value: &Expr| matches!(implicit::as_written(value), Expr::ScalarFunction(call) if call.name() == "make_array" && call.args.iter().all(is_null_literal));
-    let typed = values.clone().filter(|value| {
-        !is_null_literal(value) && !is_empty_list(value) && string_literal(value).is_none()
-    });
-    let common = LogicalType::common(typed.map(type_of))?;
+    let is_typed = |value: &&Expr| !is_null_literal(value) && string_literal(value).is_none();
+    // Any other value has the common Arrow type, so its strings are plain ones.
+    let may_have_untyped_nulls = |value: &Expr| match value {
+        Expr::ScalarFunction(call) => has_property(call.name(), Property::Constructor),
+        other => implicit::is_cast(other),
+    };
+    let (mut written, mut types) = (Vec::new(), Vec::new());
+    for value in values.clone().filter(is_typed) {
+        let logical_type = type_of(value);
+        if logical_type.is_none() && !may_have_untyped_nulls(value) {
+            return None;
+        }
+        written.push(implicit::as_written(value));
+        types.push(logical_type);
+    }
+    let data_type = |position: usize| written[position].get_type(schema).ok();
+    let common = LogicalType::common_ignoring_nulls(&types, data_type)?;
     let is_valid = |text: &str| match &common {
         LogicalType::Json => serde_json::from_str::<serde_json::Value>(text).is_ok(),
         LogicalType::Uuid => uuid::Uuid::try_parse(text).is_ok_and(|uuid| uuid.to_string() == text),
