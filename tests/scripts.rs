@@ -156,3 +156,34 @@ fn fatal_notes_fail_before_the_commit_and_allow_reruns() {
         ],
     );
 }
+
+#[cfg(feature = "shell")]
+#[test]
+fn the_explain_command_runs_no_statement() {
+    let script = |lines| format!("CREATE TABLE t (a INT);\n{lines}\nSELECT count(*) FROM t;");
+    check(
+        &[],
+        &[
+            (&script("SELECT 1; INSERT INTO t VALUES (1);\n.explain"), Ok("1")),
+            (&script(".explain SELECT 1; INSERT INTO t VALUES (1)"), Ok("0")),
+            (&script("SET threads = 1; SELECT ';'; -- last\n.explain"), Ok("0")),
+            (".explain", Err("no query given")),
+        ],
+    );
+}
+
+#[cfg(feature = "shell")]
+#[test]
+fn cd_does_not_move_paths_that_were_given_before() {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(dir.path().join("sub")).expect("created");
+    let script = ".output all.csv\nSELECT 1 a;\n.once once.csv\n.cd sub\nSELECT 2 a;\nSELECT 3 a;\n\
+        .output later.csv\nSELECT 4 a;\n.output\nSELECT current_setting('temp_directory');";
+    let spill = run(dir.path(), &["--spill-dir", "spill"], script).expect("runs");
+    assert!(Path::new(&spill).is_absolute(), "{spill}");
+    for (file, text) in
+        [("all.csv", "a\n1\na\n3\n"), ("once.csv", "a\n2\n"), ("sub/later.csv", "a\n4\n")]
+    {
+        assert_eq!(std::fs::read_to_string(dir.path().join(file)).expect("read"), text, "{file}");
+    }
+}

@@ -93,7 +93,9 @@ impl EngineBuilder {
     /// Sets the directory for spill files.
     #[must_use]
     pub fn spill_dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.spill_dir = Some(dir.into());
+        // The working directory may change while the engine runs.
+        let dir: PathBuf = dir.into();
+        self.spill_dir = Some(std::path::absolute(&dir).unwrap_or(dir));
         self
     }
 

@@ -9,6 +9,7 @@ use rustyline::EditMode;
 use super::help::describe_functions;
 use super::{CONTINUE, CommandResult, Outcome, implies_format};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::files::is_device;
 use crate::common::platform::paths::{mkdir_command, strip_home};
 use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
@@ -274,6 +275,23 @@ impl Shell<'_> {
         CONTINUE
     }
 
+    /// Shows the stages of each given statement, or else of the last one. None of them runs.
+    pub(super) fn explain(&mut self, sql: &str) -> CommandResult {
+        let text = if sql.is_empty() { self.last_sql.as_str() } else { sql };
+        // A text that cannot be split cannot be parsed, and that error shows the position.
+        let mut statements = self.session.split(text).unwrap_or_else(|_| vec![text]);
+        if sql.is_empty() {
+            statements = Vec::from_iter(statements.pop());
+        }
+        if statements.is_empty() {
+            return Err(Error::usage("no query given")
+                .hint("example: .explain SELECT count(*) FROM 'logs'"));
+        }
+        let explained: Vec<_> =
+            statements.iter().map(|statement| format!("EXPLAIN STAGES {statement}")).collect();
+        Ok(self.run_sql(&explained.join("; ")).then_some(Outcome::Continue))
+    }
+
     pub(super) fn watch(&self, words: &str) -> CommandResult {
         // `.watch 5` and `.watch 500ms SELECT ...`, as in psql.
         let (first, rest) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
@@ -387,9 +405,19 @@ impl Shell<'_> {
         Ok(self.run_sql(&sql).then_some(Outcome::Continue))
     }
 
-    pub(super) fn cd(&self, path: &str) -> CommandResult {
+    pub(super) fn cd(&mut self, path: &str) -> CommandResult {
         let directory = self.path(if path.is_empty() { "~" } else { path });
         self.session.sandbox().check(&directory)?;
+        // The files of `.output` and `.once` are opened for each result, and must not move.
+        for output in self.once.iter_mut().chain([&mut self.output]) {
+            if let Output::File(file) | Output::Append(file) = output
+                && !file.to_str().is_some_and(is_url)
+                && !is_device(file)
+                && let Ok(absolute) = std::path::absolute(file.as_path())
+            {
+                *file = absolute;
+            }
+        }
         std::env::set_current_dir(&directory).map_err(|error| {
             Error::usage(format!("cannot change directory to {}: {error}", directory.display()))
                 .with_code(ErrorCode::IoError)

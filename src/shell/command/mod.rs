@@ -175,15 +175,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 ".explain",
                 "[SELECT ...]",
                 "Show the stages of a query (default: the last statement)",
-                |shell, sql| {
-                    let sql = if sql.is_empty() { shell.last_sql.clone() } else { sql.to_string() };
-                    let sql = sql.trim_end().trim_end_matches(';');
-                    if sql.is_empty() {
-                        return Err(Error::usage("no query given")
-                            .hint("example: .explain SELECT count(*) FROM 'logs'"));
-                    }
-                    Ok(shell.run_sql(&format!("EXPLAIN STAGES {sql}")).then_some(Outcome::Continue))
-                },
+                |shell, sql| shell.explain(sql),
             ),
             command(
                 ".watch",
