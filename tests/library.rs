@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use datafusion::arrow::array::{Int64Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::catalog::MemTable;
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
 use swath::{Engine, ErrorCode, ErrorKind, Handle, NoteKind, Param, Params, params};
 
@@ -383,4 +384,20 @@ fn words_in_string_literals_do_not_affect_planning() {
     let pruned = |label| notes(&format!("SELECT '{label}', count(*) FROM '{days}' WHERE day = 7"));
     assert_ne!(pruned("a"), []);
     assert_eq!(pruned("a NATURAL b"), pruned("a"));
+}
+
+#[test]
+fn a_watched_query_of_files_runs_again_when_the_table_of_a_clone_changes() {
+    let schema = Arc::new(Schema::new(vec![Field::new("n", DataType::Int64, false)]));
+    let table = MemTable::try_new(Arc::clone(&schema), vec![Vec::new()]).expect("a table");
+    let partition = Arc::clone(&table.batches[0]);
+    let engine = Engine::open().expect("opens");
+    let session = engine.session().with_table("t", Arc::new(table));
+    let sql = "SELECT n FROM t WHERE EXISTS (FROM 'testdata/sales')";
+    let watch = session.watch(sql, &Params::new(), std::time::Duration::ZERO, &Handle::default());
+    let mut counts = watch.expect("valid").map(|answer| answer.expect("no error").row_count());
+    assert_eq!(counts.next(), Some(0));
+    let batch = RecordBatch::try_new(schema, vec![Arc::new(Int64Array::from(vec![1]))]);
+    partition.blocking_write().push(batch.expect("a batch"));
+    assert_eq!(counts.next(), Some(1));
 }

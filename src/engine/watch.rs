@@ -154,9 +154,10 @@ impl Watch {
         let (catalog, mut arrays) = (&self.session.catalog, Vec::new());
         if let Ok(Some(table)) = catalog.stored_table(&TableReference::bare(key)) {
             (&table.definition, &table.files).hash(hasher);
-        } else if let Some((schema, name)) = catalog.find_session_table(key)
-            && let Ok(Some(table)) = pollster::block_on(schema.session_tables.table(&name))
-        {
+        } else if let Some(table) = catalog.default_schema().hidden_table(key).or_else(|| {
+            let (schema, name) = catalog.find_session_table(key)?;
+            pollster::block_on(schema.session_tables.table(&name)).ok()?
+        }) {
             for partition in table.downcast_ref::<MemTable>().iter().flat_map(|it| &it.batches) {
                 let batches = pollster::block_on(partition.read());
                 for array in batches.iter().flat_map(|batch| batch.columns()) {

@@ -158,6 +158,11 @@ impl SessionSchema {
         name
     }
 
+    /// The table to which [`Self::add_hidden`] has given this name.
+    pub(in crate::engine) fn hidden_table(&self, name: &str) -> Option<Arc<dyn TableProvider>> {
+        self.hidden.lock().get(name).and_then(Weak::upgrade)
+    }
+
     /// Makes the unlisted tables of another session available under the same names.
     pub(super) fn share_hidden_tables(&self, other: &SessionSchema) {
         self.hidden.lock().clone_from(&other.hidden.lock());
@@ -175,7 +180,7 @@ type TableFuture<'a> = BoxFuture<'a, Result<Option<Arc<dyn TableProvider>>, Data
 impl SessionSchema {
     fn open_table<'a>(&'a self, name: &'a str) -> TableFuture<'a> {
         Box::pin(async move {
-            let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
+            let hidden = self.hidden_table(name);
             if let Some(table) = hidden.or(self.session_tables.table(name).await?) {
                 return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
             }
