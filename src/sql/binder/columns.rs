@@ -367,5 +367,5 @@ pub(super) fn column_references(columns: &[&ScopeColumn]) -> Vec<ast::Expr> {
 
 /// An expanded expression as a user would write it.
 fn title(expr: &ast::Expr) -> String {
-    desugar::restore_try(expr.clone()).to_string().replace('"', "")
+    expr.to_string().replace('"', "")
 }

@@ -32,7 +32,6 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::Volatility;
 use datafusion::sql::sqlparser::ast;
 
-pub(crate) use self::expr::restore_try;
 pub(crate) use self::item_names::{name_described, name_parts};
 pub(crate) use self::literals::{double, literal};
 pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS};

@@ -23,7 +23,6 @@ use crate::sql::ast::build;
 use crate::sql::ast::inspect::{only_arg, text_in};
 use crate::sql::parser::dialect::{GLOB, NOT_GLOB};
 pub(super) use operators::{negate_base, quantify_list_searches};
-pub(crate) use try_expr::restore_try;
 pub(super) use window::is_general_window;
 pub(super) use workarounds::check_clauses;
 

@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
 
 use crate::functions::list::higher_order;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::{args_of_call, is_called, is_subquery, text_in, unparenthesized};
+use crate::sql::ast::inspect::{is_called, is_subquery, text_in, unparenthesized};
 use crate::sql::ast::visit::{has_outside_subqueries, visit_expressions_mut};
 use crate::sql::desugar::{Functions, TRIED_DIVISION};
 
@@ -84,33 +84,6 @@ fn catch_errors(mut expr: Expr) -> Expr {
         ControlFlow::<()>::Continue(())
     });
     build::call(higher_order::CAUGHT, [build::lambda(higher_order::GIVEN, build::nested(expr))])
-}
-
-/// An expression with `TRY` in place of the internal functions that implement it, for the name of
-/// a column.
-pub(crate) fn restore_try(mut expr: Expr) -> Expr {
-    let _ = visit_expressions_mut(&mut expr, |part| {
-        if let Some(written) = written_form(part) {
-            *part = written;
-        }
-        ControlFlow::<()>::Continue(())
-    });
-    expr
-}
-
-/// What a node that [`rewrite_try`] has added replaces.
-fn written_form(expr: &Expr) -> Option<Expr> {
-    if let Expr::Case { conditions, .. } = expr {
-        let [only] = &conditions[..] else { return None };
-        let is_added = only.condition == build::identifier(higher_order::GIVEN);
-        return is_added.then(|| only.result.clone());
-    }
-    if let Some(args) = args_of_call(expr, TRIED_DIVISION) {
-        return args.first().copied().cloned();
-    }
-    let args = args_of_call(expr, higher_order::CAUGHT)?;
-    let [Expr::Lambda(lambda)] = args[..] else { return None };
-    Some(build::call("TRY", [unparenthesized(&lambda.body).clone()]))
 }
 
 fn is_nested(sql_type: &DataType) -> bool {
