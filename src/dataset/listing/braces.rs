@@ -82,19 +82,16 @@ fn first_brace(text: &str) -> Option<(usize, usize, Vec<String>)> {
     None
 }
 
-/// `1..9` or `01..12`.
+/// `1..9` or `01..12`. A range above the limit has only enough values to exceed it.
 fn range(text: &str) -> Option<Vec<String>> {
     let (from, to) = text.split_once("..")?;
     let (first, last): (u32, u32) = (from.parse().ok()?, to.parse().ok()?);
-    if first.abs_diff(last) as usize > BRACES_MAX {
-        return None;
-    }
     let width = if from.starts_with('0') { from.len() } else { 0 };
     let show = |number: u32| format!("{number:0width$}");
     Some(if first <= last {
-        (first..=last).map(show).collect()
+        (first..=last).take(BRACES_MAX + 1).map(show).collect()
     } else {
-        (last..=first).rev().map(show).collect()
+        (last..=first).rev().take(BRACES_MAX + 1).map(show).collect()
     })
 }
 
@@ -114,5 +111,9 @@ mod tests {
         check("http://h/{a,b}?f={1,2}", &["http://h/a?f={1,2}", "http://h/b?f={1,2}"]);
         check("s3://b/?{a,b}", &["s3://b/?a", "s3://b/?b"]);
         check("{}{x}", &["{}{x}"]);
+        for text in ["{a,x{1..200000}}", "{4000000000..1}"] {
+            let error = expand_braces(text).expect_err("too many paths");
+            assert_eq!(error.code(), ErrorCode::LimitExceeded, "{text}");
+        }
     }
 }
