@@ -232,14 +232,15 @@ impl Table {
         let listings = objects.probe_prefixes(url, &logs, KEYS_MAX)?;
         for ((parent, format), names) in candidates.into_iter().zip(listings) {
             let root = format!("{bucket}/{parent}");
+            let hint = format!("{root}metadata/version-hint.text");
             let is_table = match format {
                 TableFormat::Delta | TableFormat::Hudi => !names.is_empty(),
-                // `v3.metadata.json` is listed after all manifests, but comes with a version hint.
+                // `v3.metadata.json` is listed after all manifests, which may fill the page.
                 TableFormat::Iceberg => {
                     names.iter().any(|name| is_iceberg_metadata(name))
                         || names.len() == KEYS_MAX
-                            && objects
-                                .is_known_to_exist(&format!("{root}metadata/version-hint.text"))?
+                            && (names.iter().any(|name| name.ends_with("-m0.avro"))
+                                || objects.is_known_to_exist(&hint)?)
                 }
             };
             if is_table {
@@ -391,14 +392,21 @@ mod tests {
 
     #[test]
     fn an_iceberg_table_is_found_when_manifests_fill_the_first_page() {
-        let mut keys: Vec<_> = (0..KEYS_MAX).map(|n| format!("t/metadata/{n}-m0.avro")).collect();
-        keys.extend(
-            ["t/metadata/v9.metadata.json", "t/metadata/version-hint.text"].map(String::from),
-        );
-        let contents: Vec<(&str, &[u8])> = keys.iter().map(|key| (&key[..], &b"9"[..])).collect();
-        let objects = Objects::default();
-        objects.register("s3://b", in_memory(&contents));
-        let table = Table::enclosing_object("s3://b/t/data/x.parquet", &objects).expect("listed");
-        assert_eq!(table, Some(Table { format: TableFormat::Iceberg, root: "s3://b/t".into() }));
+        for (suffix, last, is_table) in [
+            ("-m0.avro", "v9.metadata.json", true),
+            (".avro", "version-hint.text", true),
+            (".avro", "other.txt", false),
+        ] {
+            let names = (0..KEYS_MAX).map(|n| format!("{n}{suffix}")).chain([last.into()]);
+            let keys: Vec<_> = names.map(|name| format!("t/metadata/{name}")).collect();
+            let contents: Vec<(&str, &[u8])> =
+                keys.iter().map(|key| (&key[..], &b"9"[..])).collect();
+            let objects = Objects::default();
+            objects.register("s3://b", in_memory(&contents));
+            let found =
+                Table::enclosing_object("s3://b/t/data/x.parquet", &objects).expect("listed");
+            let table = Table { format: TableFormat::Iceberg, root: "s3://b/t".into() };
+            assert_eq!(found, is_table.then_some(table), "{last}");
+        }
     }
 }
