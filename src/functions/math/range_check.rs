@@ -2,9 +2,9 @@
 //!
 //! Without them a sum of decimals could have 39 digits and print as a different number.
 
-use datafusion::arrow::array::{AsArray, Float64Array};
+use datafusion::arrow::array::{ArrayRef, AsArray, Float64Array};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, Float64Type,
+    DataType, Decimal128Type, Decimal256Type, DecimalType, Float64Type,
 };
 use datafusion::common::Result;
 use datafusion::logical_expr::{
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use crate::common::error::{Error, ErrorCode};
 
-/// Checks that a decimal has at most 38 digits.
+/// Checks that a decimal has at most 38 digits, or 76 if it has 256 bits.
 pub(crate) fn decimal() -> ScalarUDF {
     Bound::Decimal.function()
 }
@@ -86,12 +86,14 @@ impl ScalarUDFImpl for RangeCheck {
             Bound::Kept => Ok(value.clone()),
             Bound::Decimal => {
                 let array = array()?;
-                let limit = 10_i128.pow(u32::from(DECIMAL128_MAX_PRECISION)).unsigned_abs();
-                let values = array.as_primitive::<Decimal128Type>();
-                if values.iter().flatten().any(|value| value.unsigned_abs() >= limit) {
-                    return Err(Error::data(
-                        "decimal overflow: a sum or product has more than 38 digits",
-                    )
+                let exceeded = match array.data_type() {
+                    DataType::Decimal256(..) => find_exceeded_precision::<Decimal256Type>(&array),
+                    _ => find_exceeded_precision::<Decimal128Type>(&array),
+                };
+                if let Some(digits) = exceeded {
+                    return Err(Error::data(format!(
+                        "decimal overflow: a sum or product has more than {digits} digits"
+                    ))
                     .with_code(ErrorCode::NumericOutOfRange)
                     .hint("cast the operands to a smaller DECIMAL or to DOUBLE")
                     .into());
@@ -105,4 +107,11 @@ impl ScalarUDFImpl for RangeCheck {
             }
         }
     }
+}
+
+/// The largest precision of a type, if a value has more digits.
+fn find_exceeded_precision<T: DecimalType>(array: &ArrayRef) -> Option<u8> {
+    let mut values = array.as_primitive::<T>().iter().flatten();
+    let fits = values.all(|value| T::is_valid_decimal_precision(value, T::MAX_PRECISION));
+    (!fits).then_some(T::MAX_PRECISION)
 }

@@ -4,7 +4,7 @@
 //! DataFusion keeps decimals of 39 digits, casts a DOUBLE that is too large for REAL to infinity,
 //! casts any integer to TIME, and truncates 3.7 to 3.
 
-use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, try_cast};
@@ -82,7 +82,8 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             && !has_right_operand(&expr, schema, DataType::is_floating)
             && matches!(
                 expr.get_type(schema),
-                Ok(DataType::Decimal128(DECIMAL128_MAX_PRECISION, _))
+                Ok(DataType::Decimal128(DECIMAL128_MAX_PRECISION, _)
+                    | DataType::Decimal256(DECIMAL256_MAX_PRECISION, _))
             ) =>
         {
             Ok(Transformed::yes(range_check::decimal().call(vec![expr])))
