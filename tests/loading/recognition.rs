@@ -180,15 +180,7 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
         ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Notes(load, "KEEP_LOAD")),
         (
             "COPY INTO '@/new' FROM '@/raw/a.csv' (#); COPY (FROM '@/lake') TO '@/new' (APPEND)",
-            Gives(load, "0"),
-        ),
-        (
-            "COPY (SELECT 0::BIGINT AS id, 'z' AS code) TO '@/new/' (#); COPY '@/lake' TO '@/new' (APPEND)",
-            Gives(load, "0"),
-        ),
-        (
-            "COPY (SELECT 0::BIGINT AS id, 'z' AS code) TO '@/new/' (#); COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND)",
-            Notes(load, "KEEP_LOAD_RECORD"),
+            Gives(load, "1"),
         ),
         ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
         ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
@@ -202,26 +194,17 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
 }
 
 #[test]
-fn an_appended_table_adds_to_the_record_of_its_target() {
-    let own = "COPY INTO '@/new' FROM '@/other' (#)";
-    let part = "COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND)";
+fn a_copy_of_two_loaded_tables_warns_of_the_second_record() {
     check(&[
         FIRST,
-        SECOND,
         Run(LOAD),
         Write("other/c.csv", "id,code\n3,z\n"),
-        Gives(own, "1"),
+        Gives("COPY INTO '@/new' FROM '@/other' (#)", "1"),
         Notes(
             "COPY (FROM '@/lake' UNION FROM '@/new') TO '@/u/' (KEEP_LOAD_RECORD)",
             "first table",
         ),
         Notes("COPY (FROM '@/lake' UNION FROM '@/lake') TO '@/v/' (KEEP_LOAD_RECORD)", ""),
-        Notes(part, "KEEP_LOAD_RECORD"),
-        Notes("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (APPEND, KEEP_LOAD_RECORD false)", ""),
-        Notes("COPY (FROM '@/lake') TO '@/new' (APPEND)", ""),
-        Notes(part, ""),
-        Gives("COPY INTO '@/new' FROM '@/raw'", "0"),
-        Gives(own, "0"),
     ]);
 }
 

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use datafusion::catalog::MemTable;
-use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema, NullEquality, Result};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::expr::{Exists, InSubquery, WindowFunction};
@@ -24,7 +24,7 @@ use crate::common::traverse::Traverse;
 use crate::dataset::Dataset;
 use crate::dataset::provider::DatasetTable;
 use crate::plan::cte_marker::is_volatile;
-use crate::plan::expr_properties::{is_volatile_call, may_need_guard, propagates_null};
+use crate::plan::expr_properties::{is_volatile_call, may_need_guard};
 use crate::plan::outer_refs::{outer_columns, subquery_of};
 
 /// The column of a reduced plan that has the name of the file.
@@ -189,9 +189,6 @@ fn reduce_join(plan: &LogicalPlan, join: &Join, above: &[&Expr]) -> Result<Vec<L
                 JoinType::Right if is_linked => {
                     project(join_other(files, JoinType::LeftSemi)?, plan, Vec::new())?
                 }
-                JoinType::Right => {
-                    project(filter_files(files, &join_conditions)?, plan, Vec::new())?
-                }
                 _ => project(files, plan, Vec::new())?,
             });
         }
@@ -219,37 +216,11 @@ fn path_condition(condition: &Expr, schemas: &[&Arc<DFSchema>], is_negated: bool
         {
             subquery_condition(condition, schemas)
         }
-        _ => conjunction(scalar_conditions(condition, schemas).ok()?),
+        _ => None,
     }
 }
 
-/// Conditions on the columns of `schemas` without which a scalar subquery makes `condition` NULL.
-fn scalar_conditions(condition: &Expr, schemas: &[&Arc<DFSchema>]) -> Result<Vec<Expr>> {
-    let (value, mut found) = (Column::from_name("__swath_value"), Vec::new());
-    condition.apply(|part| {
-        let Expr::ScalarSubquery(scalar) = part else { return Ok(TreeNodeRecursion::Continue) };
-        let replaced = condition.clone().transform_up(|it| match it == *part {
-            true => Ok(Transformed::yes(Expr::Column(value.clone()))),
-            false => Ok(Transformed::no(it)),
-        })?;
-        let outer = outer_columns(&scalar.subquery)?;
-        if outer.is_empty() || !propagates_null(&replaced.data, &value, &DFSchema::empty()) {
-            return Ok(TreeNodeRecursion::Continue);
-        }
-        // Several rows would be an error, also for a file that other conditions exclude.
-        let can_evaluate = matches!(scalar.subquery.max_rows(), Some(0 | 1))
-            && is_known(part, schemas)
-            && outer.iter().all(|it| has_column(schemas, it));
-        found.extend(match can_evaluate {
-            true => Some(part.clone().is_not_null()),
-            false => subquery_condition(part, schemas),
-        });
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    Ok(found)
-}
-
-/// A condition on the columns of `schemas` that holds if a subquery has a row, or for IN a match.
+/// A condition on the columns of `schemas` that holds if the subquery of EXISTS or IN has a match.
 fn subquery_condition(test: &Expr, schemas: &[&Arc<DFSchema>]) -> Option<Expr> {
     let plan = Arc::new(widen(&subquery_of(test)?.subquery, schemas).ok()?);
     // Unlike `is_known`, this sees the outer references of nested subqueries.

@@ -21,7 +21,7 @@ use crate::storage::object_store::is_url;
 pub(super) struct CopiedRecord {
     path: PathBuf,
     parts: HashSet<String>,
-    /// If not, a copy without a record gets an empty one, so that its first load has a warning.
+    /// If not, the copy gets an empty record, so that its first load has a warning.
     is_kept: bool,
 }
 
@@ -45,7 +45,8 @@ impl CopiedRecord {
             .hint("to load all files again, use the option FORCE of COPY INTO"));
         }
         let is_wanted = keeps_record.unwrap_or_else(|| has_wildcard(query));
-        let path = (is_wanted && target.can_take_record()).then(|| first_location(planner, query));
+        let path =
+            (is_wanted && target.can_replace_record()).then(|| first_location(planner, query));
         let path = path.flatten().map(|location| path_of(&location, storage));
         // Asking a store costs requests, and a plain directory is rarely loaded from one.
         let is_cheap = |path: &PathBuf| !is_url(&path.to_string_lossy()) || target.is_delta();
@@ -55,7 +56,7 @@ impl CopiedRecord {
         };
         let Some(path) = path.filter(|_| !parts.is_empty()) else {
             let error = Error::sql("KEEP_LOAD_RECORD does not apply to this statement").hint(
-                "it needs a query of one table that COPY INTO has loaded, and a target that is a Delta table or a local Parquet directory",
+                "it needs a query of one table that COPY INTO has loaded, and a target that is a new or overwritten Delta table or local Parquet directory",
             );
             return if is_asked { Err(error) } else { Ok(None) };
         };
@@ -75,49 +76,16 @@ impl CopiedRecord {
         self.is_kept
     }
 
-    /// What the copy does to the record of its target. Call it once the query is planned, and so
-    /// has its rows.
-    pub(super) fn into_load(self, planner: &Planner<'_>, target: &Target) -> Result<Option<Load>> {
-        if self.is_kept && read_record_at(&self.path, &planner.executor.storage)? != self.parts {
+    /// Call it once the query is planned, and so has its rows.
+    pub(super) fn into_load(self, planner: &Planner<'_>) -> Result<Load> {
+        if !self.is_kept {
+            return Ok(Load { base: None, added: LoadRecord::default() });
+        }
+        if read_record_at(&self.path, &planner.executor.storage)? != self.parts {
             return Err(concurrent_load());
         }
-        let base = target.read_kept_record()?;
-        let Some(parts) = base.as_ref().filter(|parts| !parts.is_empty()) else {
-            let added = LoadRecord::decode(self.parts.iter().filter(|_| self.is_kept))?;
-            return Ok(Some(Load { base, added }));
-        };
-        let known = LoadRecord::decode(parts)?;
-        let added = remove_known(LoadRecord::decode(&self.parts)?, &known);
-        if !has_files(&added) {
-            return Ok(None);
-        }
-        // Only an empty record leads to a warning at the next load.
-        if !self.is_kept && has_files(&known) {
-            let message = format!(
-                "the load record of {} lacks files that the copied table has loaded, so COPY INTO would add their rows again; to decide, add the option KEEP_LOAD_RECORD true or false",
-                target.shown()
-            );
-            planner.executor.notes.add(NoteKind::Duplicate, message);
-        }
-        Ok(self.is_kept.then_some(Load { base, added }))
+        Ok(Load { base: None, added: LoadRecord::decode(&self.parts)? })
     }
-}
-
-fn has_files(record: &LoadRecord) -> bool {
-    !record.files.is_empty() || !record.addresses.is_empty()
-}
-
-/// The entries of a copied record that its target lacks, so that a repeated copy adds none.
-fn remove_known(mut copied: LoadRecord, known: &LoadRecord) -> LoadRecord {
-    let files: HashSet<_> = known.files.iter().map(|it| (it.address, it.content)).collect();
-    copied.files.retain(|it| !files.contains(&(it.address, it.content)));
-    let addresses: HashSet<_> = known.addresses.iter().map(|it| (it.address, it.stamp)).collect();
-    copied.addresses.retain(|it| !addresses.contains(&(it.address, it.stamp)));
-    // The notation of another source must not change how the target reads its own.
-    if !known.columns.is_empty() {
-        copied.columns.clear();
-    }
-    copied
 }
 
 /// Warns of each loaded table that a query reads besides those at `kept`. Its record is not copied,
@@ -132,7 +100,7 @@ fn warn_of_other_records(planner: &Planner<'_>, query: &Query, kept: &[&Path]) {
             && read_record_at(&path, storage).is_ok_and(|parts| !parts.is_empty())
         {
             let message = format!(
-                "KEEP_LOAD_RECORD keeps the record of the first table, but not that of {location}; if its rows are copied too, append them with a COPY of their own"
+                "KEEP_LOAD_RECORD keeps the record of the first table, but not that of {location}; COPY INTO would load its files again"
             );
             planner.executor.notes.add(NoteKind::Duplicate, message);
         }

@@ -83,10 +83,8 @@ impl PlannedWrite {
             write.target.take_schema_of(planner.inherited.read_set.as_ref());
         }
         // A copy of only the columns is a new table, into which all files are to be loaded.
-        if let Some(record) = record.filter(|it| it.is_kept() || !write.plan.is::<EmptyExec>())
-            && let Some(load) = record.into_load(planner, &write.target)?
-        {
-            write.target.set_load(load);
+        if let Some(record) = record.filter(|it| it.is_kept() || !write.plan.is::<EmptyExec>()) {
+            write.target.set_load(record.into_load(planner)?);
         }
         Ok(write)
     }

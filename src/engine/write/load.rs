@@ -234,16 +234,12 @@ impl Target {
         false
     }
 
-    /// Whether it is a kind of table that gets the load record of a table that is copied to it.
-    pub(in crate::engine) fn can_take_record(&self) -> bool {
+    /// Whether the write creates or replaces a table that can have a load record.
+    pub(in crate::engine) fn can_replace_record(&self) -> bool {
         let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
-        self.format == OutputFormat::Parquet && self.directory.as_ref().is_some_and(has_record)
-    }
-
-    /// The parts of the record that the write adds to. `None` if it creates or replaces the table.
-    pub(in crate::engine) fn read_kept_record(&self) -> Result<Option<HashSet<String>>> {
-        let is_kept = self.if_exists().keeps_existing_files() && !self.is_new();
-        is_kept.then(|| read_record_at(&self.path, &self.storage)).transpose()
+        self.format == OutputFormat::Parquet
+            && self.directory.as_ref().is_some_and(has_record)
+            && (!self.if_exists().keeps_existing_files() || self.is_new())
     }
 
     /// Whether a write that keeps existing files finds neither data files nor a Delta table.
