@@ -68,6 +68,8 @@ async fn create_plain_table(
     }
     let name = table_reference(&table.name)?;
     let key = relation_key(&name);
+    // Only a view that is declared TEMP may hide a table.
+    let has_view = catalog.temporary_view(&key).is_some_and(|view| !view.is_temporary);
     let (kind, existing) = match catalog.has_catalog() && !table.is_temporary {
         true => (
             TableKind::Catalog,
@@ -75,10 +77,7 @@ async fn create_plain_table(
         ),
         // A temporary table hides a stored one.
         false if catalog.is_stored(&name) => (TableKind::Memory, None),
-        false
-            if table.if_exists != IfExists::Replace
-                && catalog.temporary_view(&key).is_some_and(|view| !view.is_temporary) =>
-        {
+        false if has_view && table.if_exists != IfExists::Replace => {
             (TableKind::Memory, Some(Kind::View))
         }
         false => {
@@ -106,9 +105,7 @@ async fn create_plain_table(
     } else {
         let details = TableDetails { is_temporary: table.is_temporary, ..TableDetails::default() };
         create_in_memory(planner, name, new, details).await?.commit().await?;
-        if table.if_exists == IfExists::Replace
-            && catalog.remove_view(&key).is_some_and(|view| view.is_materialized)
-        {
+        if has_view && catalog.remove_view(&key).is_some_and(|view| view.is_materialized) {
             discard_view_store(catalog, &planner.executor.runtime, &key);
         }
     }
