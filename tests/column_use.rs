@@ -80,6 +80,7 @@ fn printing_a_maximum_does_not_change_it() {
     for (query, expected) in [
         ("max(price)::VARCHAR FROM stdin", "1200"),
         ("'from ' || min(price) FROM stdin", "from 900"),
+        ("concat('to ', max(price)) FROM stdin", "to 1200"),
         ("m::VARCHAR FROM (SELECT max(price) OVER () AS m FROM stdin) LIMIT 1", "1200"),
         ("arg_max(price, price)::VARCHAR FROM stdin", "1200"),
         ("quantile_disc(price, 0.1)::VARCHAR FROM stdin", "900"),

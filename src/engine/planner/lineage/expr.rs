@@ -104,7 +104,10 @@ impl Node<'_> {
         let passes_operands = match self.expr {
             Expr::Cast(_) | Expr::TryCast(_) => true,
             Expr::BinaryExpr(binary) => binary.op == Operator::StringConcat,
-            Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments),
+            Expr::ScalarFunction(call) => {
+                matches!(call.name(), "concat" | "concat_ws")
+                    || has_property(call.name(), Property::UnifiesArguments)
+            }
             _ => false,
         };
         passes_operands && self.type_of(self.expr).is_string()

@@ -38,8 +38,8 @@ pub(in crate::engine) struct Origin {
 pub(super) enum Use {
     /// A string operation reads them: `x || 'a'`, `x LIKE 'a%'`, `x::VARCHAR`.
     String,
-    /// A cast or `||` prints one that their sort order chose, and nothing parses or compares the
-    /// string: `max(x)::VARCHAR`.
+    /// A cast or a concatenation prints one that their sort order chose, and nothing parses or
+    /// compares the string: `max(x)::VARCHAR`.
     PrintedAfterRanking,
     /// They end up in one column with strings: `x UNION name`, `CASE ... THEN x ELSE name END`.
     MergedWithString,
