@@ -79,13 +79,16 @@ fn compared_type(text: &str, other: &DataType) -> Option<DataType> {
         return None;
     }
     let precision = u8::try_from(integer.len() + fraction.len()).ok()?.max(1);
-    // With 38 digits, the common type might not hold the other values.
-    let wide = DataType::Decimal256(precision, i8::try_from(fraction.len()).ok()?);
+    let scale = i8::try_from(fraction.len()).ok()?;
+    let wide = DataType::Decimal256(precision, scale);
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
     let exact = parse(&wide)?;
     let fits = parse(other).and_then(|value| cast_constant(&value, &wide)) == Some(exact);
-    let holds_both = common_digits(other, &wide).0 <= i16::from(DECIMAL256_MAX_PRECISION);
-    if fits { Some(other.clone()) } else { holds_both.then_some(wide) }
+    match u8::try_from(common_digits(other, &wide).0).ok()? {
+        _ if fits => Some(other.clone()),
+        ..=DECIMAL128_MAX_PRECISION => Some(DataType::Decimal128(precision, scale)),
+        digit_count => (digit_count <= DECIMAL256_MAX_PRECISION).then_some(wide),
+    }
 }
 
 /// The digits before and after the point, without the sign and the zeros at both ends.
