@@ -131,6 +131,8 @@ def test_a_variable_is_set_from_committed_rows(engine):
         for value in ("(FROM s.t)", "(FROM query('FROM s.t'))", "m()", "CAST('1 day' AS INTERVAL)"):
             reader.exec_driver_sql(f'SET VARIABLE "a Z" = {value}')
             assert reader.exec_driver_sql(f"SELECT getvariable('a z') = {value}").scalar()
+        reader.exec_driver_sql("SET VARIABLE x = 10; SET VARIABLE y = getvariable('x') + m()")
+        assert reader.exec_driver_sql("SELECT getvariable('x') + getvariable('y')").scalar() == 21
         with pytest.raises(sa.exc.OperationalError, match="write in progress"):
             reader.exec_driver_sql("SET timezone = 'UTC'; SET VARIABLE z = (FROM s.t)")
         assert writer.exec_driver_sql("SET VARIABLE z = (FROM s.t); SELECT getvariable('z')").scalar() == 2

@@ -125,7 +125,7 @@ class Connection(dbapi.Connection):
         replaced = {table for each in statements for table in find_replaced(each)} if writes else set()
         with turns.lock:
             assigns_read = turns.owner not in (None, self) and any(map(self._may_read, assignments))
-            can_use_view = only_reads or assigns_read and len(statements) == 1
+            can_use_view = only_reads or assigns_read and len(assignments) == len(statements)
             # Any other statement that reads would see the changes of the owner.
             is_setting = not has_names and not queries and not assigns_read
             if turns.owner is not self and (writes or is_control or begins or not (can_use_view or is_setting)):
@@ -155,7 +155,7 @@ class Connection(dbapi.Connection):
                     else:
                         turns.record_commit(replaced)
                     self._read = dict.fromkeys(read_at_end, turns.version) | self._read
-            if native is not self.native and (variable := find_variable(statements[0])):
+            for variable in filter(None, map(find_variable, statements)) if native is not self.native else ():
                 value = native.query(f"SELECT getvariable({_sql.literal(variable)})")
                 self.native._run(f"SET VARIABLE {_sql.identifier(variable)} = (FROM __value)", None, {"__value": value})
             self._has_failed &= not any(sql.startswith("ROLLBACK") for sql in normalized)
