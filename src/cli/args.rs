@@ -162,7 +162,7 @@ pub(super) struct Args {
     #[arg(long, conflicts_with = "no_cache")]
     pub(super) reuse: bool,
 
-    /// Polling interval for `swath watch`; a query that reads no files reruns at each interval
+    /// Polling interval for `swath watch`, at least 50ms; a query that reads no files reruns at each interval
     #[arg(long, value_name = "TIME", default_value = "2s")]
     pub(super) every: String,
 
