@@ -155,9 +155,8 @@ class Connection(dbapi.Connection):
                     else:
                         turns.record_commit(replaced)
                     self._read = dict.fromkeys(read_at_end, turns.version) | self._read
-            for variable in filter(None, map(find_variable, statements)) if native is not self.native else ():
-                value = native.query(f"SELECT getvariable({_sql.literal(variable)})")
-                self.native._run(f"SET VARIABLE {_sql.identifier(variable)} = (FROM __value)", None, {"__value": value})
+            if native is not self.native:
+                self._copy_variables(native, assignments)
             self._has_failed &= not any(sql.startswith("ROLLBACK") for sql in normalized)
         except (Error, TypeError, ValueError):
             self._has_failed |= writes and turns.owner is self
@@ -166,6 +165,12 @@ class Connection(dbapi.Connection):
             with turns.lock:
                 turns.outside_count -= is_outside
                 turns.lock.notify_all()
+
+    def _copy_variables(self, view: _connection.Connection, assignments: list[Statement]) -> None:
+        """Takes over the variables that were set on a view of the committed state."""
+        for variable in filter(None, map(find_variable, assignments)):
+            value = view.query(f"SELECT getvariable({_sql.literal(variable)})")
+            self.native._run(f"SET VARIABLE {_sql.identifier(variable)} = (FROM __value)", None, {"__value": value})
 
     def _find_read_after_control(self, statements: list[Statement]) -> set[TableName]:
         """The tables that a script reads after its last COMMIT or ROLLBACK, and so in the next transaction."""
