@@ -18,6 +18,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 
 use super::analyzer::comparison_keys;
+use super::logical::synthetic_scan::ScanId;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
     grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles, window_filters,
@@ -281,7 +282,8 @@ impl Passes {
             *shared_count += 1;
             let estimate = cardinality::statistics(aggregate);
             let table = Arc::new(SharedTable::new(*shared_count, physical, estimate));
-            logical = common_subplan::replace_with_table(logical, aggregate, *shared_count, table)?;
+            let id = |copy| ScanId::Aggregate { number: *shared_count, copy };
+            logical = common_subplan::replace_with_table(logical, aggregate, id, table)?;
         }
         Ok(logical)
     }

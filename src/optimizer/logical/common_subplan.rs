@@ -10,13 +10,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::common::{Column, DFSchema, Result, TableReference};
-use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
+use datafusion::logical_expr::LogicalPlan;
 
+use super::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::common::traverse::TraverseSubqueries;
-use crate::exec::shared_subplan::column_name;
 use crate::plan::inspect::{any_expr, any_node};
 
 /// An aggregate with more constant outputs than this is hidden from the operators above it.
@@ -94,7 +93,7 @@ pub(super) fn copies_may_differ(plan: &LogicalPlan) -> Result<bool> {
 pub(crate) fn replace_with_table(
     plan: LogicalPlan,
     subplan: &LogicalPlan,
-    id: usize,
+    id_of_copy: impl Fn(usize) -> ScanId,
     table: Arc<dyn TableProvider>,
 ) -> Result<LogicalPlan> {
     let mut use_count = 0;
@@ -103,33 +102,11 @@ pub(crate) fn replace_with_table(
             return Ok(Transformed::no(node));
         }
         use_count += 1;
-        let name = TableReference::bare(format!("shared_{id}_{use_count}"));
         Ok(Transformed::new(
-            scan_in_place_of(&node, &name, Arc::clone(&table))?,
+            scan_in_place_of(&node, id_of_copy(use_count), Arc::clone(&table))?,
             true,
             TreeNodeRecursion::Jump,
         ))
     })?;
     Ok(plan.data)
-}
-
-/// A scan of the rows of `node`, whose columns have the names that they had.
-pub(super) fn scan_in_place_of(
-    node: &LogicalPlan,
-    name: &TableReference,
-    table: Arc<dyn TableProvider>,
-) -> Result<LogicalPlan> {
-    let columns = node.schema().iter().enumerate().map(|(idx, (qualifier, field))| {
-        Expr::Column(Column::new(Some(name.clone()), column_name(idx)))
-            .alias_qualified(qualifier.cloned(), field.name())
-    });
-    let source = provider_as_source(table);
-    let scan = LogicalPlanBuilder::scan(name.clone(), source, None)?;
-    // Deriving the schema from the expressions would search the scan for each column.
-    let fields = node.schema().iter().zip(scan.schema().fields()).map(|((qualifier, old), new)| {
-        (qualifier.cloned(), Arc::new(new.as_ref().clone().with_name(old.name())))
-    });
-    let schema = DFSchema::new_with_metadata(fields.collect(), scan.schema().metadata().clone())?;
-    Projection::try_new_with_schema(columns.collect(), Arc::new(scan.build()?), Arc::new(schema))
-        .map(LogicalPlan::Projection)
 }

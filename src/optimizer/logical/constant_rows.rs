@@ -13,14 +13,14 @@ use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions}
 use datafusion::arrow::compute::interleave;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{DFSchema, DFSchemaRef, Result, ScalarValue, TableReference};
+use datafusion::common::{DFSchema, DFSchemaRef, Result, ScalarValue};
 use datafusion::datasource::MemTable;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{Cast, EmptyRelation, Expr, ExprSchemable, LogicalPlan, Values};
 use datafusion::physical_expr::create_physical_expr;
 
-use super::common_subplan::scan_in_place_of;
+use super::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::common::traverse::TraverseSubqueries;
 use crate::exec::shared_subplan::column_name;
 use crate::optimizer::trace;
@@ -51,10 +51,18 @@ pub(crate) fn has_long_values(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| Ok(is_long(node)))
 }
 
-/// Replaces the long VALUES lists of a bound plan by scans of their rows.
+/// Replaces the long VALUES lists of a bound plan by scans of their rows. Equal lists get equal
+/// scans, so that the copies of a CTE or a view stay equal.
 pub(crate) fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+    let mut scans: HashMap<LogicalPlan, LogicalPlan> = HashMap::new();
     plan.transform_down_deep(|node| {
-        let Some(rows) = is_long(&node).then(|| evaluate(&node, state)).flatten() else {
+        if !is_long(&node) {
+            return Ok(Transformed::no(node));
+        }
+        if let Some(scan) = scans.get(&node) {
+            return Ok(Transformed::yes(scan.clone()));
+        }
+        let Some(rows) = evaluate(&node, state) else {
             return Ok(Transformed::no(node));
         };
         let fields = rows.schema_ref().fields().iter().enumerate();
@@ -62,7 +70,9 @@ pub(crate) fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<Log
         let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
         let rows = RecordBatch::try_new(Arc::clone(&schema), rows.columns().to_vec())?;
         let table = Arc::new(MemTable::try_new(schema, vec![vec![rows]])?);
-        scan_in_place_of(&node, &TableReference::bare("values"), table).map(Transformed::yes)
+        let scan = scan_in_place_of(&node, ScanId::Values(scans.len()), table)?;
+        scans.insert(node, scan.clone());
+        Ok(Transformed::yes(scan))
     })
     .data()
 }

@@ -20,6 +20,7 @@ use crate::engine::runtime::batches::relabel;
 use crate::exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
 use crate::exec::shared_subplan::numbered_schema;
 use crate::optimizer::logical::common_subplan::replace_with_table;
+use crate::optimizer::logical::synthetic_scan::ScanId;
 use crate::plan::cte_marker::reads_work_table;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.
@@ -44,7 +45,8 @@ pub(super) async fn read_small_inputs(
             batches.first().map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());
         let schema = numbered_schema(&written);
         let batches = batches.iter().map(|batch| relabel(batch, &schema)).collect::<Result<_>>()?;
-        plan = replace_with_table(plan, input, idx, memory_table(schema, batches)?)?;
+        let id = |copy| ScanId::JoinInput { number: idx, copy };
+        plan = replace_with_table(plan, input, id, memory_table(schema, batches)?)?;
     }
     Ok(plan)
 }

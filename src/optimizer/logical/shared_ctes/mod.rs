@@ -21,7 +21,7 @@ use datafusion::common::{Result, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
-use super::common_subplan::scan_in_place_of;
+use super::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer::{cardinality, trace};
@@ -215,8 +215,9 @@ impl Extractor<'_> {
         }
         let estimate = cardinality::statistics(&optimized);
         let table = Arc::new(SharedTable::unplanned(optimized.schema().as_arrow(), estimate));
-        let name = TableReference::bare(format!("shared_cte_{}", marker.id));
-        let scan = scan_in_place_of(&plan, &name, Arc::clone(&table) as _)?;
+        let id = ScanId::Cte(marker.id);
+        let name = id.table_name();
+        let scan = scan_in_place_of(&plan, id, Arc::clone(&table) as _)?;
         let columns = (0..optimized.schema().fields().len()).collect();
         self.shared.push(SharedCte { marker, analyzed, name, table, plan: optimized, columns });
         Ok(scan)
