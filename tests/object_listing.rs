@@ -133,11 +133,13 @@ fn files_outside_the_layout_and_odd_values_are_not_lost() {
     bucket.put("t/year=2023/stray.csv", b"id\n-1\n");
     bucket.put("t/old/year=2023/month=03/day=04/a.csv", b"id\n-2\n");
     bucket.put("t/year=__HIVE_DEFAULT_PARTITION__/month=03/day=04/a.csv", b"id\n-3\n");
+    bucket.put("t/year=NULL/month=03/day=04/a.csv", b"id\n-6\n");
     bucket.put("t/year=2023/month=3/day=04/a.csv", b"id\n-4\n");
     for filter in [
         "year = 2023 AND month IS NULL",
         "year = 2023 AND month = 3 AND day = 4",
         "year IS NULL",
+        "year >= 2024 AND month = 3",
         "year = 2023 AND coalesce(day, 4) = 4 AND (month = 5 OR id < 0)",
         "year = 1999",
     ] {

@@ -107,3 +107,56 @@ fn rows_of_the_null_partition_combine_with_those_of_others() {
     );
     assert_eq!(query(&engine, &sql), ["A", "NULL", "b"]);
 }
+
+/// Runs statements on a dataset `@` that has a directory for each value of `k`, with one row whose
+/// `n` is its position. `expected` has the rows afterwards, with `-` for NULL.
+fn check_rows(values: &[&str], statements: &[&str], expected: &str) {
+    let engine = Engine::open().expect("opens");
+    let directory = tempfile::tempdir().expect("a directory");
+    let run =
+        |sql: &str| query(&engine, &sql.replace('@', &directory.path().display().to_string()));
+    for (n, value) in values.iter().enumerate() {
+        fs::create_dir(directory.path().join(format!("k={value}"))).expect("created");
+        run(&format!("COPY (SELECT {n} AS n) TO '@/k={value}/data_0.parquet'"));
+    }
+    for sql in statements {
+        run(sql);
+    }
+    let found = run("SELECT n, coalesce(k::VARCHAR, '-') FROM '@' ORDER BY n");
+    assert_eq!(found.join(", "), expected, "{values:?} {statements:?}");
+}
+
+#[test]
+fn a_null_directory_is_missing_unless_the_key_has_strings() {
+    check_rows(&["2024", "NULL"], &[], "0 2024, 1 -");
+    check_rows(&["2024-01-01", "null"], &[], "0 2024-01-01, 1 -");
+    check_rows(&["NULL"], &[], "0 -");
+    check_rows(&["a", "NULL"], &[], "0 a, 1 NULL");
+    for format in ["parquet", "csv", "jsonl"] {
+        let rows = "FROM (VALUES (0, '1'), (1, 'NULL'), (2, NULL)) v(n, k)";
+        let copy = format!("COPY ({rows}) TO '@' (FORMAT {format}, PARTITION_BY (k))");
+        check_rows(&[], &[&copy], "0 1, 1 NULL, 2 -");
+    }
+}
+
+#[test]
+fn changes_treat_a_null_directory_as_queries_do() {
+    let delete = "DELETE FROM '@' WHERE k >= '2024-01-03'";
+    check_rows(&["2024-01-01", "2024-01-03", "NULL"], &[delete], "0 2024-01-01, 2 -");
+    check_rows(&["2024-01-03", "NULL"], &[delete, delete], "1 -");
+    let years = ["2024", "NULL"];
+    check_rows(&years, &["DELETE FROM '@' WHERE k IS NULL"], "0 2024");
+    check_rows(&years, &["UPDATE '@' SET n = 5 WHERE k >= 2024"], "1 -, 5 2024");
+    check_rows(&years, &["UPDATE '@' SET k = 2025 WHERE k IS NULL"], "0 2024, 1 2025");
+    check_rows(&years, &["COPY (FROM '@') TO '@' (PARTITION_BY (k), OVERWRITE)"], "0 2024, 1 -");
+    check_rows(&years, &["COPY (SELECT 2 AS n) TO '@/k=NULL' (APPEND)"], "0 2024, 1 -, 2 -");
+    let insert = "INSERT INTO '@' VALUES (2, NULL)";
+    check_rows(&years, &[insert], "0 2024, 1 -, 2 -");
+    let replace = |key: &str| {
+        format!("COPY (SELECT 5 AS n, {key} AS k) TO '@' (PARTITION_BY (k), REPLACE_PARTITIONS)")
+    };
+    check_rows(&years, &[insert, &replace("NULL::BIGINT")], "0 2024, 5 -");
+    check_rows(&["01", "NULL"], &[&replace("1")], "1 -, 5 1");
+    check_rows(&["a", "NULL"], &[&replace("NULL::VARCHAR")], "0 a, 1 NULL, 5 -");
+    check_rows(&["a", "NULL"], &[&replace("'NULL'")], "0 a, 5 NULL");
+}

@@ -16,8 +16,7 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
-use crate::output::is_code;
-use crate::output::key_and_value;
+use crate::output::{is_code, is_null_word, key_and_value, null_word_key};
 use crate::values::display::Values;
 use crate::values::parse::{LeadingZeros, has_leading_zero};
 
@@ -133,6 +132,7 @@ fn type_key(
             Some(partition_types::declared(values, data_type, &csv.notation).map_err(invalid)?)
         }
         None if csv.all_varchar || options.string_partitions => None,
+        None if has_null_string(name, values, paths, typing) => None,
         None => {
             let key = partition_types::infer(values);
             note = partition_types::describe(name, values, key.as_ref());
@@ -140,6 +140,20 @@ fn type_key(
         }
     };
     Ok((key.map(|key| key.in_zone(*zone)), note))
+}
+
+/// Whether a key has a value such as `NULL` that is known to be a string: the files record the type
+/// of the key, or the directory name is escaped, as COPY writes it.
+fn has_null_string(key: &str, values: &[&str], paths: &[&str], typing: &KeyTyping<'_>) -> bool {
+    let is_escaped = |name: &str| {
+        null_word_key(name).is_none()
+            && key_and_value(name).is_some_and(|(found_key, value)| {
+                found_key.eq_ignore_ascii_case(key) && value.as_deref().is_some_and(is_null_word)
+            })
+    };
+    let mut directories = paths.iter().flat_map(|path| path.rsplit('/').skip(1));
+    values.iter().copied().any(is_null_word)
+        && ((typing.was_varchar)(key) || directories.any(is_escaped))
 }
 
 fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -> Error {
@@ -298,7 +312,7 @@ mod tests {
         check(&["ratio=16%3A10/a"], "ratio VARCHAR: 16:10; 0");
         check(&["b=true/a", "b=False/a"], "b BOOLEAN*: true, false; 0");
         check(&["b=t/a", "b=f/a"], "b VARCHAR: t, f; 0");
-        check(&["b=true/a", "b=NULL/a"], "b VARCHAR: true, NULL; 0");
+        check(&["b=true/a", "b=NULL/a"], "b BOOLEAN*: true, NULL; 0");
         check(&["b=true/a", "b=/a"], "b VARCHAR: true, ; 0");
     }
 
@@ -316,6 +330,7 @@ mod tests {
     #[test]
     fn strings_are_not_converted_if_the_files_record_their_type() {
         check(&["s=01/a", "s=1/a"], "s VARCHAR: 01, 1; 0");
+        check(&["sale_month=01/a", "sale_month=NULL/a"], "sale_month VARCHAR: 01, NULL; 0");
         check(&["s=true/a"], "s VARCHAR: true; 0");
         check(&["state=01/a"], "state VARCHAR: 01; 0");
         check(&["sale_month=01/a"], "sale_month BIGINT*: 1; 0");

@@ -3,18 +3,23 @@
 //! A directory name is written by a program and identifies its partition, so only plain notations
 //! are converted: `NA`, `t` and `1,5` stay strings, as do the versions `1.9` and `1.10`. Unlike in
 //! a CSV file, `01` is a number, because months, days and hours are padded that way.
+//!
+//! `key=NULL` is a missing value unless the key has strings, whether its type is inferred or
+//! declared.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, Date32Array, Int64Array};
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::array::{
+    ArrayRef, AsArray, Date32Array, Int64Array, UInt64Array, new_null_array,
+};
+use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::text::type_inference::Evidence;
-use crate::output::is_code;
+use crate::output::{is_code, is_null_word};
 use crate::values::parse::{DateOrder, Notation, parse_date, parse_integer};
 
 /// The distinct values of a key, in its type.
@@ -48,8 +53,34 @@ impl TypedKey {
     }
 }
 
-/// Infers the type of a key from its distinct values; `None` for VARCHAR.
+/// Infers the type of a key from its distinct values; `None` if they are strings.
 pub(super) fn infer(values: &[&str]) -> Option<TypedKey> {
+    let present = without_null_words(values);
+    if present.is_empty() && !values.is_empty() {
+        // The rows must stay NULL when all other partitions are deleted.
+        let values = new_null_array(&DataType::Utf8View, values.len());
+        return Some(TypedKey { values, is_converted: false });
+    }
+    let key = infer_present(&present)?;
+    Some(TypedKey { values: insert_nulls(&key.values, values)?, is_converted: key.is_converted })
+}
+
+fn without_null_words<'a>(values: &[&'a str]) -> Vec<&'a str> {
+    values.iter().copied().filter(|value| !is_null_word(value)).collect()
+}
+
+/// One element for each of `values`: NULL for a null word, or else the next one of `present`.
+fn insert_nulls(present: &ArrayRef, values: &[&str]) -> Option<ArrayRef> {
+    let mut positions = 0_u64..;
+    let indices: UInt64Array = values
+        .iter()
+        .map(|value| if is_null_word(value) { None } else { positions.next() })
+        .collect();
+    take(present.as_ref(), &indices, None).ok()
+}
+
+/// Like [`infer`], for values of which none is missing.
+fn infer_present(values: &[&str]) -> Option<TypedKey> {
     if values.is_empty() || values.iter().any(|value| value.is_empty() || value.trim() != *value) {
         return None;
     }
@@ -75,9 +106,9 @@ pub(super) fn infer(values: &[&str]) -> Option<TypedKey> {
     Some(TypedKey { values: typed?, is_converted: true })
 }
 
-/// The type of a key that has only this value; `None` for VARCHAR.
+/// The type of a key that has only this string; `None` for VARCHAR.
 pub(crate) fn infer_key_type(value: &str) -> Option<DataType> {
-    Some(infer(&[value])?.values.data_type().clone())
+    Some(infer_present(&[value])?.values.data_type().clone())
 }
 
 /// Converts the values of a key to the type that the user gave it, or returns one that does not
@@ -88,8 +119,8 @@ pub(super) fn declared<'a>(
     notation: &Notation,
 ) -> Result<TypedKey, &'a str> {
     let mut iso = ColumnSpec::new("", data_type.clone());
-    // Some versions of DuckDB write `key=NULL`.
-    iso.null_words = Some(["NULL".to_string(), "null".to_string()].into());
+    let null_words = values.iter().copied().filter(|value| is_null_word(value));
+    iso.null_words = Some(null_words.map(str::to_string).collect());
     let mut given = iso.clone();
     (given.order, given.notation) = (notation.order_of(data_type), notation.clone());
     let values = decode(values, given).or_else(|value| decode(values, iso).map_err(|_| value))?;
@@ -100,7 +131,7 @@ pub(super) fn declared<'a>(
 pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> Option<FileNote> {
     let note = match key.map(|key| key.values.data_type()) {
         None => {
-            let stray = find_stray(values)?;
+            let stray = find_stray(&without_null_words(values))?;
             let message = format!(
                 "directory {name}={stray} does not match the type of the others; `{name}` is read as VARCHAR"
             );
@@ -132,7 +163,7 @@ pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> O
 /// The first of the few values that keep a key from having a type.
 fn find_stray<'a>(values: &[&'a str]) -> Option<&'a str> {
     let is_stray = |value: &&str| {
-        !value.bytes().all(|byte| byte.is_ascii_digit()) && infer(&[*value]).is_none()
+        !value.bytes().all(|byte| byte.is_ascii_digit()) && infer_present(&[*value]).is_none()
     };
     let strays_max = values.len() / 3;
     let strays: Vec<&str> = values.iter().copied().filter(is_stray).take(strays_max + 1).collect();

@@ -25,7 +25,7 @@ pub(crate) use self::encode::parquet_template::ParquetTemplate;
 pub(crate) use self::encode::parquet_types::has_nanoseconds;
 pub use self::format::OutputFormat;
 pub(crate) use self::format::{Compression, FileOptions, RowWriter};
-pub(crate) use self::partition::names::{is_code, key_and_value};
+pub(crate) use self::partition::names::{is_code, is_null_word, key_and_value, null_word_key};
 pub(crate) use self::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile,
 };

@@ -132,3 +132,12 @@ fn a_transaction_changes_plain_objects_only_at_once_and_on_request() {
         assert_ne!(bucket.keys(), before);
     }
 }
+
+#[test]
+fn a_null_directory_is_replaced_with_the_null_partition() {
+    let bucket = Bucket::default();
+    bucket.run("COPY (SELECT 1 AS n) TO 's3://b/d/k=7/a.csv'");
+    bucket.run("COPY (SELECT 2 AS n) TO 's3://b/d/k=NULL/a.csv'");
+    bucket.run(&copy("(NULL::BIGINT, 3)", "REPLACE_PARTITIONS"));
+    assert_eq!(bucket.run(ROWS), "7 1 NULL 3");
+}

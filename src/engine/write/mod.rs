@@ -8,6 +8,7 @@ mod delta;
 mod existing_files;
 pub(super) mod immediate;
 pub(super) mod load;
+mod null_partitions;
 pub(super) mod options;
 pub(super) mod plan;
 mod refused_value;

@@ -36,7 +36,7 @@ use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::json::shape_of;
 use crate::formats::text::type_inference::Evidence;
 use crate::functions::cast::table::TypeClass;
-use crate::output::partition::names::is_varchar_key;
+use crate::output::partition::names::{is_null_word, is_varchar_key};
 use crate::output::{OutputFormat, is_embedded_json, is_formula};
 use crate::storage::object_store::shown;
 use crate::values::parse::DateOrder;
@@ -151,7 +151,7 @@ pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> R
     };
     let partition = target.path.strip_prefix(&existing.directory).map(path_text);
     for (name, value) in keys_in(&format!("{}/", partition.unwrap_or_default())) {
-        let Some(value) = value else { continue };
+        let Some(value) = value.filter(|value| !is_null_word(value)) else { continue };
         let given = Field::new(&name, infer_key_type(&value).unwrap_or(DataType::Utf8View), true);
         let keys = [name];
         let fit = |stored: &Dataset| compare(&given, stored, &keys, target);

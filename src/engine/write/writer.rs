@@ -10,6 +10,7 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
 use super::immediate::{check_immediate_write, report_immediate_write};
+use super::null_partitions::find_null_word_keys;
 use super::replaced_rows::ReplacedRows;
 use super::type_guard::{TypeGuard, check_path_keys, plan_type_guard};
 use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
@@ -70,6 +71,8 @@ impl Target {
         let is_immediate =
             changes_objects && check_immediate_write(planner, "plain files in an object store")?;
         let read_set = planner.inherited.read_set.clone().unwrap_or_default();
+        // It needs the listing of the target, which `record_inputs` may discard.
+        let null_word_keys = find_null_word_keys(planner, &self).await;
         self.record_inputs(&read_set);
         check_path_keys(planner, &self).await?;
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
@@ -77,6 +80,7 @@ impl Target {
         let replaced =
             Arc::new(ReplacedRows::new(&self.storage, self.file.thread_count, &commit_point));
         if let Some(directory) = &mut self.directory {
+            directory.options.null_word_keys = null_word_keys;
             directory.options.observer = Some(Arc::clone(&replaced) as _);
             directory.options.spill = Some(Arc::new(BlockingSortFactory(runtime.task_context())));
         }

@@ -36,6 +36,11 @@ impl DirectoryVersion {
         let files = files.into_iter().map(with_state).collect();
         Ok(DirectoryVersion { directory: found, journal, files })
     }
+
+    /// The paths of the files, relative to the directory.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.files.iter().map(|(path, _)| path.as_path())
+    }
 }
 
 /// Whether a directory has any entry other than its journal.

@@ -37,6 +37,7 @@ mod row_change_lock;
 pub(super) mod stage;
 pub(super) mod store_directory;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -107,6 +108,7 @@ pub(crate) struct Commit {
     commit_point: CommitPoint,
     target: PathBuf,
     if_exists: IfExists,
+    null_word_keys: BTreeSet<String>,
     batch: Option<String>,
     load: Option<Arc<Load>>,
     declarations: Option<DeclarationsChange>,
@@ -215,6 +217,7 @@ impl Commit {
             commit_point: options.commit_point.clone(),
             target,
             if_exists,
+            null_word_keys: options.null_word_keys.clone(),
             batch,
             load: options.load.clone(),
             declarations: options.declarations.clone(),

@@ -1,5 +1,6 @@
 //! Matches the partitions of a commit with existing directories, whose names may differ for the
-//! same value: `month=01` and `month=1`, or a name that the first release escaped.
+//! same value: `month=01` and `month=1`, two spellings of NULL, or a name that the first release
+//! escaped.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,7 @@ use std::{fs, io};
 
 use super::listing::collect_files;
 use super::{Commit, IfExists};
-use crate::output::partition::names::{is_code, key_and_value, legacy_name};
+use crate::output::partition::names::{is_code, key_and_value, legacy_name, resolve_null_word};
 use crate::storage::catalog::check_no_catalog_below;
 
 impl Commit {
@@ -36,12 +37,14 @@ impl Commit {
         let depth = directories.first().map_or(0, |directory| directory.split('/').count());
         let (mut string_keys, mut found) = (BTreeSet::new(), Vec::new());
         for root in roots.iter().chain([&&self.stage.path]) {
-            collect_string_keys(root, depth, &mut string_keys)?;
+            collect_string_keys(root, depth, &self.null_word_keys, &mut string_keys)?;
         }
         for (root, directory) in
             roots.iter().flat_map(|root| directories.iter().map(move |it| (root, it)))
         {
-            for same in find_equivalent_partitions(root, directory, &string_keys)? {
+            for same in
+                find_equivalent_partitions(root, directory, &string_keys, &self.null_word_keys)?
+            {
                 check_no_catalog_below(&self.target, &self.target.join(&same), &self.disk.0)
                     .map_err(io::Error::other)?;
                 found.push(same);
@@ -56,8 +59,11 @@ fn find_equivalent_partitions(
     target: &Path,
     directory: &str,
     string_keys: &BTreeSet<String>,
+    null_word_keys: &BTreeSet<String>,
 ) -> io::Result<Vec<PathBuf>> {
-    let normalize_partition = |directory: &str| normalize_partition(directory, string_keys);
+    let normalize_partition = |directory: &str| {
+        normalize_partition(&resolve_null_word(directory, null_word_keys), string_keys)
+    };
     let mut found = vec![PathBuf::new()];
     for component in directory.split('/') {
         let mut next = Vec::new();
@@ -103,11 +109,13 @@ pub(super) fn normalize_partition(
 fn collect_string_keys(
     directory: &Path,
     depth: usize,
+    null_word_keys: &BTreeSet<String>,
     keys: &mut BTreeSet<String>,
 ) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let Some((key, value)) = key_and_value(&entry.file_name().to_string_lossy()) else {
+        let name = resolve_null_word(&entry.file_name().to_string_lossy(), null_word_keys);
+        let Some((key, value)) = key_and_value(&name) else {
             continue;
         };
         if !entry.file_type()?.is_dir() {
@@ -122,7 +130,7 @@ fn collect_string_keys(
             keys.extend((!files.is_empty()).then_some(key));
         }
         if depth > 1 {
-            collect_string_keys(&entry.path(), depth - 1, keys)?;
+            collect_string_keys(&entry.path(), depth - 1, null_word_keys, keys)?;
         }
     }
     Ok(())

@@ -7,7 +7,7 @@
 //! Invariant: old files are deleted only after all new ones are complete, and `_SUCCESS` does not
 //! exist while this write is partly visible.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -83,6 +83,7 @@ impl StoreDirectory {
         let upload = Upload {
             directory: self.clone(),
             if_exists: options.if_exists,
+            null_word_keys: options.null_word_keys.clone(),
             moves_rows: options.moves_rows,
             commit_point: options.commit_point.clone(),
             observer: options.observer.clone(),
@@ -128,6 +129,7 @@ impl StoreDirectory {
 struct Upload {
     directory: StoreDirectory,
     if_exists: IfExists,
+    null_word_keys: BTreeSet<String>,
     moves_rows: bool,
     commit_point: CommitPoint,
     observer: Option<Arc<dyn RemovalObserver>>,
@@ -197,13 +199,14 @@ impl Upload {
 
     /// The URLs of the objects that the new files replace.
     fn find_replaced(&self, files: &[WrittenFile]) -> Vec<String> {
+        let id_of = |path: &str| partition_id(path, &self.keys, &self.null_word_keys);
         let partitions: HashSet<_> =
-            files.iter().filter_map(|file| partition_id(&file.partition, &self.keys)).collect();
+            files.iter().filter_map(|file| id_of(&file.partition)).collect();
         let is_replaced = |name: &&String| match self.if_exists {
             IfExists::Error | IfExists::Append => false,
             IfExists::Overwrite => true,
             IfExists::ReplacePartitions => {
-                partition_id(name, &self.keys).is_some_and(|id| partitions.contains(&id))
+                id_of(name.as_str()).is_some_and(|id| partitions.contains(&id))
             }
         };
         let names = self.directory.names.iter().filter(is_replaced);

@@ -4,7 +4,7 @@
 //! (`true` and `True`, a timestamp with `T` or a space). So Parquet files record which keys were
 //! strings, and new rows join an existing directory with the same value.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -34,6 +34,29 @@ pub(crate) fn key_and_value(directory: &str) -> Option<(String, Option<String>)>
     Some((decoded(key), (value != NULL_DIRECTORY).then(|| decoded(value))))
 }
 
+/// Whether a value is a word that some programs, such as DuckDB 1.4, write for a missing key. It is
+/// NULL unless the key has strings, which the reader of the dataset decides.
+pub(crate) fn is_null_word(value: &str) -> bool {
+    matches!(value, "NULL" | "null")
+}
+
+/// The lowercase key of a directory whose value is a null word without escapes.
+pub(crate) fn null_word_key(directory: &str) -> Option<String> {
+    directory.split_once('=').filter(|(_, value)| is_null_word(value))?;
+    key_and_value(directory).map(|(key, _)| key.to_ascii_lowercase())
+}
+
+/// Gives `key=NULL` the standard name of the NULL partition, if its key is one of `null_word_keys`.
+pub(in crate::output) fn resolve_null_word(
+    directory: &str,
+    null_word_keys: &BTreeSet<String>,
+) -> String {
+    match null_word_key(directory) {
+        Some(key) if null_word_keys.contains(&key) => format(&key, None),
+        _ => directory.to_string(),
+    }
+}
+
 /// Whether a string of digits is an identifier, such as a postal code, rather than a number. Only
 /// months, days and hours are numbers with a leading zero.
 pub(crate) fn is_code(value: &str) -> bool {
@@ -44,7 +67,10 @@ pub(crate) fn is_code(value: &str) -> bool {
 pub(crate) fn format(key: &str, value: Option<&str>) -> String {
     let value = match value {
         None => NULL_DIRECTORY.to_string(),
-        Some(NULL_DIRECTORY) => NULL_DIRECTORY.replacen('_', "%5F", 1),
+        // An escaped first character tells these strings from a missing value.
+        Some(text) if text == NULL_DIRECTORY || is_null_word(text) => {
+            format!("%{:02X}{}", text.as_bytes()[0], &text[1..])
+        }
         Some(text) => escape(text),
     };
     escape_name(format!("{}={value}", escape(key)))
@@ -152,10 +178,14 @@ fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
 
 /// The canonical values of `keys` in the first directories of a path. `None` if the path does not
 /// start with these keys.
-pub(in crate::output) fn partition_id(path: &str, keys: &[Field]) -> Option<Vec<Option<String>>> {
+pub(in crate::output) fn partition_id(
+    path: &str,
+    keys: &[Field],
+    null_word_keys: &BTreeSet<String>,
+) -> Option<Vec<Option<String>>> {
     let mut directories = path.split('/');
     let value_of = |key: &Field| {
-        let (name, value) = key_and_value(directories.next()?)?;
+        let (name, value) = key_and_value(&resolve_null_word(directories.next()?, null_word_keys))?;
         let canonical = |value: String| match value.parse::<i128>() {
             Ok(number) if value_type(key).is_integer() && !is_code(&value) => number.to_string(),
             _ => canonical_value(&value, value_type(key)).unwrap_or(value),

@@ -5,7 +5,7 @@
 //! all further partitions are sorted on disk and written at the end. With sorted rows, only the
 //! last file of each buffer stays open.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -59,6 +59,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub transaction: Option<Arc<PendingWrites>>,
     /// What to do when the directory already contains files.
     pub if_exists: IfExists,
+    /// The lowercase keys whose existing directories `key=NULL` are read as NULL.
+    pub null_word_keys: BTreeSet<String>,
     /// The BATCH name, which makes the write idempotent.
     pub batch: Option<String>,
     /// The source files that a local directory records as loaded.

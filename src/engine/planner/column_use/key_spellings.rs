@@ -78,7 +78,7 @@ fn spellings_of(
             let pair = pairs.rfind(|(name, _)| name.eq_ignore_ascii_case(key.name()));
             let Some(text) = pair.and_then(|(_, text)| text) else { continue };
             let value = file.partition_values.get(position)?.clone();
-            if *spellings.entry(value).or_insert_with(|| text.clone()) != text {
+            if !value.is_null() && *spellings.entry(value).or_insert_with(|| text.clone()) != text {
                 return None;
             }
         }
