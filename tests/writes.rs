@@ -962,3 +962,70 @@ fn timestamp_differences_in_parquet_get_a_note() {
         assert_eq!(format!("{:?}", answer.notes()).contains("as integers"), has_note, "{column}");
     }
 }
+
+#[test]
+fn overwrite_or_ignore_replaces_only_its_own_files() {
+    let others = [
+        "old.csv",
+        "notes.txt",
+        "part-0.csv",
+        "part-00000.old.csv",
+        "part-00000.tsv",
+        "saved/part-00000.csv",
+    ];
+    for (options, below) in
+        [("", ""), (", FILE_SIZE_BYTES '1MB'", ""), (", PARTITION_BY (k)", "k=1")]
+    {
+        let dir = tempfile::tempdir().expect("dir");
+        let target = dir.path().join("out");
+        let session = Engine::open().expect("opens").session();
+        let copy = format!(
+            "COPY (SELECT 1 AS k, 2 AS n) TO '{}/' (FORMAT csv, OVERWRITE_OR_IGNORE{options})",
+            target.display()
+        );
+        let (copy, written) = (copy.as_str(), target.join(below));
+        rows(copy);
+        fs::create_dir(written.join("saved")).expect("created");
+        for name in others {
+            fs::write(written.join(name), "n\n1\n").expect("written");
+        }
+        for statements in [vec![copy], vec![copy], vec!["BEGIN", copy, copy, "COMMIT"]] {
+            for sql in statements {
+                session.query(sql).expect(sql);
+            }
+            assert!(others.iter().all(|name| written.join(name).exists()), "{copy}");
+            assert_eq!(files(&target).len(), others.len() + 1, "{copy}");
+        }
+    }
+}
+
+#[test]
+fn overwrite_or_ignore_replaces_a_single_file() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().display();
+    for (n, name) in [(1, "a"), (2, "b"), (4, "b")] {
+        rows(&format!("COPY (SELECT {n} AS n) TO '{path}/{name}.csv' (OVERWRITE_OR_IGNORE)"));
+    }
+    assert_eq!(number(&format!("SELECT sum(n) FROM '{path}'")), 5);
+}
+
+#[test]
+fn overwrite_or_ignore_refuses_a_file_that_it_can_neither_replace_nor_keep() {
+    for (name, query) in [
+        ("data_0.csv", "SELECT 2 AS n"),
+        ("part-00000.compacted-1-0.csv", "SELECT 2 AS n"),
+        ("k=1/part-00000.csv", "SELECT 2 AS n"),
+        ("old.csv", "FROM '@'"),
+    ] {
+        let dir = tempfile::tempdir().expect("dir");
+        let file = dir.path().join(name);
+        fs::create_dir_all(file.parent().expect("a parent")).expect("created");
+        fs::write(file, "n\n1\n").expect("written");
+        let before = files(dir.path());
+        let copy = format!("COPY ({query}) TO '@' (FORMAT csv, OVERWRITE_OR_IGNORE)");
+        let error =
+            try_query(&copy.replace('@', &dir.path().display().to_string())).expect_err(name);
+        assert!(error.contains("neither replace nor keep"), "{error}");
+        assert_eq!(files(dir.path()), before, "{name}");
+    }
+}

@@ -141,3 +141,22 @@ fn a_null_directory_is_replaced_with_the_null_partition() {
     bucket.run(&copy("(NULL::BIGINT, 3)", "REPLACE_PARTITIONS"));
     assert_eq!(bucket.run(ROWS), "7 1 NULL 3");
 }
+
+#[test]
+fn overwrite_or_ignore_replaces_only_its_own_objects() {
+    for (directory, sql) in [
+        ("d", "COPY (SELECT 2 AS n) TO 's3://b/d' (OVERWRITE_OR_IGNORE)".to_string()),
+        ("d/k=a", copy("('a', 2)", "OVERWRITE_OR_IGNORE")),
+    ] {
+        let bucket = Bucket::default();
+        bucket.run(&format!("COPY (SELECT 1 AS n) TO 's3://b/{directory}/old.csv'"));
+        for _ in 0..2 {
+            bucket.run(&sql);
+            assert_eq!(bucket.run("SELECT n FROM 's3://b/d' ORDER BY n"), "1 2", "{sql}");
+        }
+        bucket.run(&format!("COPY (SELECT 3 AS n) TO 's3://b/{directory}/data_0.csv'"));
+        let before = bucket.keys();
+        let error = bucket.engine(|_| None).query(&sql).expect_err("a name of DuckDB");
+        assert_eq!((error.code(), bucket.keys()), (ErrorCode::DuplicateFile, before));
+    }
+}

@@ -7,7 +7,7 @@ use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOpti
 use crate::sql::statement::copy::{CopyValue, WrittenOptions};
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 24] = [
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 25] = [
     (
         "FORMAT",
         "name",
@@ -16,6 +16,11 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 24] = [
     ("PARTITION_BY", "(column, ...)", "Write one `key=value` directory per value"),
     ("ERROR", "", "Fail if the target exists (the default for a directory)"),
     ("OVERWRITE", "", "Replace the whole directory"),
+    (
+        "OVERWRITE_OR_IGNORE",
+        "",
+        "Replace only the files that swath has named, in the directories that get new files",
+    ),
     ("APPEND", "", "Add files to the directory"),
     ("REPLACE_PARTITIONS", "", "Replace only the partitions that the query produces"),
     ("BATCH", "'name'", "Name the write, so that repeating it changes nothing"),
@@ -78,13 +83,15 @@ impl CopyOptions {
                 "replace_partitions" => {
                     modes.extend(value.flag()?.then_some(IfExists::ReplacePartitions))
                 }
-                // In DuckDB, this leaves the other partitions unchanged.
-                "overwrite_or_ignore" if !copy.partition_by.is_empty() => {
-                    modes.extend(value.flag()?.then_some(IfExists::ReplacePartitions));
+                "overwrite_or_ignore" => {
+                    let mode = match copy.partition_by.is_empty() {
+                        true => IfExists::Overwrite,
+                        false => IfExists::ReplacePartitions,
+                    };
+                    options.keeps_other_files |= value.flag()?;
+                    modes.extend(value.flag()?.then_some(mode));
                 }
-                "overwrite" | "overwrite_or_ignore" => {
-                    modes.extend(value.flag()?.then_some(IfExists::Overwrite))
-                }
+                "overwrite" => modes.extend(value.flag()?.then_some(IfExists::Overwrite)),
                 "batch" | "bloom_filter" if *value.value == CopyValue::Omitted => {
                     return Err(Error::sql(format!("{} requires a name", name.to_uppercase()))
                         .hint("examples: BATCH '2024-12-31', BLOOM_FILTER (id)"));
@@ -143,7 +150,7 @@ impl CopyOptions {
         }
         if modes.len() > 1 {
             return Err(Error::sql(
-                "ERROR, OVERWRITE, APPEND and REPLACE_PARTITIONS are mutually exclusive",
+                "ERROR, OVERWRITE, OVERWRITE_OR_IGNORE, APPEND and REPLACE_PARTITIONS are mutually exclusive",
             )
             .hint("specify only one of them"));
         }

@@ -28,6 +28,7 @@ mod load_record;
 mod markers;
 mod origins;
 mod overwrite_guard;
+mod own_files;
 mod partitions;
 mod pending;
 mod prepared;
@@ -59,6 +60,7 @@ pub(crate) use self::listing::{DirectoryVersion, contains_files};
 pub(crate) use self::origins::{Origin, OriginFinder, origin_key};
 use self::overwrite_guard::check_safe_to_overwrite;
 pub(crate) use self::overwrite_guard::find_foreign_directory;
+use self::own_files::OwnFiles;
 use self::pending::PendingChanges;
 pub(crate) use self::pending::{DirectoryChanges, PendingDirectories};
 pub(crate) use self::prepared::PreparedDirectory;
@@ -108,6 +110,7 @@ pub(crate) struct Commit {
     commit_point: CommitPoint,
     target: PathBuf,
     if_exists: IfExists,
+    own_files: Option<OwnFiles>,
     null_word_keys: BTreeSet<String>,
     batch: Option<String>,
     load: Option<Arc<Load>>,
@@ -181,12 +184,13 @@ impl Commit {
                 .with_code(ErrorCode::DuplicateFile)
                 .hint("specify APPEND, OVERWRITE or REPLACE_PARTITIONS"));
         }
-        if has_files && if_exists == IfExists::Overwrite {
+        let removes_all = if_exists == IfExists::Overwrite && !options.keeps_other_files;
+        if has_files && removes_all {
             check_no_catalog_below(&target, &target, &options.sandbox)?;
             check_safe_to_overwrite(&target, &options.sandbox)?;
         }
-        let replaces = if_exists == IfExists::Overwrite
-            || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
+        let replaces =
+            removes_all || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
         let publishes_by_rename =
             !target.is_dir() || replaces && REPLACES_DIRECTORIES && earlier.is_none();
         // Nothing can be staged next to the target if the sandbox excludes its parent or conceals
@@ -217,6 +221,7 @@ impl Commit {
             commit_point: options.commit_point.clone(),
             target,
             if_exists,
+            own_files: OwnFiles::from_options(options),
             null_word_keys: options.null_word_keys.clone(),
             batch,
             load: options.load.clone(),

@@ -315,11 +315,12 @@ impl Commit {
             let mut committed = Vec::new();
             collect_files(&self.target, &directory, &mut committed)?;
             committed.retain(|path| !invisible.contains(path.as_path()));
-            for path in committed.into_iter().filter(|it| !changes.removed.contains_key(it)) {
+            committed.retain(|path| !changes.removed.contains_key(path));
+            for path in self.select_removed(committed)? {
                 removed.insert(path.clone(), self.target.join(path).symlink_metadata()?);
             }
-            for path in changes.added_below(&directory) {
-                removed.insert(path.clone(), changes.workspace.staged_path(path).metadata()?);
+            for path in self.select_removed(changes.added_below(&directory).cloned().collect())? {
+                removed.insert(path.clone(), changes.workspace.staged_path(&path).metadata()?);
             }
         }
         Ok(removed)

@@ -114,7 +114,11 @@ impl Commit {
         );
         self.write_markers(&self.stage.path, &markers)?;
         self.sync_directories(&self.stage.path)?;
-        if REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite && self.target.is_dir() {
+        if REPLACES_DIRECTORIES
+            && self.if_exists == IfExists::Overwrite
+            && self.own_files.is_none()
+            && self.target.is_dir()
+        {
             // A concurrent append either commits first, or finds that the directory was replaced.
             let Some(journal) = self.lock_journal()? else { return Ok(false) };
             // A rewrite of the directory from itself keeps its record of batches and loads.
@@ -198,14 +202,16 @@ impl Commit {
             [loaded, declared, self.origin_markers.clone(), self.new_batch_markers()?].concat();
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
+        let mut existing = Vec::new();
         if self.if_exists == IfExists::ReplacePartitions {
             for partition in self.find_replaced_partitions(&[&self.target])? {
-                collect_files(&self.target, &partition, &mut remove)?;
+                collect_files(&self.target, &partition, &mut existing)?;
             }
         }
         if self.if_exists == IfExists::Overwrite {
-            collect_files(&self.target, Path::new(""), &mut remove)?;
+            collect_files(&self.target, Path::new(""), &mut existing)?;
         }
+        remove.extend(self.select_removed(existing)?);
         if self.resets_markers {
             let mut kept: HashSet<PathBuf> =
                 self.load_markers(&HashSet::new())?.into_iter().collect();

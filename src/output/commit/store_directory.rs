@@ -20,6 +20,7 @@ use tempfile::TempDir;
 use super::IfExists;
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
+use super::own_files::OwnFiles;
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::format::{FileOptions, OutputFormat};
@@ -83,6 +84,7 @@ impl StoreDirectory {
         let upload = Upload {
             directory: self.clone(),
             if_exists: options.if_exists,
+            own_files: OwnFiles::from_options(&options),
             null_word_keys: options.null_word_keys.clone(),
             moves_rows: options.moves_rows,
             commit_point: options.commit_point.clone(),
@@ -129,6 +131,7 @@ impl StoreDirectory {
 struct Upload {
     directory: StoreDirectory,
     if_exists: IfExists,
+    own_files: Option<OwnFiles>,
     null_word_keys: BTreeSet<String>,
     moves_rows: bool,
     commit_point: CommitPoint,
@@ -155,7 +158,7 @@ impl Destination for Upload {
         for (file, url) in files.iter_mut().zip(&urls) {
             file.path.clone_from(url);
         }
-        let replaced = self.find_replaced(files);
+        let replaced = self.find_replaced(files)?;
         if let Some(observer) = &self.observer {
             observer.observe(&replaced.iter().map(PathBuf::from).collect::<Vec<_>>());
         }
@@ -198,7 +201,7 @@ impl Upload {
     }
 
     /// The URLs of the objects that the new files replace.
-    fn find_replaced(&self, files: &[WrittenFile]) -> Vec<String> {
+    fn find_replaced(&self, files: &[WrittenFile]) -> Result<Vec<String>> {
         let id_of = |path: &str| partition_id(path, &self.keys, &self.null_word_keys);
         let partitions: HashSet<_> =
             files.iter().filter_map(|file| id_of(&file.partition)).collect();
@@ -209,8 +212,13 @@ impl Upload {
                 id_of(name.as_str()).is_some_and(|id| partitions.contains(&id))
             }
         };
-        let names = self.directory.names.iter().filter(is_replaced);
-        names.map(|name| join(&self.directory.url, name)).collect()
+        let mut names: Vec<&String> = self.directory.names.iter().filter(is_replaced).collect();
+        if let Some(own_files) = self.own_files {
+            let Some(new) = files.first() else { return Ok(Vec::new()) };
+            let name = new.path.rsplit('/').next().unwrap_or_default();
+            names = own_files.select(names, &Path::new(&new.partition).join(name))?;
+        }
+        Ok(names.into_iter().map(|name| join(&self.directory.url, name)).collect())
     }
 
     fn upload_all(&self, urls: &[String]) -> Result<()> {

@@ -59,6 +59,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub transaction: Option<Arc<PendingWrites>>,
     /// What to do when the directory already contains files.
     pub if_exists: IfExists,
+    /// Whether `if_exists` replaces only the plain files that swath has named.
+    pub keeps_other_files: bool,
     /// The lowercase keys whose existing directories `key=NULL` are read as NULL.
     pub null_word_keys: BTreeSet<String>,
     /// The BATCH name, which makes the write idempotent.
