@@ -6,7 +6,7 @@
 
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 
 type Visited = Result<TreeNodeRecursion>;
 type Rewritten<N> = Result<Transformed<N>>;
@@ -70,4 +70,19 @@ impl TraverseSubqueries for LogicalPlan {
     fn transform_up_deep(self, mut f: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
         self.transform_up_with_subqueries(&mut f as Rewrite<Self>)
     }
+}
+
+/// Whether an expression contains a subquery or an outer reference.
+pub(crate) fn contains_subquery(filter: &Expr) -> bool {
+    Traverse::exists(filter, |expr| {
+        Ok(matches!(
+            expr,
+            Expr::ScalarSubquery(_)
+                | Expr::InSubquery(_)
+                | Expr::Exists(_)
+                | Expr::SetComparison(_)
+                | Expr::OuterReferenceColumn(..)
+        ))
+    })
+    .unwrap_or(true)
 }

@@ -95,6 +95,7 @@ pub(crate) struct CacheUse {
     /// The [`aggregate_cache::environment_key`] of the session.
     pub(crate) environment: String,
     pub(crate) notes: Notes,
+    pub(crate) reads_files: aggregate_cache::ReadsFiles,
     /// Set by the passes: why the plan of a materialized view is not incremental.
     pub(crate) obstacle: Mutex<Option<String>>,
 }
@@ -148,7 +149,7 @@ impl Passes {
         let Some(view) = self.cache.as_ref().filter(|used| used.cache.is_for_view()) else {
             return self.plan_for(Goal::Fastest, state, logical, shared_count).await;
         };
-        let predicted = aggregate_cache::predict_obstacles(&logical)?;
+        let predicted = aggregate_cache::predict_obstacles(&logical, view.reads_files)?;
         let goal = if predicted.contains(&None) { Goal::Incremental } else { Goal::Fastest };
         let physical = self.plan_for(goal, state, logical, shared_count).await?;
         // The reason must describe the query, not the aggregates that the passes derived from it.

@@ -14,8 +14,8 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, Volatility};
 use datafusion::physical_expr::create_physical_expr;
 
-use super::inspect::{compares, contains_subquery};
-use crate::common::traverse::Traverse;
+use super::inspect::compares;
+use crate::common::traverse::{Traverse, contains_subquery};
 use crate::functions::math::checked_arithmetic;
 use crate::functions::registry::{Property, has_property};
 

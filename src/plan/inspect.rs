@@ -66,19 +66,3 @@ pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
         (_, inputs) => Arc::new(merge_schema(inputs)),
     })
 }
-
-/// Whether an expression contains a subquery or an outer reference.
-pub(crate) fn contains_subquery(filter: &Expr) -> bool {
-    filter
-        .exists(|expr| {
-            Ok(matches!(
-                expr,
-                Expr::ScalarSubquery(_)
-                    | Expr::InSubquery(_)
-                    | Expr::Exists(_)
-                    | Expr::SetComparison(_)
-                    | Expr::OuterReferenceColumn(..)
-            ))
-        })
-        .unwrap_or(true)
-}

@@ -15,7 +15,7 @@ use datafusion::scalar::ScalarValue;
 
 use crate::common::error::nearest;
 use crate::common::notes::{NoteKind, Notes};
-use crate::plan::inspect::contains_subquery;
+use crate::common::traverse::contains_subquery;
 
 /// Whether the value of a filter follows from the columns that `is_known` accepts. That includes a
 /// filter without columns, such as the NULL that remains of `NOT IN (1, NULL)`.

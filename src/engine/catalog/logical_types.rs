@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use super::zoned_table::ZonedTable;
 use crate::dataset::logical_types::logical_types_of_files;
 use crate::output::{EMBEDDED_JSON, is_embedded_json};
-use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::sql::types::logical::{LogicalType, LogicalTypeExt, LogicalTypes};
 
 /// The logical types of tables in memory. They belong to a table, not to its name.
 #[derive(Debug, Default)]

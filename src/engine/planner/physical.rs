@@ -17,6 +17,7 @@ use super::rebind::{Need, Planning, Unplanned};
 use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
 use crate::common::logical_type::LogicalType;
+use crate::dataset::provider::file_count;
 use crate::engine::catalog::logical_types::with_embedded_json;
 use crate::engine::runtime::borrowed_state::truncate_start_time;
 use crate::engine::runtime::remote::Remote;
@@ -149,6 +150,7 @@ impl Planner<'_> {
     /// The passes for this statement, and the state that they run with.
     async fn prepare_passes(&self, mut state: SessionState) -> Result<(Passes, SessionState)> {
         let cache = self.aggregate_cache()?.map(|cache| CacheUse {
+            reads_files: |table| file_count(table).is_some(),
             cache,
             environment: aggregate_cache::environment_key(state.config_options()),
             notes: self.executor.notes.clone(),

@@ -7,12 +7,11 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
-use crate::common::traverse::{Traverse, TraverseSubqueries};
+use crate::common::traverse::{Traverse, TraverseSubqueries, contains_subquery};
 use crate::dataset::provider::file_bytes;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
 use crate::plan::cte_marker::Marker;
-use crate::plan::inspect::contains_subquery;
 
 /// Up to this many bytes are read by one task if that preserves the row order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;

@@ -58,7 +58,7 @@ pub(crate) use fragment::OperatorPasses;
 pub(crate) use join::{SMALL_INPUT_LEN_MAX_BYTES, hash_memory_scan, is_row_by_row};
 use key::CacheKey;
 use multi_file::{Bundle, Index};
-pub(crate) use obstacle::{find_obstacle, predict_obstacles};
+pub(crate) use obstacle::{ReadsFiles, find_obstacle, predict_obstacles};
 use task::{Queue, Task};
 
 /// The size limit of the whole cache.

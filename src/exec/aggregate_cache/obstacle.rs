@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{JoinType, Result};
-use datafusion::datasource::source_as_provider;
+use datafusion::datasource::{TableProvider, source_as_provider};
 use datafusion::logical_expr::utils::find_aggregate_exprs;
 use datafusion::logical_expr::{Aggregate, Expr, Join, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
@@ -13,7 +13,6 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use super::join::{SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, is_row_by_row};
 use super::key::CacheKey;
 use crate::common::units::format_bytes;
-use crate::dataset::provider::file_count;
 use crate::functions::registry::{Property, has_property};
 
 const NOT_AGGREGATED: &str = "it returns rows that are not aggregated";
@@ -43,52 +42,60 @@ fn find_below(node: &Arc<dyn ExecutionPlan>, nearest: Option<&AggregateExec>) ->
     })
 }
 
+/// Whether a table reads files.
+pub(crate) type ReadsFiles = fn(&dyn TableProvider) -> bool;
+
 /// For each scan of files in an optimized logical plan, why it cannot be cached; `None` if that
 /// depends on the physical plan. This selects optimizations; [`CacheKey`] alone decides what is
 /// cached.
 ///
 /// # Errors
 /// When traversing the plan fails.
-pub(crate) fn predict_obstacles(plan: &LogicalPlan) -> Result<Vec<Option<String>>> {
+pub(crate) fn predict_obstacles(
+    plan: &LogicalPlan,
+    reads_files: ReadsFiles,
+) -> Result<Vec<Option<String>>> {
     let mut found = Vec::new();
-    predict_below(plan, Some(NOT_AGGREGATED.into()), &mut found)?;
+    predict_below(plan, reads_files, Some(NOT_AGGREGATED.into()), &mut found)?;
     Ok(found)
 }
 
 /// `above` is the first obstacle on the way from the nearest aggregate down to `node`.
 fn predict_below(
     node: &LogicalPlan,
+    reads_files: ReadsFiles,
     above: Option<String>,
     found: &mut Vec<Option<String>>,
 ) -> Result<()> {
     let obstacle = match node {
         LogicalPlan::Aggregate(aggregate) => check_aggregate(aggregate).err(),
-        LogicalPlan::Join(join) => above.or_else(|| check_join(join).err()),
+        LogicalPlan::Join(join) => above.or_else(|| check_join(join, reads_files).err()),
         LogicalPlan::Union(_) | LogicalPlan::Unnest(_) | LogicalPlan::Window(_) => {
             above.or_else(|| Some(OTHER_OPERATOR.into()))
         }
         _ => above,
     };
     for input in node.inputs() {
-        predict_below(input, obstacle.clone(), found)?;
+        predict_below(input, reads_files, obstacle.clone(), found)?;
     }
-    if is_file_scan(node) {
+    if is_file_scan(node, reads_files) {
         found.push(obstacle);
     }
     node.apply_subqueries(|subquery| {
-        found.extend(predict_obstacles(subquery)?);
+        found.extend(predict_obstacles(subquery, reads_files)?);
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(())
 }
 
-fn is_file_scan(node: &LogicalPlan) -> bool {
+fn is_file_scan(node: &LogicalPlan, reads_files: ReadsFiles) -> bool {
     let LogicalPlan::TableScan(scan) = node else { return false };
-    source_as_provider(&scan.source).is_ok_and(|table| file_count(table.as_ref()).is_some())
+    source_as_provider(&scan.source).is_ok_and(|table| reads_files(table.as_ref()))
 }
 
-fn has_file_scan(plan: &LogicalPlan) -> bool {
-    is_file_scan(plan) || plan.inputs().into_iter().any(has_file_scan)
+fn has_file_scan(plan: &LogicalPlan, reads_files: ReadsFiles) -> bool {
+    is_file_scan(plan, reads_files)
+        || plan.inputs().into_iter().any(|input| has_file_scan(input, reads_files))
 }
 
 fn check_aggregate(aggregate: &Aggregate) -> Result<(), String> {
@@ -107,12 +114,12 @@ fn check_aggregate(aggregate: &Aggregate) -> Result<(), String> {
     Ok(())
 }
 
-fn check_join(join: &Join) -> Result<(), String> {
+fn check_join(join: &Join, reads_files: ReadsFiles) -> Result<(), String> {
     if join.on.is_empty() {
         return Err(NOT_EQUI_JOIN.into());
     }
-    let is_left_scanned = has_file_scan(&join.left);
-    if is_left_scanned && has_file_scan(&join.right)
+    let is_left_scanned = has_file_scan(&join.left, reads_files);
+    if is_left_scanned && has_file_scan(&join.right, reads_files)
         || !is_row_by_row(join.join_type, is_left_scanned)
     {
         return Err(join_obstacle(join.join_type));

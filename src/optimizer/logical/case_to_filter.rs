@@ -17,11 +17,11 @@ use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Expr, ExprFunctionExt, ExprSchemable, LogicalPlan, Operator, lit, when,
 };
 
+use crate::common::traverse::contains_subquery;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::rule::AggregateRule;
 use crate::plan::builders::{add_column, column, count_star, projected};
 use crate::plan::expr_properties::can_fail;
-use crate::plan::inspect::contains_subquery;
 
 /// The rule.
 pub(crate) const RULE: AggregateRule = AggregateRule { name: "case_to_filter", replacement };

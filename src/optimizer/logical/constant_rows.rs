@@ -21,11 +21,11 @@ use datafusion::logical_expr::{Cast, EmptyRelation, Expr, ExprSchemable, Logical
 use datafusion::physical_expr::create_physical_expr;
 
 use super::synthetic_scan::{ScanId, scan_in_place_of};
-use crate::common::traverse::TraverseSubqueries;
+use crate::common::traverse::{TraverseSubqueries, contains_subquery};
 use crate::exec::shared_subplan::column_name;
 use crate::optimizer::trace;
 use crate::plan::builders::{column, projected};
-use crate::plan::inspect::{any_node, contains_subquery};
+use crate::plan::inspect::any_node;
 
 /// Shorter lists stay in the plan of a query, where rules can use their values.
 const FOLDED_ROWS_MIN: usize = 100;

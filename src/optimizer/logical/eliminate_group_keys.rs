@@ -8,8 +8,8 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, ExprSchema, Result};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection};
 
+use crate::common::traverse::contains_subquery;
 use crate::optimizer::rule::AggregateRule;
-use crate::plan::inspect::contains_subquery;
 
 /// The rule.
 pub(crate) const RULE: AggregateRule =

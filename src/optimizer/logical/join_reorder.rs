@@ -23,11 +23,10 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use crate::common::traverse::Traverse;
+use crate::common::traverse::{Traverse, contains_subquery};
 use crate::functions::comparison::keys::KeyFunction;
 use crate::optimizer::cardinality::{self, Estimate};
 use crate::plan::inspect::any_expr;
-use crate::plan::inspect::contains_subquery;
 
 /// Up to this many inputs, all orders are considered.
 const ALL_ORDERS_MAX: usize = 8;

@@ -17,12 +17,12 @@ use datafusion::functions::core::expr_fn::get_field;
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 
-use crate::common::traverse::{Traverse, TraverseSubqueries};
+use crate::common::traverse::{Traverse, TraverseSubqueries, contains_subquery};
 use crate::functions::bounds::calls::bound_calls;
 use crate::functions::string::regexp_extract;
 use crate::optimizer::tree::with_expressions;
 use crate::plan::builders::{add_column, filter};
-use crate::plan::inspect::{any_expr, contains_subquery};
+use crate::plan::inspect::any_expr;
 
 /// The string and the pattern of a call.
 type Match = (Expr, Expr);

@@ -7,7 +7,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast, when};
 use datafusion::prelude::SessionConfig;
 
 use super::json_conversion::{SqlType, convert_json};
-use super::logical::LogicalType;
+use super::logical::{LogicalType, LogicalTypeExt};
 use super::postgres_literals::read_bytea;
 use super::propagation::ColumnTypes;
 use crate::common::error::{Error, ErrorCode, Result};

@@ -5,7 +5,7 @@ use datafusion::common::{Column, DFSchema};
 use datafusion::logical_expr::{Expr, ExprSchemable};
 
 use super::implicit_casts::{is_null_literal, string_literal};
-use super::logical::{KEY, LogicalType, VALUE};
+use super::logical::{KEY, LogicalType, LogicalTypeExt, VALUE};
 use crate::functions::annotation;
 use crate::functions::cast::implicit;
 use crate::functions::json::entries::{JSON_COLUMNS, JSON_EACH, JSON_TREE};

@@ -15,7 +15,7 @@ use crate::functions::window::general::GeneralWindow;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::implicit_casts::{is_null_literal, string_literal};
-use crate::sql::types::logical::LogicalType;
+use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
 
 /// A value that sorts as this one should.
 pub(in crate::sql::binder) fn sortable(value: Expr, scope: &Scope<'_>) -> Expr {

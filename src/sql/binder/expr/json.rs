@@ -23,7 +23,7 @@ use crate::functions::registry::{Property, has_property};
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
-use crate::sql::types::logical::LogicalType;
+use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
 use crate::sql::types::{implicit_casts, type_names};
 use crate::values::display::json::JSON_WITHIN;
 

@@ -38,7 +38,7 @@ use crate::functions::cast::common_type::Context;
 use crate::functions::cast::from_string::bytea_call;
 use crate::sql::types::explicit_casts::explicit_cast;
 use crate::sql::types::json_conversion::SqlType;
-use crate::sql::types::logical::LogicalType;
+use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
 use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
 use crate::sql::types::string_literals::far_timestamp_type;
 use crate::sql::types::{implicit_casts, type_names};

@@ -24,7 +24,7 @@ use crate::sql::binder::set_operation::{field_names, project_as};
 use crate::sql::binder::{Binder, Result};
 use crate::sql::parser::markers::{LISTED, marker_args};
 use crate::sql::types::implicit_casts::string_literal;
-use crate::sql::types::logical::{LogicalType, with_logical_type};
+use crate::sql::types::logical::{LogicalType, LogicalTypeExt, with_logical_type};
 
 impl Binder<'_> {
     fn bind_column_subquery(&mut self, query: &ast::Query, scope: &Scope<'_>) -> Result<Relation> {

@@ -27,7 +27,7 @@ use crate::sql::types::implicit_casts::{
     cast_implicitly, elapsed_time, is_null_literal, string_literal,
 };
 use crate::sql::types::json_conversion::{SqlType, unquote_for};
-use crate::sql::types::logical::LogicalType;
+use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
 use crate::sql::types::postgres_literals::{comes_from_bytea, read_bytea};
 use crate::sql::types::string_literals::{far_timestamp_type, literal_type};
 
