@@ -56,6 +56,7 @@ pub(crate) mod physical;
 mod rule;
 mod shortcuts;
 mod size_checks;
+pub(crate) mod synthetic_scan;
 pub(crate) mod trace;
 mod tree;
 pub(crate) mod workarounds;

@@ -18,12 +18,12 @@ use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 
 use super::analyzer::comparison_keys;
-use super::logical::synthetic_scan::ScanId;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
     grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles, window_filters,
 };
 use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
+use super::synthetic_scan::ScanId;
 use super::tree::replace_operators;
 use super::workarounds::{
     aggregate_dynamic_filter, cast_statistics, join_key_names, unmet_distribution,

@@ -14,8 +14,8 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
 
-use super::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::common::traverse::TraverseSubqueries;
+use crate::optimizer::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::plan::inspect::{any_expr, any_node};
 
 /// An aggregate with more constant outputs than this is hidden from the operators above it.

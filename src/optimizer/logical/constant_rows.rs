@@ -20,9 +20,9 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{Cast, EmptyRelation, Expr, ExprSchemable, LogicalPlan, Values};
 use datafusion::physical_expr::create_physical_expr;
 
-use super::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::common::traverse::{TraverseSubqueries, contains_subquery};
 use crate::exec::shared_subplan::column_name;
+use crate::optimizer::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::optimizer::trace;
 use crate::plan::builders::{column, projected};
 use crate::plan::inspect::any_node;

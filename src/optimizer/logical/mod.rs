@@ -53,7 +53,6 @@ pub(crate) mod recursive_nullability;
 pub(crate) mod regexp_groups;
 pub(crate) mod shared_ctes;
 pub(crate) mod shared_quantiles;
-pub(crate) mod synthetic_scan;
 pub(crate) mod tie_break;
 pub(crate) mod window_filters;
 pub(crate) mod window_quantile;

@@ -20,7 +20,7 @@ use crate::engine::runtime::batches::relabel;
 use crate::exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
 use crate::exec::shared_subplan::numbered_schema;
 use crate::optimizer::logical::common_subplan::replace_with_table;
-use crate::optimizer::logical::synthetic_scan::ScanId;
+use crate::optimizer::synthetic_scan::ScanId;
 use crate::plan::cte_marker::reads_work_table;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.

@@ -21,9 +21,9 @@ use datafusion::common::{Result, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
-use super::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::exec::shared_subplan::SharedTable;
+use crate::optimizer::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::optimizer::{cardinality, trace};
 use crate::plan::cte_marker::{self, Marker, Sharing};
 use crate::plan::inspect::{any_expr, any_node};
