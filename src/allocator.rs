@@ -6,8 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicIsize};
 
 use mimalloc::MiMalloc;
-
-use crate::engine::{RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted};
+use swath_engine::{RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted};
 
 /// Freed memory is kept for the next statement, because the kernel would zero each page again.
 const KEPT_MS: std::ffi::c_long = 10_000;

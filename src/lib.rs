@@ -12,102 +12,57 @@
 //! # }
 //! ```
 
-// Some code is used only by optional features.
-#![cfg_attr(
-    not(all(feature = "shell", feature = "cluster", feature = "delta")),
-    allow(dead_code, unused_imports)
-)]
-
-#[cfg(feature = "cluster")]
-#[forbid(unsafe_code)]
-pub mod cluster;
-
-#[cfg(feature = "server")]
-#[forbid(unsafe_code)]
-pub mod server;
-
 #[cfg(feature = "shell")]
 #[doc(hidden)]
 pub mod allocator;
+
 #[cfg(feature = "shell")]
 #[doc(hidden)]
-#[forbid(unsafe_code)]
-pub mod cli;
-mod common;
-#[cfg(feature = "shell")]
-#[forbid(unsafe_code)]
-mod console;
-#[forbid(unsafe_code)]
-mod dataset;
-#[forbid(unsafe_code)]
-mod engine;
-#[forbid(unsafe_code)]
-mod exec;
-#[forbid(unsafe_code)]
-mod explain;
-// Holds the SIMD kernels of the CSV reader; `tests/layers.rs` checks that nothing else is unsafe.
-mod formats;
-#[forbid(unsafe_code)]
-mod functions;
-#[forbid(unsafe_code)]
-mod optimizer;
-#[forbid(unsafe_code)]
-mod output;
-#[forbid(unsafe_code)]
-mod plan;
-#[cfg(feature = "shell")]
-#[forbid(unsafe_code)]
-mod shell;
-#[forbid(unsafe_code)]
-mod sql;
-#[forbid(unsafe_code)]
-mod storage;
-mod values;
-
-pub use common::error::{Error, ErrorCode, ErrorKind, Place, Result};
-pub use common::notes::{Note, NoteKind, Notes};
-pub use engine::{
-    Answer, AnswerKind, AnswerStream, CompactOptions, CompactReport, Engine, EngineBuilder, Handle,
-    Param, Params, Session, Statement, Watch,
+pub use swath_cli as cli;
+pub use swath_engine::{
+    Answer, AnswerKind, AnswerReader, AnswerStream, ColumnIndex, CompactOptions, CompactReport,
+    Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle, Note,
+    NoteKind, Notes, Param, Parameter, Params, Place, Result, Row, Session, SessionOptions,
+    Statement, TransactionStatus, ValueRef, Watch, WriteReport, params, positional_params,
 };
-pub use engine::{AnswerReader, ColumnIndex, FromSql, Row, ValueRef, WriteReport};
-pub use engine::{Description, Effect, Parameter, SessionOptions, TransactionStatus};
-pub use exec::progress::Progress;
-pub use exec::stage_graph::StageGraph;
-pub use functions::closure::aggregate::{AggregateState, AggregateUpdate};
-pub use functions::closure::scalar::ScalarFunction;
-pub use functions::closure::values::{FunctionArgument, FunctionResult};
-pub use output::OutputFormat;
+pub use swath_exec::progress::Progress;
+pub use swath_exec::stage_graph::StageGraph;
+pub use swath_functions::closure::aggregate::{AggregateState, AggregateUpdate};
+pub use swath_functions::closure::scalar::ScalarFunction;
+pub use swath_functions::closure::values::{FunctionArgument, FunctionResult};
+pub use swath_output::OutputFormat;
+#[cfg(feature = "server")]
+#[doc(inline)]
+pub use swath_server as server;
 // The crates whose types appear in the API, so that programs need not match their versions.
 pub use {arrow, chrono, datafusion, object_store};
+
+/// The scheduler and the executors of a cluster, which are Apache Ballista's with swath's scans,
+/// functions, notes and errors. [`EngineBuilder::cluster`] runs statements on them.
+#[cfg(feature = "cluster")]
+pub mod cluster {
+    pub use swath_cluster::{
+        ExecutorOptions, Key, Member, PORT_DEFAULT, Running, SchedulerOptions, configure,
+        optimizer_rules, run_executor, run_scheduler,
+    };
+}
 
 /// Internals for the binary, the tests and the fuzz targets. They may change in any release, except
 /// for what the fields of `cluster::ExecutorOptions` need.
 #[doc(hidden)]
 pub mod parts {
-    pub use crate::common::secrets::mask_secrets;
-    pub use crate::common::zone::{Zone, array_formatter};
-    pub use crate::engine::granted;
-    pub use crate::formats::csv;
-    pub use crate::storage::disk_cache::DiskCache as Store;
-    pub use crate::storage::object_store::Objects;
-    pub use crate::storage::sandbox::Sandbox as Roots;
-    pub use crate::values::canonical_nan::one_nan;
+    pub use swath_common::values::canonical_nan::one_nan;
+    pub use swath_common::zone::{Zone, array_formatter};
+    pub use swath_engine::granted;
+    pub use swath_formats::csv;
+    pub use swath_storage::disk_cache::DiskCache as Store;
+    pub use swath_storage::object_store::Objects;
+    pub use swath_storage::sandbox::Sandbox as Roots;
 
-    /// The notations of PostgreSQL that casts and the server share.
-    pub mod postgres {
-        pub use crate::engine::adapt_type_names;
-        pub use crate::functions::cast::from_string::cast_input;
-        pub use crate::values::postgres::{
-            DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array,
-        };
-    }
-
-    /// Parts of the shell whose tests need an engine. They are integration tests, because an engine
-    /// in any unit test would compile nearly all of the crate a second time.
+    /// Parts of the shell whose tests need an engine, and so are integration tests.
     #[cfg(feature = "shell")]
     pub mod shell {
-        pub use crate::shell::{KEYWORDS, completions};
+        pub use swath_cli::shell::{KEYWORDS, completions};
 
         /// The name and the example of each function that `.functions` lists.
         pub fn function_examples(session: &crate::Session) -> Vec<(String, String)> {
@@ -116,20 +71,20 @@ pub mod parts {
     }
 
     /// The fuzz targets of decoders. Each panics if its input shows a bug.
-    #[cfg(any(test, fuzzing))]
+    #[cfg(fuzzing)]
     pub mod fuzzing {
-        pub use crate::formats::json::fuzzing::check_json;
-        pub use crate::formats::parquet::decode::fuzzing::pages::check_parquet_pages;
-        pub use crate::formats::parquet::decode::fuzzing::snappy::check_snappy;
-        pub use crate::functions::json::fuzzing::check_json_index;
+        pub use swath_formats::json::fuzzing::check_json;
+        pub use swath_formats::parquet::decode::fuzzing::pages::check_parquet_pages;
+        pub use swath_formats::parquet::decode::fuzzing::snappy::check_snappy;
+        pub use swath_functions::json::fuzzing::check_json_index;
         #[cfg(feature = "server")]
-        pub use crate::server::postgres::fuzzing::check_postgres;
+        pub use swath_server::check_postgres;
     }
 
     /// Listing of locations.
     pub mod location {
-        pub use crate::dataset::listing::Listing;
-        pub use crate::dataset::listing::places::{Places, list};
+        pub use swath_dataset::listing::Listing;
+        pub use swath_dataset::listing::places::{Places, list};
     }
 }
 

@@ -48,7 +48,7 @@ fn on_free_port(script: &str) -> String {
 fn run(dir: &Path, script: &str) -> Output {
     let bin = Path::new(env!("CARGO_BIN_EXE_swath")).parent().expect("a directory");
     // The program is already built.
-    let script = on_free_port(&script.replace("cargo run --release -- ", "swath "));
+    let script = on_free_port(&script.replace("cargo run -- ", "swath "));
     // If the script fails, this stops the processes that it started in the background.
     let script = format!("trap 'kill $(jobs -p) 2> /dev/null || true' EXIT\n{script}");
     Command::new("bash")

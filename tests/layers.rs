@@ -1,29 +1,10 @@
+//! The rules of `src/ARCHITECTURE.md` that the dependencies between the crates cannot express.
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The layers from the bottom up. A module may use only those in lower layers.
-const LAYERS: [&[&str]; 17] = [
-    &["common"],
-    &["values"],
-    &["functions"],
-    &["plan"],
-    &["storage"],
-    &["formats"],
-    &["output"],
-    &["dataset"],
-    &["exec"],
-    &["optimizer"],
-    &["sql"],
-    &["explain"],
-    &["cluster"],
-    &["engine"],
-    &["console"],
-    &["shell", "server"],
-    &["cli", "allocator"],
-];
-
-/// The same for the directories of `engine`. The files beside them are its public API, above them
-/// all.
+/// The directories of `engine` from the bottom up. Each may use only those in lower layers. The
+/// files beside them are its public API, above them all.
 const ENGINE_LAYERS: [&[&str]; 8] = [
     &["runtime"],
     &["results"],
@@ -33,20 +14,6 @@ const ENGINE_LAYERS: [&[&str]; 8] = [
     &["table"],
     &["statements"],
     &["runner"],
-];
-
-/// Crates that only some modules may name.
-const OWNED: [(&str, &[&str]); 10] = [
-    ("apache_avro", &["storage"]),
-    ("ballista_core", &["cluster"]),
-    ("ballista_executor", &["cluster"]),
-    ("ballista_scheduler", &["cluster"]),
-    ("clap", &["cli"]),
-    ("delta_kernel", &["storage"]),
-    ("globset", &["dataset"]),
-    ("pgwire", &["server"]),
-    ("rustyline", &["shell"]),
-    ("tonic", &["cluster", "server"]),
 ];
 
 fn sources(directory: &Path) -> Vec<PathBuf> {
@@ -62,17 +29,6 @@ fn sources(directory: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The top-level module of a file: its first directory below `src`, or its own name.
-fn module(path: &Path) -> String {
-    let below = path.strip_prefix("src").expect("below src");
-    let first = below.components().next().expect("a name").as_os_str().to_string_lossy();
-    first.trim_end_matches(".rs").to_string()
-}
-
-fn layer(module: &str) -> Option<usize> {
-    LAYERS.iter().position(|modules| modules.contains(&module))
-}
-
 /// Code without comments and tests.
 fn code(path: &Path) -> String {
     let text = fs::read_to_string(path).expect("a source file");
@@ -81,55 +37,20 @@ fn code(path: &Path) -> String {
 }
 
 #[test]
-fn no_module_uses_a_higher_one() {
-    let mut checked = 0;
-    for path in sources(Path::new("src")) {
-        let own = module(&path);
-        if own == "main" || own == "lib" {
-            continue;
-        }
-        let own_layer = layer(&own).unwrap_or_else(|| panic!("{own} is in no layer"));
-        for part in code(&path).split("crate::").skip(1) {
-            let used: String =
-                part.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-            let Some(used_layer) = layer(&used) else { continue };
-            assert!(
-                used == own || used_layer < own_layer,
-                "{}: {own} uses {used}, which lies above it or beside it",
-                path.display()
-            );
-            checked += 1;
-        }
-    }
-    assert!(checked > 50, "the test looks at the code");
-}
-
-#[test]
-fn modules_skip_the_lower_layers_that_are_not_their_concern() {
-    // A module, what it must not use, and the part of it that may.
-    const SKIPPED: [(&str, &[&str], Option<&str>); 4] = [
-        ("src/sql", &["optimizer", "exec", "output", "storage"], None),
-        ("src/sql", &["dataset", "formats"], Some("src/sql/locations")),
-        ("src/optimizer", &["output", "dataset"], None),
-        ("src/exec", &["output"], None),
-    ];
-    for (directory, skipped, exception) in SKIPPED {
-        for path in sources(Path::new(directory)) {
-            let code = code(&path);
-            let used = skipped.iter().find(|module| code.contains(&format!("crate::{module}::")));
-            let is_allowed = exception.is_some_and(|part| path.starts_with(part));
-            assert!(used.is_none() || is_allowed, "{} uses {used:?}", path.display());
-        }
+fn the_front_end_knows_files_only_in_locations() {
+    for path in sources(Path::new("src/sql")) {
+        let code = code(&path);
+        let knows_files = code.contains("swath_dataset") || code.contains("swath_formats");
+        assert!(!knows_files || path.starts_with("src/sql/locations"), "{}", path.display());
     }
 }
 
-/// The modules directly below `engine` that one of its files names, by `crate::engine` or by
-/// `super`.
+/// The modules directly below `engine` that one of its files names, by `crate` or by `super`.
 fn engine_modules_used(path: &Path) -> Vec<String> {
     let code = code(path);
     let depth = path.components().count() - if path.ends_with("mod.rs") { 3 } else { 2 };
     let mut used = Vec::new();
-    for prefix in ["crate::engine::".to_string(), "super::".repeat(depth)] {
+    for prefix in ["crate::".to_string(), "super::".repeat(depth)] {
         for part in code.split(&prefix).skip(1) {
             let list = part.strip_prefix('{').and_then(|list| list.split('}').next());
             let name = |item: &str| {
@@ -177,37 +98,9 @@ fn the_engine_does_not_name_the_parser() {
 }
 
 #[test]
-fn the_server_uses_only_the_public_api() {
-    for path in sources(Path::new("src/server")) {
-        let code = code(&path);
-        for module in LAYERS.concat().into_iter().filter(|module| *module != "server") {
-            assert!(
-                !code.contains(&format!("crate::{module}")),
-                "{} uses {module}",
-                path.display()
-            );
-        }
-    }
-}
-
-#[test]
-fn some_crates_are_named_in_one_module_only() {
-    for path in sources(Path::new("src")) {
-        let own = module(&path);
-        let code = code(&path);
-        for (name, owners) in OWNED {
-            let named =
-                code.contains(&format!("{name}::")) || code.contains(&format!("use {name}"));
-            assert!(!named || owners.contains(&own.as_str()), "{} names {name}", path.display());
-        }
-    }
-}
-
-#[test]
 fn the_library_reads_no_environment_and_no_terminal() {
     for path in sources(Path::new("src")) {
-        let own = module(&path);
-        if layer(&own).is_none_or(|layer| Some(layer) > self::layer("engine")) {
+        if ["src/cli", "src/server", "src/testing"].iter().any(|it| path.starts_with(it)) {
             continue;
         }
         let code = code(&path);
@@ -255,8 +148,8 @@ fn unsafe_code_is_confined_to_known_files() {
         "src/common/platform",
         "src/common/string_store.rs",
         "src/common/string_view.rs",
+        "src/common/values/dictionary_codes.rs",
         "src/formats/csv/simd",
-        "src/values/dictionary_codes.rs",
         "src/formats/parquet/decode",
         "src/allocator.rs",
     ];

@@ -5,16 +5,16 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_common::units::parse_bytes;
+use swath_dataset::options::{OPTIONS, OptionDoc};
+use swath_engine::{Param, Params};
+use swath_output::OutputFormat;
 
 use super::duckdb_flags;
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::common::units::parse_bytes;
 use crate::console::chart::ImageFormat;
 use crate::console::parse_format;
-use crate::dataset::options::{OPTIONS, OptionDoc};
-use crate::engine::{Param, Params};
-use crate::output::OutputFormat;
 
 /// Run SQL on directories of CSV, Parquet, JSON, Arrow and Excel files.
 ///
@@ -312,7 +312,7 @@ impl Args {
         let mut command = Args::full_command();
         let words = duckdb_flags::translate(
             &mut command,
-            crate::common::command_line::words().into_iter().map(escape_comment),
+            swath_common::command_line::words().into_iter().map(escape_comment),
         )?;
         let matches = command.try_get_matches_from_mut(words)?;
         let mut args =

@@ -13,20 +13,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::{Parser, Subcommand};
-
-use super::network::address;
-use crate::cluster::{
+use swath_cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, serve_scheduler,
 };
-use crate::common::command_line;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::units::parse_bytes;
+use swath_common::command_line;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::units::parse_bytes;
+use swath_dataset::listing::places::Places;
+use swath_exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
+use swath_storage::object_store::Objects;
+use swath_storage::sandbox::Sandbox;
+
+use super::network::address;
 use crate::console::print_line;
-use crate::dataset::listing::places::Places;
-use crate::exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
-use crate::storage::object_store::Objects;
-use crate::storage::sandbox::Sandbox;
 
 /// How often `cluster up` checks whether its processes are still running.
 const PROCESS_POLL: Duration = Duration::from_millis(500);
@@ -449,7 +449,7 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
         print_line("done");
         return Ok(());
     }
-    let path = crate::common::units::quote_literal(&file.path().to_string_lossy());
+    let path = swath_common::units::quote_literal(&file.path().to_string_lossy());
     let mut shown = command_line::new_process().map_err(cannot)?;
     shown.args(["--quiet", "--no-cache", "--command", &format!("SELECT * FROM {path}")]);
     if let Some(format) = format {
@@ -582,8 +582,8 @@ fn up(
         }
         executors.push(RoleProcess::start(arguments)?);
     }
-    let counted = crate::common::units::format_counted(executor_count as u64, "executor");
-    let cores = crate::common::units::format_counted(core_count as u64, "core");
+    let counted = swath_common::units::format_counted(executor_count as u64, "executor");
+    let cores = swath_common::units::format_counted(core_count as u64, "core");
     print_line(&format!("{address} with {counted} ({cores} each); press Ctrl-C to stop"));
     let key = key.iter().map(|word| format!("{word} ")).collect::<String>();
     print_line(&format!("try: swath --cluster {address} {key}\"SELECT 42\""));

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt64Array};
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+use swath_common::units::parse_bytes;
+use swath_engine::{CompactOptions, Engine};
+use swath_output::OutputFormat;
 
 use super::args::Args;
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::common::units::parse_bytes;
 use crate::console::{Interrupt, Settings, show_rows};
-use crate::engine::{CompactOptions, Engine};
-use crate::output::OutputFormat;
 
 /// What `swath compact --help` says after the usage line.
 pub(super) const HELP: &str = "\
@@ -71,7 +71,7 @@ pub(super) fn run(
     report.notes.into_iter().for_each(|note| notes.add(note.kind, note.message));
     if args.dry_run {
         let message = "dry run: nothing was changed, and the added files and bytes are estimates";
-        notes.add(crate::NoteKind::NotWritten, message);
+        notes.add(swath_common::notes::NoteKind::NotWritten, message);
     }
     settings.report.statement(&notes, 1, started.elapsed());
     Ok(())

@@ -1,18 +1,22 @@
-//! The command line: flags, subcommands, one-shot execution and exit codes.
+//! The command line: flags, subcommands, one-shot execution, the [`shell`] and exit codes.
 //!
 //! The library never reads HOME, the environment or the terminal. That happens here, along with the
 //! choice of colors and exit codes.
+
+#![forbid(unsafe_code)]
 
 mod args;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod compact;
+mod console;
 mod duckdb_flags;
 #[cfg(any(feature = "cluster", feature = "server"))]
 mod network;
 mod one_shot;
 #[cfg(feature = "server")]
 mod serve;
+pub mod shell;
 mod subcommands;
 
 use std::ffi::OsString;
@@ -20,22 +24,23 @@ use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use subcommands::Task;
+use swath_common::command_line;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::platform::root::PINS_DIRECTORIES;
+use swath_common::units::format_bytes;
+use swath_dataset::metadata_cache::MetadataCache;
+use swath_engine::Engine;
+use swath_exec::aggregate_cache::AggregateCache;
+use swath_output::{TableOptions, VERTICAL_LINES_MAX};
+use swath_storage::disk_cache::DiskCacheStats;
+
 use self::args::{Args, Color, NotesForm, ProgressArg};
-use crate::common::command_line;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::platform::root::PINS_DIRECTORIES;
-use crate::common::units::format_bytes;
 use crate::console::platform::process::{home, run_main};
 use crate::console::{
     Interrupt, OpenTransaction, ProgressForm, Report, Settings, is_dumb, terminal_width, watch,
 };
-use crate::dataset::metadata_cache::MetadataCache;
-use crate::engine::Engine;
-use crate::exec::aggregate_cache::AggregateCache;
-use crate::output::{TableOptions, VERTICAL_LINES_MAX};
 use crate::shell::Files;
-use crate::storage::disk_cache::DiskCacheStats;
-use subcommands::Task;
 
 /// The default of `--max-result-bytes`: a few thousand tokens of a language model.
 const AGENT_LIMIT_BYTES: usize = 20_000;
@@ -182,7 +187,7 @@ fn run_task(
         return compact::run(location, args, engine, settings, interrupt).map_err(report_error);
     }
     if let Some(Task::Watch(sql)) = &task {
-        let every = crate::common::units::parse_duration(&args.every).map_err(report_error)?;
+        let every = swath_common::units::parse_duration(&args.every).map_err(report_error)?;
         if args.output.is_some() {
             let error = Error::usage("`swath watch` does not support -o");
             return Err(report_error(
@@ -213,7 +218,7 @@ struct SpillCleanup<'a>(&'a Engine);
 
 impl Drop for SpillCleanup<'_> {
     fn drop(&mut self) {
-        crate::exec::resources::remove_spilled(self.0.spill_path());
+        swath_exec::resources::remove_spilled(self.0.spill_path());
     }
 }
 
@@ -268,7 +273,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
         builder = builder.threads(threads);
     }
     if let Some(timeout) = &args.timeout {
-        builder = builder.timeout(crate::common::units::parse_duration(timeout)?);
+        builder = builder.timeout(swath_common::units::parse_duration(timeout)?);
     }
     if let Some(size) = &args.max_scan_bytes {
         builder = builder.max_scan_bytes(size)?;

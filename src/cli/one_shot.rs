@@ -5,17 +5,18 @@ use std::io::IsTerminal;
 use std::io::{self, Read};
 use std::path::Path;
 
+use swath_common::error::Detail;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::units::BOM;
+use swath_engine::{Engine, Session, Statement};
+use swath_formats::database_error;
+use swath_output::{OutputFormat, TableOptions};
+
 use super::args::Args;
 use super::subcommands::{self, Task};
-use crate::common::error::Detail;
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::units::BOM;
 use crate::console::{
     Destination, Failure, Interrupt, OpenTransaction, Report, Script, Settings, StatementRunner,
 };
-use crate::engine::{Engine, Session, Statement};
-use crate::formats::database_error;
-use crate::output::{OutputFormat, TableOptions};
 use crate::shell;
 
 /// Runs everything that the arguments name; errors are shown here, where the text is known.

@@ -1,10 +1,10 @@
 //! Generates the subcommand and flag reference in `docs/cli.md` from the clap definitions.
 
 use clap::{Arg, Command, CommandFactory};
+use swath_testing::generated_docs::{check_section, table};
 
 use super::args::Args;
 use super::{cluster, serve, subcommands};
-use crate::common::generated_docs::{check_section, table};
 
 const PAGE: &str = "docs/cli.md";
 

@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use clap::Parser;
 use rand::distr::{Alphanumeric, SampleString};
+use swath_common::command_line;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::platform::paths::canonicalize;
+use swath_common::units::{parse_bytes, parse_duration};
+use swath_engine::Engine;
+use swath_server::{Access, DEFAULT_PORT, Limits, Server, Users};
+use swath_storage::sandbox::Sandbox;
 
 use super::network::address;
-use crate::common::command_line;
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::platform::paths::canonicalize;
-use crate::common::units::{parse_bytes, parse_duration};
 use crate::console::{StopSignals, print_line};
-use crate::engine::Engine;
-use crate::server::{Access, DEFAULT_PORT, Limits, Server, Users};
-use crate::storage::sandbox::Sandbox;
 
 /// The name, the arguments and the description in the list of subcommands.
 pub(super) const SUBCOMMAND: (&str, &str, &str) =

@@ -10,12 +10,12 @@ use std::path::Path;
 
 use clap::{Arg, Command, ValueEnum, ValueHint};
 use clap_complete::Shell;
+use swath_common::error::{Error, ErrorCode, Result, nearest};
+use swath_common::units::quote_literal;
+use swath_output::{OutputFormat, TableOptions};
 
 use super::args::{Args, EXAMPLES};
-use crate::common::error::{Error, ErrorCode, Result, nearest};
-use crate::common::units::quote_literal;
 use crate::console::inspect_queries;
-use crate::output::{OutputFormat, TableOptions};
 
 /// The name, arguments and description of each subcommand.
 const SUBCOMMANDS: [(&str, &str, &str); 12] = [

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
-use crate::common::error::{Error, Result};
+use swath_common::error::{Error, Result};
 
 /// A scheduler or executor that has started.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,9 +14,8 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::statistics::StatisticsContext;
 use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs};
-
-use crate::common::traverse::Traverse;
-use crate::optimizer::{self, PlanTarget};
+use swath_common::traverse::Traverse;
+use swath_optimizer::PlanTarget;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -24,8 +23,8 @@ type Plan = Arc<dyn ExecutionPlan>;
 const OTHER_WIDTH_BYTES: usize = 32;
 
 /// The physical rules for a cluster plan.
-pub(crate) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
-    let mut rules = optimizer::physical(PlanTarget::Cluster);
+pub fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
+    let mut rules = swath_optimizer::physical(PlanTarget::Cluster);
     if let Some(position) = rules.iter().position(|rule| rule.name() == "join_selection") {
         rules.insert(position + 1, Arc::new(BroadcastJoins));
         rules.insert(position + 1, Arc::new(super::holistic::SinglePhase));

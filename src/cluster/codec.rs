@@ -25,17 +25,16 @@ use datafusion_proto::physical_plan::{
 use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
 use prost::Message;
 use serde::{Deserialize, Serialize};
+use swath_common::traverse::Traverse;
+use swath_exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
+use swath_exec::property_barrier::PropertyBarrierExec;
+use swath_functions::list::higher_order;
 
 use super::functions::{
     filtered_aggregate, internal_functions_in_keys, window_function, window_options,
     with_internal_functions,
 };
 use super::scan_codec;
-use crate::common::traverse::Traverse;
-use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::functions;
-use crate::functions::list::higher_order;
 
 /// The first byte of an encoded node, which identifies its operator.
 const SCAN: u8 = b's';
@@ -171,7 +170,7 @@ impl PhysicalExtensionCodec for Codec {
     }
 
     fn try_decode_udf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
-        require_function(name, functions::internal_function(name).map(Arc::new))
+        require_function(name, swath_functions::internal_function(name).map(Arc::new))
     }
 
     fn try_decode_udaf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<AggregateUDF>> {

@@ -5,8 +5,7 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
-
-use crate::common::string_view;
+use swath_common::string_view;
 
 /// The largest ratio of the string bytes that a column holds to those that it uses.
 const STRING_WASTE_MAX: f64 = 1.5;

@@ -32,10 +32,10 @@ use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
+use swath_common::traverse::Traverse;
+use swath_exec::window::calls::window_calls;
 
 use super::{equal_keys, functions, scan_codec, stage_plan};
-use crate::common::traverse::Traverse;
-use crate::exec::window::calls::window_calls;
 
 /// The operators that were reviewed for distribution: a task's output does not depend on other
 /// tasks.

@@ -14,9 +14,8 @@ use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::sorts::sort::SortExec;
-
-use crate::common::traverse::Traverse;
-use crate::optimizer::workarounds::filter_barriers::GuardedFilterPushdown;
+use swath_common::traverse::Traverse;
+use swath_optimizer::workarounds::filter_barriers::GuardedFilterPushdown;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

@@ -27,18 +27,17 @@ use datafusion::physical_plan::metrics::{
     ExecutionPlanMetricsSet, MetricBuilder, MetricValue, MetricsSet,
 };
 use datafusion::prelude::SessionConfig;
+use swath_common::error::{Error, ErrorKind};
+use swath_common::notes::{Notes, Record};
+use swath_exec::resources::RuntimeResources;
+use swath_exec::spill::LowMemoryMode;
+use swath_formats::file_source::READ_BYTES;
+use swath_formats::parquet::InFlight;
 use tokio::sync::watch;
 
 use super::executor_state::{ExecutorState, RunningTask};
 use super::task_errors::{encode_error, root_cause, statement_error};
 use super::{LOW_MEMORY_JOB_NAME, dynamic_filters, scan_codec, stage_boundary};
-use crate::common::error::{Error, ErrorKind};
-use crate::common::notes::{Notes, Record};
-use crate::exec::resources::RuntimeResources;
-use crate::exec::spill::LowMemoryMode;
-use crate::formats::file_source::READ_BYTES;
-use crate::formats::parquet::InFlight;
-use crate::optimizer;
 
 /// The limits on what a shuffle writer buffers, or a reader prefetches, for one partition.
 const SHUFFLE_BUFFER_MIN_BYTES: usize = 1 << 20;
@@ -119,7 +118,7 @@ impl ExecutionEngine for TaskEngine {
             .map_err(encode_error)?;
         let input = dynamic_filters::push_down(stage_boundary::wrap_readers(input, work_dir)?)?;
         // The rules keep the row order of the root, on which a later stage may rely.
-        let input = optimizer::apply_executor_rules(input).map_err(encode_error)?;
+        let input = swath_optimizer::apply_executor_rules(input).map_err(encode_error)?;
         let (output, cancel_on_drop) = stage_boundary::wrap_output(Arc::clone(&input));
         let (job, directory) = (job_id.clone(), work_dir.to_string());
         let writer: Arc<dyn ExecutionPlan> = match plan.downcast_ref::<SortShuffleWriterExec>() {

@@ -21,6 +21,10 @@ use ballista_executor::flight_service::BallistaFlightService;
 use datafusion::execution::memory_pool::UnboundedMemoryPool;
 use datafusion::prelude::SessionConfig;
 use futures::FutureExt;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::listing::places::Places;
+use swath_dataset::{REQUESTS_MAX, in_parallel};
+use swath_exec::resources::{self, default_memory_bytes};
 use tonic::Status;
 
 use super::address::{Running, advertised_host, free_port};
@@ -31,10 +35,6 @@ use super::file_version::FileVersion;
 use super::flight_actions::{ActionRequest, ActionResponse, ActionService};
 use super::tls::Key;
 use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::listing::places::Places;
-use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::exec::resources::{self, default_memory_bytes};
 
 /// Where Ballista's task server, which has no TLS, listens if there is a key. It must use the
 /// advertised port, so it needs an address of its own.

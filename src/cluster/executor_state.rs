@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use swath_common::notes::Notes;
+use swath_dataset::listing::StorageContext;
 
 use super::flight_actions::Activity;
 use super::scan_codec::LayoutCache;
-use crate::common::notes::Notes;
-use crate::dataset::listing::StorageContext;
 
 /// Once this many jobs are tracked, those without running tasks are evicted.
 const TRACKED_JOBS_MAX: usize = 64;

@@ -7,12 +7,12 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
+use swath_common::error::Result;
+use swath_exec::explain::stages::{describe_planned_stage, format_keys, format_merge_order};
+use swath_exec::stage_graph::{Exchange, StageGraph};
 
 use super::distribute::{self, Placement};
 use super::stage_plan::{Stages, plan_jobs};
-use crate::common::error::Result;
-use crate::exec::stage_graph::{Exchange, StageGraph};
-use crate::explain::stages::{describe_planned_stage, format_keys, format_merge_order};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -21,7 +21,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 ///
 /// # Errors
 /// When Ballista cannot plan them.
-pub(crate) fn stages(plan: &Plan, options: &ConfigOptions) -> Result<Option<StageGraph>> {
+pub fn stages(plan: &Plan, options: &ConfigOptions) -> Result<Option<StageGraph>> {
     if let Placement::Local(_) = distribute::distribute(plan, options)? {
         return Ok(None);
     }

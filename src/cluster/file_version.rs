@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_formats::archive::Entry as ArchiveEntry;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::is_same_version;
 
 use super::executor_state::ExecutorState;
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::formats::archive::Entry as ArchiveEntry;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::is_same_version;
 
 /// The identity of a file, as the client saw it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +49,10 @@ impl FileVersion {
     ///
     /// # Errors
     /// When it is missing or is a different version.
-    pub(super) fn resolve(&self, executor: &ExecutorState) -> crate::Result<SourceFile> {
+    pub(super) fn resolve(
+        &self,
+        executor: &ExecutorState,
+    ) -> swath_common::error::Result<SourceFile> {
         let file = match self.is_object {
             true => self.find_object(executor)?,
             false => self.find_local(executor)?,
@@ -81,7 +84,7 @@ impl FileVersion {
         }))
     }
 
-    fn find_local(&self, executor: &ExecutorState) -> crate::Result<SourceFile> {
+    fn find_local(&self, executor: &ExecutorState) -> swath_common::error::Result<SourceFile> {
         executor.storage.sandbox.check(self.address.as_ref())?;
         let metadata = std::fs::metadata(&self.address).map_err(|error| {
             Error::data(format!(
@@ -96,7 +99,7 @@ impl FileVersion {
         Ok(SourceFile::within(executor.storage.sandbox.clone(), self.name.clone(), path, &metadata))
     }
 
-    fn find_object(&self, executor: &ExecutorState) -> crate::Result<SourceFile> {
+    fn find_object(&self, executor: &ExecutorState) -> swath_common::error::Result<SourceFile> {
         executor.storage.sandbox.check_url(&self.address)?;
         let access_error = |cause: &str| {
             Error::data(format!(
@@ -118,8 +121,9 @@ impl FileVersion {
 
 #[cfg(test)]
 mod tests {
+    use swath_dataset::listing::StorageContext;
+
     use super::*;
-    use crate::dataset::listing::StorageContext;
 
     #[test]
     fn missing_and_changed_files_are_reported() {

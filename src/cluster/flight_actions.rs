@@ -15,6 +15,8 @@ use ballista_core::utils::{GrpcClientConfig, create_grpc_client_endpoint};
 use futures::Stream;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use swath_common::notes::Record;
+use swath_exec::stage_graph::Measured;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -22,8 +24,6 @@ use super::MESSAGE_LEN_MAX;
 use super::file_version::FileVersion;
 use super::job_queue::{JobRecord, Submission};
 use super::tls::Key;
-use crate::common::notes::Record;
-use crate::exec::stage_graph::Measured;
 
 /// A request to the scheduler or an executor. The encoding is positional, so new variants go last.
 #[derive(Debug, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ pub(super) enum ActionResponse {
     ResultChunk(Vec<u8>),
     Done,
     /// The error for the first missing or changed file, and the number of such files.
-    Missing(Option<(crate::Error, u64)>),
+    Missing(Option<(swath_common::error::Error, u64)>),
 }
 
 /// What the scheduler reports about a finished job.

@@ -15,21 +15,19 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::windows::WindowUDFExpr;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use serde::{Deserialize, Serialize};
-
-use crate::exec::resources::hide_local_filesystem;
-use crate::exec::window::calls::window_calls;
-use crate::functions;
-use crate::functions::registry::written_name;
-use crate::functions::window::filtered;
-use crate::functions::window::general::spec::Spec;
-use crate::functions::window::general::{self, GeneralWindow};
-use crate::functions::window::navigation::{Navigation, Options};
+use swath_exec::resources::hide_local_filesystem;
+use swath_exec::window::calls::window_calls;
+use swath_functions::registry::written_name;
+use swath_functions::window::filtered;
+use swath_functions::window::general::spec::Spec;
+use swath_functions::window::general::{self, GeneralWindow};
+use swath_functions::window::navigation::{Navigation, Options};
 
 /// The built-in functions: those of a session without UDFs.
 static BUILTINS: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {
     let state = SessionStateBuilder::new().with_default_features().build();
     let mut context = SessionContext::new_with_state(state);
-    functions::register(&mut context);
+    swath_functions::register(&mut context);
     Arc::new(BallistaFunctionRegistry::from(&context.state()))
 });
 
@@ -39,8 +37,8 @@ pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
 
 /// Whether a function is built in, as opposed to a UDF, which may have the same name.
 pub(super) fn is_builtin(function: &ScalarUDF) -> bool {
-    let function = functions::bounds::calls::without_bounds(function);
-    functions::internal_function(function.name()).is_some()
+    let function = swath_functions::bounds::calls::without_bounds(function);
+    swath_functions::internal_function(function.name()).is_some()
         || BUILTINS
             .scalar_functions
             .get(function.name())
@@ -53,7 +51,7 @@ pub(super) fn internal_functions_in_keys(partitioning: &Partitioning) -> Vec<Str
     let (mut pending, mut names) = (Vec::from_iter(keys), Vec::new());
     while let Some(expr) = pending.pop() {
         if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>()
-            && functions::internal_function(call.name()).is_some()
+            && swath_functions::internal_function(call.name()).is_some()
         {
             names.push(call.name().to_string());
         }
@@ -66,7 +64,7 @@ pub(super) fn internal_functions_in_keys(partitioning: &Partitioning) -> Vec<Str
 pub(super) fn with_internal_functions(context: &TaskContext, names: Vec<String>) -> TaskContext {
     let mut scalars = context.scalar_functions().clone();
     for name in names {
-        if let Some(function) = functions::internal_function(&name) {
+        if let Some(function) = swath_functions::internal_function(&name) {
             scalars.insert(name, Arc::new(function));
         }
     }

@@ -13,10 +13,9 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::{StatisticsArgs, StatisticsContext};
-
-use crate::common::traverse::Traverse;
-use crate::exec::phase;
-use crate::functions::registry::{Property, has_property};
+use swath_common::traverse::Traverse;
+use swath_exec::phase;
+use swath_functions::registry::{Property, has_property};
 
 type Plan = Arc<dyn ExecutionPlan>;
 

@@ -7,16 +7,16 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use crate::sql::ast::visit::visit_expressions_mut;
-use crate::sql::ast::{Expr, build};
-use crate::sql::binder::references::parameter_key;
-use crate::sql::macros::{is_computed, variable_key};
-use crate::sql::parser::location_parameters::key_of;
-use crate::sql::parser::{parse, with_stack};
-use crate::sql::statement::Statement;
-use crate::sql::statement::delegated::DelegatedKind;
-use crate::sql::statement::prepare::PreparedAction;
-use crate::sql::statement::table_names::as_location;
+use swath_sql::ast::visit::visit_expressions_mut;
+use swath_sql::ast::{Expr, build};
+use swath_sql::binder::references::parameter_key;
+use swath_sql::macros::{is_computed, variable_key};
+use swath_sql::parser::location_parameters::key_of;
+use swath_sql::parser::{parse, with_stack};
+use swath_sql::statement::Statement;
+use swath_sql::statement::delegated::DelegatedKind;
+use swath_sql::statement::prepare::PreparedAction;
+use swath_sql::statement::table_names::as_location;
 
 /// Whether running a script again cannot repeat a write that has committed.
 pub(super) fn is_idempotent(sql: &str, has_catalog: bool) -> bool {

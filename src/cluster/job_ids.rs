@@ -10,9 +10,8 @@ use ballista_core::serde::scheduler::Action;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, plan_err};
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::traverse::Traverse;
 use tonic::Status;
-
-use crate::common::traverse::Traverse;
 
 /// Rejects a task that would write or read shuffle files outside the executor's work directory.
 pub(super) fn check_task(job_id: &JobId, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
@@ -46,9 +45,10 @@ fn check_job_id(job_id: &JobId) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use ballista_core::serde::protobuf::{self, FetchPartition, action::ActionType};
     use prost::Message;
+
+    use super::*;
 
     #[test]
     fn paths_are_rejected_as_job_ids() {

@@ -7,7 +7,9 @@
 //! ```
 //!
 //! Everything up to the physical plan happens in the client session, as it does locally: listing,
-//! schema and type inference, pruning and error positions. Only this module names Ballista.
+//! schema and type inference, pruning and error positions. Only this crate names Ballista.
+
+#![forbid(unsafe_code)]
 
 mod address;
 mod broadcast;
@@ -47,20 +49,19 @@ use datafusion::optimizer::OptimizerRule;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
-
-use crate::exec::spill::LowMemoryMode;
+pub use flight_actions::Member;
+use swath_exec::spill::LowMemoryMode;
+pub use tls::Key;
 
 pub use self::address::Running;
-pub(crate) use self::broadcast::physical_rules;
-pub(crate) use self::client::Cluster;
+pub use self::broadcast::physical_rules;
+pub use self::client::Cluster;
 pub use self::executor_process::{ExecutorOptions, run_executor};
-pub(crate) use self::explain::stages;
-pub(crate) use self::job_queue::{JobRecord, JobState, Submission};
-pub(crate) use self::operator::submit;
-pub(crate) use self::scheduler::serve_scheduler;
+pub use self::explain::stages;
+pub use self::job_queue::{JobRecord, JobState, Submission};
+pub use self::operator::submit;
+pub use self::scheduler::serve_scheduler;
 pub use self::scheduler::{SchedulerOptions, run_scheduler};
-pub use flight_actions::Member;
-pub use tls::Key;
 
 /// The default port of a scheduler.
 pub const PORT_DEFAULT: u16 = 50050;

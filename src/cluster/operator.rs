@@ -14,14 +14,13 @@ use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::TryStreamExt;
+use swath_common::notes::{NoteKind, Notes};
+use swath_exec::ordered_coalesce::preserve_partition_order;
+use swath_exec::progress::RemoteProgress;
 
 use super::client::Cluster;
 use super::distribute::{self, Placement};
 use super::verify;
-use crate::common::notes::{NoteKind, Notes};
-use crate::exec::ordered_coalesce::preserve_partition_order;
-use crate::exec::progress::RemoteProgress;
-use crate::optimizer;
 
 /// Runs a plan on a cluster. Its single partition has all rows, in the order of the plan's
 /// partitions.
@@ -41,16 +40,16 @@ pub(crate) struct ClusterExec {
 ///
 /// # Errors
 /// When the scheduler is unreachable, or the executors do not see the same files as the client.
-pub(crate) async fn submit(
+pub async fn submit(
     plan: Arc<dyn ExecutionPlan>,
     options: &ConfigOptions,
     cluster: &Cluster,
     notes: &Notes,
     progress: &RemoteProgress,
-) -> crate::Result<Arc<dyn ExecutionPlan>> {
+) -> swath_common::error::Result<Arc<dyn ExecutionPlan>> {
     match distribute::distribute(&plan, options)? {
         Placement::Local(reason) => {
-            let plan = optimizer::apply_executor_rules(plan)?;
+            let plan = swath_optimizer::apply_executor_rules(plan)?;
             let Some(reason) = reason else {
                 // The plan reads no files, so it is small, and its rows can keep their order.
                 return Ok(preserve_partition_order(plan)?);

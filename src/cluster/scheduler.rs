@@ -23,6 +23,11 @@ use datafusion::physical_plan::metrics::{MetricValue, MetricsSet};
 use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
 use futures::FutureExt;
 use futures::StreamExt;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::Record;
+use swath_exec::explain::stages::summarize_metrics;
+use swath_exec::stage_graph::Measured;
+use swath_storage::sandbox::Sandbox;
 use tonic::Status;
 use tonic::service::RoutesBuilder;
 
@@ -36,11 +41,6 @@ use super::flight_actions::{
 use super::job_queue::{JobEnvironment, JobQueue};
 use super::tls::Key;
 use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions, shuffle_audit};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::Record;
-use crate::exec::stage_graph::Measured;
-use crate::explain::stages::summarize_metrics;
-use crate::storage::sandbox::Sandbox;
 
 /// An executor without a heartbeat for this long is considered dead.
 const EXECUTOR_TIMEOUT_SECONDS: u64 = 12;
@@ -83,7 +83,7 @@ pub async fn run_scheduler(
 }
 
 /// Like [`run_scheduler`], for a caller that knows whether jobs inherit `SWATH_CATALOG`.
-pub(crate) async fn serve_scheduler(
+pub async fn serve_scheduler(
     options: SchedulerOptions,
     has_catalog: bool,
     started: impl FnOnce(Running),

@@ -20,10 +20,10 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs,
 };
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::traverse::Traverse;
 use tokio::sync::watch;
 
 use super::compact::{compact_strings, detach_buffers};
-use crate::common::traverse::Traverse;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

@@ -10,10 +10,10 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
+use swath_common::error::{Error, Result};
+use swath_common::traverse::Traverse;
 
 use super::distribute;
-use crate::common::error::{Error, Result};
-use crate::common::traverse::Traverse;
 
 type Plan = Arc<dyn ExecutionPlan>;
 /// The stages of one job, each after its inputs.

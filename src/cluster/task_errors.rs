@@ -4,8 +4,7 @@
 use ballista_core::error::BallistaError;
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
-
-use crate::common::error::Error;
+use swath_common::error::Error;
 
 /// Encodes an error as a string, in which form Ballista carries it to the client.
 pub(super) fn encode_error(error: DataFusionError) -> DataFusionError {

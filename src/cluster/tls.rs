@@ -12,6 +12,9 @@ use std::time::Duration;
 
 use ballista_core::extension::EndpointOverrideFn;
 use ballista_core::utils::{GrpcClientConfig, create_grpc_client_endpoint};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::files::{create_private_file, sync_file};
+use swath_common::platform::paths::canonicalize;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -19,10 +22,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::files::{create_private_file, sync_file};
-use crate::common::platform::paths::canonicalize;
 
 /// The server name in the certificate, which is the same for all hosts.
 const SERVER_NAME: &str = "swath";

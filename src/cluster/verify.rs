@@ -10,16 +10,15 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::TryStreamExt;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::traverse::Traverse;
+use swath_common::values::display::Values;
+use swath_exec::progress::RemoteProgress;
+use swath_formats::file_source::RowSource;
 
 use super::client::Cluster;
 use super::distribute::{self, Placement};
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::traverse::Traverse;
-use crate::exec::progress::RemoteProgress;
-use crate::formats::file_source::RowSource;
-use crate::optimizer;
-use crate::values::display::Values;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -47,7 +46,7 @@ pub(super) async fn verify(
         .await?;
     // The local run must compute the scalar subqueries again.
     distribute::subqueries(&sample).iter().for_each(|subqueries| subqueries.results.clear());
-    let local = optimizer::apply_executor_rules(sample)?;
+    let local = swath_optimizer::apply_executor_rules(sample)?;
     let local_rows: Vec<RecordBatch> =
         execute_stream(local, Arc::clone(context))?.try_collect().await?;
     let (mut remote_rows, mut local_rows) = (format_rows(&remote_rows)?, format_rows(&local_rows)?);

@@ -3,7 +3,7 @@
 //!
 //! Days count from 1970-01-01. Callers must keep to the years 1 to 100,000, in which nothing wraps.
 
-pub(crate) const SECONDS_PER_DAY: i64 = 86_400;
+pub const SECONDS_PER_DAY: i64 = 86_400;
 /// The days from 0000-03-01 to 1970-01-01. A year that starts in March has its leap day last.
 const EPOCH: i32 = 719_468;
 const DAYS_PER_400_YEARS: u32 = 146_097;
@@ -11,7 +11,7 @@ const DAYS_PER_4_YEARS: u32 = 1_461;
 
 /// The year, the month and the day of the month.
 #[inline(always)]
-pub(crate) fn civil_from_days(days: i32) -> (u32, u32, u32) {
+pub fn civil_from_days(days: i32) -> (u32, u32, u32) {
     let quarter_days = ((days.wrapping_add(EPOCH) as u32) << 2) | 3;
     let century = quarter_days / DAYS_PER_400_YEARS;
     let of_century = (quarter_days % DAYS_PER_400_YEARS) | 3;
@@ -23,7 +23,7 @@ pub(crate) fn civil_from_days(days: i32) -> (u32, u32, u32) {
 
 /// The inverse of [`civil_from_days`].
 #[inline(always)]
-pub(crate) fn days_from_civil(year: u32, month: u32, day: u32) -> i32 {
+pub fn days_from_civil(year: u32, month: u32, day: u32) -> i32 {
     let (year, month) = if month < 3 { (year.wrapping_sub(1), month + 12) } else { (year, month) };
     let of_years =
         (year.wrapping_mul(DAYS_PER_4_YEARS) / 4).wrapping_sub(year / 100).wrapping_add(year / 400);
@@ -33,7 +33,7 @@ pub(crate) fn days_from_civil(year: u32, month: u32, day: u32) -> i32 {
 
 /// The day of the week, from 0 for Monday.
 #[inline(always)]
-pub(crate) fn weekday(days: i32) -> u32 {
+pub fn weekday(days: i32) -> u32 {
     days.wrapping_add(EPOCH + 2) as u32 % 7
 }
 
@@ -45,7 +45,7 @@ fn days_in_month(year: u32, month: u32) -> u32 {
 
 /// The same day of another month, or the last day of that month if it is too short.
 #[inline(always)]
-pub(crate) fn add_months(days: i32, months: i32) -> i32 {
+pub fn add_months(days: i32, months: i32) -> i32 {
     let (year, month, day) = civil_from_days(days);
     let total = (year * 12 + month - 1).wrapping_add_signed(months);
     let (year, month) = (total / 12, total % 12 + 1);
@@ -54,9 +54,7 @@ pub(crate) fn add_months(days: i32, months: i32) -> i32 {
 
 /// Seconds since 1970, or `None` unless the fields are a valid time in the years 1 to 9999.
 #[inline(always)]
-pub(crate) fn seconds_from_fields(
-    [year, month, day, hour, minute, second]: [u32; 6],
-) -> Option<i64> {
+pub fn seconds_from_fields([year, month, day, hour, minute, second]: [u32; 6]) -> Option<i64> {
     let is_date = (1..=9999).contains(&year)
         && (1..=12).contains(&month)
         && (1..=days_in_month(year, month)).contains(&day);

@@ -17,12 +17,12 @@ struct Hosted {
 static HOSTED: OnceLock<Hosted> = OnceLock::new();
 
 /// Replaces the command line of the process. Only the first call has an effect.
-pub(crate) fn set_hosted(program: Vec<OsString>, arguments: Vec<OsString>) {
+pub fn set_hosted(program: Vec<OsString>, arguments: Vec<OsString>) {
     let _ = HOSTED.set(Hosted { program, arguments });
 }
 
 /// The name of the command, followed by its arguments.
-pub(crate) fn words() -> Vec<OsString> {
+pub fn words() -> Vec<OsString> {
     match HOSTED.get() {
         Some(hosted) => {
             [OsString::from("swath")].into_iter().chain(hosted.arguments.clone()).collect()
@@ -32,7 +32,7 @@ pub(crate) fn words() -> Vec<OsString> {
 }
 
 /// A command that starts swath in a new process.
-pub(crate) fn new_process() -> io::Result<Command> {
+pub fn new_process() -> io::Result<Command> {
     let Some((program, arguments)) = HOSTED.get().and_then(|hosted| hosted.program.split_first())
     else {
         return std::env::current_exe().map(Command::new);

@@ -13,10 +13,10 @@ use super::notes::Notes;
 
 /// The commit point of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct CommitPoint {
+pub struct CommitPoint {
     state: watch::Sender<State>,
     fatal_notes: Option<Notes>,
-    pub(crate) lock_timeout: Option<Duration>,
+    pub lock_timeout: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -29,19 +29,19 @@ enum State {
 
 impl CommitPoint {
     /// Makes [`Self::pass`] fail on this handle and its clones if `notes` contains a warning.
-    pub(crate) fn fail_on_warnings(&mut self, notes: &Notes) {
+    pub fn fail_on_warnings(&mut self, notes: &Notes) {
         notes.set_fatal(true);
         self.fatal_notes = Some(notes.clone());
     }
 
     /// Fails if the statement is canceled.
-    pub(crate) fn check(&self) -> Result<()> {
+    pub fn check(&self) -> Result<()> {
         if *self.state.borrow() == State::Closed { Err(interrupted()) } else { Ok(()) }
     }
 
     /// Fails if the statement is canceled, or if a lock wait that began at `started` has timed out.
     /// Neither applies once the commit point is passed.
-    pub(crate) fn check_lock_wait(&self, started: Instant) -> Result<()> {
+    pub fn check_lock_wait(&self, started: Instant) -> Result<()> {
         match self.lock_timeout {
             Some(timeout) if started.elapsed() >= timeout && !self.is_passed() => {
                 let message = format!("another writer held a lock for more than {timeout:?}");
@@ -54,7 +54,7 @@ impl CommitPoint {
     }
 
     /// Fails if the statement is canceled. Otherwise, it can no longer be canceled.
-    pub(crate) fn pass(&self) -> Result<()> {
+    pub fn pass(&self) -> Result<()> {
         if let Some(notes) = &self.fatal_notes {
             notes.check_fatal()?;
             notes.set_fatal(false);
@@ -64,17 +64,17 @@ impl CommitPoint {
     }
 
     /// Whether the statement is committing or has committed.
-    pub(crate) fn is_passed(&self) -> bool {
+    pub fn is_passed(&self) -> bool {
         *self.state.borrow() == State::Passed
     }
 
     /// Allows cancellation again, after the publishing step has failed without any effect.
-    pub(crate) fn reopen(&self) {
+    pub fn reopen(&self) {
         self.transition(State::Passed, State::Open);
     }
 
     /// Cancels the statement. If the commit point is passed, waits until it is reopened.
-    pub(crate) async fn close(&self) {
+    pub async fn close(&self) {
         let mut changes = self.state.subscribe();
         while self.check().is_ok() {
             self.transition(State::Open, State::Closed);
@@ -95,12 +95,12 @@ impl CommitPoint {
 }
 
 /// The error of a canceled statement.
-pub(crate) fn interrupted() -> Error {
+pub fn interrupted() -> Error {
     Error::new(ErrorKind::Interrupted, "interrupted")
 }
 
 /// The error of a statement whose transaction another thread has ended.
-pub(crate) fn transaction_ended() -> Error {
+pub fn transaction_ended() -> Error {
     Error::sql("the transaction ended while this statement ran")
         .with_code(ErrorCode::NoActiveTransaction)
         .hint("the statement changed nothing; run it again")
@@ -108,8 +108,9 @@ pub(crate) fn transaction_ended() -> Error {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use futures::FutureExt;
+
+    use super::*;
 
     #[test]
     fn a_commit_point_is_passed_or_closed_but_never_both() {

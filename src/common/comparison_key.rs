@@ -25,12 +25,12 @@ use datafusion::common::Result;
 use super::nested_types::{contains_type, map_scalar_types, trim_elements};
 
 /// The options with which Arrow orders equality keys as SQL orders their values.
-pub(crate) const ASCENDING: SortOptions = SortOptions { descending: false, nulls_first: false };
+pub const ASCENDING: SortOptions = SortOptions { descending: false, nulls_first: false };
 
 const LENGTH_TYPE: DataType = DataType::Decimal128(38, 0);
 
 /// Whether equal values of a type can have different bits.
-pub(crate) fn needs_equality_key(data_type: &DataType) -> bool {
+pub fn needs_equality_key(data_type: &DataType) -> bool {
     contains_type(data_type, |scalar| {
         matches!(scalar, DataType::Float32 | DataType::Float64 | DataType::Interval(_))
     })
@@ -38,18 +38,19 @@ pub(crate) fn needs_equality_key(data_type: &DataType) -> bool {
 
 /// Whether a type contains intervals. The equality key of any other value has the type of the value
 /// and equals it, so it can take its place in a result.
-pub(crate) fn has_intervals(data_type: &DataType) -> bool {
+pub fn has_intervals(data_type: &DataType) -> bool {
     contains_type(data_type, |scalar| matches!(scalar, DataType::Interval(_)))
 }
 
 /// The nanoseconds of an interval.
-pub(crate) fn interval_length(interval: IntervalMonthDayNano) -> i128 {
+#[inline]
+pub fn interval_length(interval: IntervalMonthDayNano) -> i128 {
     const NANOS_PER_DAY: i128 = 86_400_000_000_000;
     let days = i128::from(interval.months) * 30 + i128::from(interval.days);
     days * NANOS_PER_DAY + i128::from(interval.nanoseconds)
 }
 
-pub(crate) fn equality_key_type(data_type: &DataType) -> DataType {
+pub fn equality_key_type(data_type: &DataType) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Interval(_) => LENGTH_TYPE,
         other => other.clone(),
@@ -58,7 +59,7 @@ pub(crate) fn equality_key_type(data_type: &DataType) -> DataType {
 
 /// Keys that have the same bits exactly if the values are equal. They have the shape of the values,
 /// with one zero, one NaN, and lengths instead of intervals.
-pub(crate) fn equality_key(values: &ArrayRef) -> Result<ArrayRef> {
+pub fn equality_key(values: &ArrayRef) -> Result<ArrayRef> {
     if !needs_equality_key(values.data_type()) {
         return Ok(Arc::clone(values));
     }
@@ -111,13 +112,13 @@ fn list_key<O: OffsetSizeTrait>(
     Ok(Arc::new(GenericListArray::try_new(element, offsets, elements, nulls)?))
 }
 
-pub(crate) fn sort_key_type(data_type: &DataType) -> DataType {
+pub fn sort_key_type(data_type: &DataType) -> DataType {
     if data_type.is_nested() { DataType::Binary } else { equality_key_type(data_type) }
 }
 
 /// Equality keys that are also ordered as the values are, under any sort options. That of a nested
 /// value is a byte string.
-pub(crate) fn sort_key(values: &ArrayRef) -> Result<ArrayRef> {
+pub fn sort_key(values: &ArrayRef) -> Result<ArrayRef> {
     match values.data_type().is_nested() {
         true => rows_as_binary(key_rows(values)?, values),
         false => equality_key(values),
@@ -126,20 +127,20 @@ pub(crate) fn sort_key(values: &ArrayRef) -> Result<ArrayRef> {
 
 /// The keys as bytes in ascending order, with NULL last. Those of different arrays of one type can
 /// be compared by their bytes.
-pub(crate) fn key_rows(values: &ArrayRef) -> Result<Rows> {
+pub fn key_rows(values: &ArrayRef) -> Result<Rows> {
     let keys = equality_key(values)?;
     let field = SortField::new_with_options(keys.data_type().clone(), ASCENDING);
     Ok(RowConverter::new(vec![field])?.convert_columns(&[keys])?)
 }
 
 /// The bytes of each row, or NULL where `values` is NULL.
-pub(crate) fn rows_as_binary(rows: Rows, values: &ArrayRef) -> Result<ArrayRef> {
+pub fn rows_as_binary(rows: Rows, values: &ArrayRef) -> Result<ArrayRef> {
     let (offsets, bytes, _) = rows.try_into_binary()?.into_parts();
     Ok(Arc::new(BinaryArray::try_new(offsets, bytes, values.logical_nulls())?))
 }
 
 /// Compares two rows of an array in ascending order, with NULL last.
-pub(crate) fn comparator(values: &ArrayRef) -> Result<DynComparator> {
+pub fn comparator(values: &ArrayRef) -> Result<DynComparator> {
     let keys = equality_key(values)?;
     Ok(make_comparator(&keys, &keys, ASCENDING)?)
 }

@@ -4,12 +4,12 @@
 use wide::u8x16;
 
 /// The number of bytes that one `u64` bitmask covers.
-pub(crate) const BLOCK_LEN: usize = 64;
+pub const BLOCK_LEN: usize = 64;
 
 /// Runs `work` compiled for AVX2 and the bit manipulation instructions, if the processor has them.
 /// This applies only to code that is inlined into the closure.
 #[inline(always)]
-pub(crate) fn with_best_instructions<T>(work: impl FnOnce() -> T) -> T {
+pub fn with_best_instructions<T>(work: impl FnOnce() -> T) -> T {
     #[cfg(target_arch = "x86_64")]
     if has_avx2() {
         #[target_feature(enable = "avx2,bmi1,bmi2,popcnt")]
@@ -25,7 +25,7 @@ pub(crate) fn with_best_instructions<T>(work: impl FnOnce() -> T) -> T {
 
 /// Starts to load an item into the processor's cache. An index out of bounds is harmless.
 #[inline(always)]
-pub(crate) fn prefetch<T: Copy>(items: &[T], index: usize) {
+pub fn prefetch<T: Copy>(items: &[T], index: usize) {
     #[cfg(target_arch = "x86_64")]
     #[expect(unsafe_code, reason = "an intrinsic")]
     // SAFETY: every x86-64 processor has this instruction, and it accepts any address.
@@ -49,16 +49,16 @@ pub(crate) fn prefetch<T: Copy>(items: &[T], index: usize) {
 
 /// [`MASK_BITS`] equal bits for each of 16 bytes, those of the first byte lowest.
 #[cfg(not(target_arch = "aarch64"))]
-pub(crate) type ByteMask = u32;
+pub type ByteMask = u32;
 #[cfg(target_arch = "aarch64")]
-pub(crate) type ByteMask = u64;
+pub type ByteMask = u64;
 
 /// NEON needs a sum across the vector for one bit per byte, but only a narrowing shift for four.
-pub(crate) const MASK_BITS: u32 = if cfg!(target_arch = "aarch64") { 4 } else { 1 };
+pub const MASK_BITS: u32 = if cfg!(target_arch = "aarch64") { 4 } else { 1 };
 
 /// Marks the bytes whose highest bit is set.
 #[inline(always)]
-pub(crate) fn byte_mask(bytes: u8x16) -> ByteMask {
+pub fn byte_mask(bytes: u8x16) -> ByteMask {
     #[cfg(target_arch = "aarch64")]
     #[expect(unsafe_code, reason = "intrinsics")]
     // SAFETY: every AArch64 processor has NEON.
@@ -77,7 +77,7 @@ pub(crate) fn byte_mask(bytes: u8x16) -> ByteMask {
 /// One bit for each byte of the block that equals those of `wanted`.
 #[cfg(not(target_arch = "aarch64"))]
 #[inline(always)]
-pub(crate) fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
+pub fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
     block.as_chunks::<16>().0.iter().rev().fold(0, |bits, part| {
         (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
     })
@@ -87,7 +87,7 @@ pub(crate) fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
 /// Here each byte keeps only its own bit, and pairwise additions merge the whole block.
 #[cfg(target_arch = "aarch64")]
 #[inline(always)]
-pub(crate) fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
+pub fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
     use std::arch::aarch64::{uint8x16_t, vgetq_lane_u64, vpaddq_u8, vreinterpretq_u64_u8};
 
     let own_bits = u8x16::new([1, 2, 4, 8, 16, 32, 64, 128, 1, 2, 4, 8, 16, 32, 64, 128]);
@@ -103,7 +103,7 @@ pub(crate) fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
 
 /// [`equal_bytes`] for each of several bytes, with AVX2 if the processor has it.
 #[inline(always)]
-pub(crate) fn find_bytes<const N: usize>(block: &[u8; BLOCK_LEN], wanted: [u8; N]) -> [u64; N] {
+pub fn find_bytes<const N: usize>(block: &[u8; BLOCK_LEN], wanted: [u8; N]) -> [u64; N] {
     #[cfg(target_arch = "x86_64")]
     if std::arch::is_x86_feature_detected!("avx2") {
         #[expect(unsafe_code, reason = "the compiler does not know the processor")]
@@ -132,7 +132,7 @@ fn find_bytes_with_avx2<const N: usize>(block: &[u8; BLOCK_LEN], wanted: [u8; N]
 
 /// Bit `i` becomes the XOR of bits 0 to `i`, inclusive.
 #[inline(always)]
-pub(crate) fn prefix_xor_by_steps(mut bits: u64) -> u64 {
+pub fn prefix_xor_by_steps(mut bits: u64) -> u64 {
     for shift in [1, 2, 4, 8, 16, 32] {
         bits ^= bits << shift;
     }
@@ -142,7 +142,7 @@ pub(crate) fn prefix_xor_by_steps(mut bits: u64) -> u64 {
 /// Whether the processor has AVX2 and the instructions that were introduced with it.
 #[cfg(target_arch = "x86_64")]
 #[inline]
-pub(crate) fn has_avx2() -> bool {
+pub fn has_avx2() -> bool {
     use std::arch::is_x86_feature_detected as has;
     has!("avx2") && has!("bmi1") && has!("bmi2") && has!("popcnt")
 }

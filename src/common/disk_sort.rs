@@ -5,7 +5,7 @@ use datafusion::arrow::array::RecordBatch;
 use super::commit_point::CommitPoint;
 use super::error::Result;
 
-pub(crate) trait DiskSortFactory: std::fmt::Debug + Send + Sync {
+pub trait DiskSortFactory: std::fmt::Debug + Send + Sync {
     /// A sort by the columns `keys`, ascending with NULLs first, whose merge uses about
     /// `memory_bytes`. It stops when the statement of `commit_point` is canceled.
     fn create(
@@ -17,7 +17,7 @@ pub(crate) trait DiskSortFactory: std::fmt::Debug + Send + Sync {
 }
 
 /// A stable sort that holds no rows in memory between calls, which block.
-pub(crate) trait DiskSort: Send {
+pub trait DiskSort: Send {
     /// Whether rows were added, or even rows that fit in memory must be spilled.
     fn is_active(&self) -> bool;
 

@@ -10,9 +10,10 @@ use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::future::BoxFuture;
 
-pub(crate) type ScanFuture<'a> = BoxFuture<'a, Result<Arc<dyn ExecutionPlan>>>;
+pub type ScanFuture<'a> = BoxFuture<'a, Result<Arc<dyn ExecutionPlan>>>;
 
 /// Implements `scan` by the table's own `async fn plan_scan`, which has the same parameters.
+#[macro_export]
 macro_rules! forward_scan {
     ($table:ty) => {
         fn scan<'a: 'future, 'b: 'future, 'c: 'future, 'd: 'future, 'future>(
@@ -21,7 +22,7 @@ macro_rules! forward_scan {
             projection: Option<&'c Vec<usize>>,
             filters: &'d [datafusion::prelude::Expr],
             limit: Option<usize>,
-        ) -> $crate::common::forward_scan::ScanFuture<'future>
+        ) -> $crate::forward_scan::ScanFuture<'future>
         where
             Self: 'future,
         {
@@ -31,12 +32,10 @@ macro_rules! forward_scan {
                 projection: Option<&'a Vec<usize>>,
                 filters: &'a [datafusion::prelude::Expr],
                 limit: Option<usize>,
-            ) -> $crate::common::forward_scan::ScanFuture<'a> {
+            ) -> $crate::forward_scan::ScanFuture<'a> {
                 Box::pin(table.plan_scan(state, projection, filters, limit))
             }
             boxed(self, state, projection, filters, limit)
         }
     };
 }
-
-pub(crate) use forward_scan;

@@ -8,12 +8,12 @@ use std::hint::{black_box, select_unpredictable};
 
 use datafusion::common::{Result, exec_err};
 
-use crate::common::cpu::prefetch;
+use crate::cpu::prefetch;
 
 /// The entry number of a key that is absent from a table that no longer grows.
-pub(crate) const UNKNOWN: u32 = u32::MAX;
+pub const UNKNOWN: u32 = u32::MAX;
 /// The number of rows that are looked up at once.
-pub(crate) const STRIDE: usize = 256;
+pub const STRIDE: usize = 256;
 const COUNT_MIN: usize = 1024;
 /// Larger tables do not fit in the processor's cache.
 const SLOTS_IN_CACHE_MAX: usize = 1 << 15;
@@ -25,19 +25,19 @@ const SLOTS_PER_ENTRY_IN_CACHE: usize = 4;
 const COUNT_MAX: usize = 1 << 32;
 const UPPER: u64 = !(u32::MAX as u64);
 /// Odd numbers without a pattern: digits of pi, and of the golden ratio.
-pub(crate) const HASH_START: u64 = 0x243f_6a88_85a3_08d3;
-pub(crate) const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+pub const HASH_START: u64 = 0x243f_6a88_85a3_08d3;
+pub const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Mixes a value into a hash with a folded multiplication, as wyhash does.
 #[inline]
-pub(crate) fn mix(hash: u64, value: u64) -> u64 {
+pub fn mix(hash: u64, value: u64) -> u64 {
     let product = u128::from(hash ^ value) * u128::from(HASH_FACTOR);
     (product as u64) ^ ((product >> u64::BITS) as u64)
 }
 
 /// A hash table with open addressing. The load factor is at most 1/2, or 1/4 while it is small.
 #[derive(Debug, Default)]
-pub(crate) struct HashIndex {
+pub struct HashIndex {
     /// The upper half of a hash, followed by the entry number plus one. Zero marks an empty
     /// slot.
     slots: Vec<u64>,
@@ -49,7 +49,7 @@ pub(crate) type Candidates = [u32; STRIDE];
 
 /// The positions at which `selected` is true, of at most [`STRIDE`], found without branches.
 #[inline(always)]
-pub(crate) fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; STRIDE]) -> &[u8] {
+pub fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; STRIDE]) -> &[u8] {
     let mut count = 0_usize;
     for (position, is_selected) in selected.enumerate() {
         buffer[count % STRIDE] = position as u8;
@@ -60,25 +60,25 @@ pub(crate) fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; 
 
 impl HashIndex {
     /// The allocated bytes.
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         self.slots.capacity() * size_of::<u64>()
     }
 
     /// Whether the table exceeds the cache, so that batched lookups pay off.
     #[inline]
-    pub(crate) fn exceeds_cache(&self) -> bool {
+    pub fn exceeds_cache(&self) -> bool {
         self.slots.len() > SLOTS_IN_CACHE_MAX
     }
 
     /// Makes sure that there is a slot.
-    pub(crate) fn prepare(&mut self) {
+    pub fn prepare(&mut self) {
         if self.slots.is_empty() {
             self.slots = vec![0; COUNT_MIN];
         }
     }
 
     /// Reserves room for this many entries.
-    pub(crate) fn reserve(&mut self, count: usize) {
+    pub fn reserve(&mut self, count: usize) {
         let len = (count * SLOTS_PER_ENTRY).next_power_of_two();
         let len = if len <= SLOTS_IN_CACHE_MAX {
             (count * SLOTS_PER_ENTRY_IN_CACHE).next_power_of_two()
@@ -97,13 +97,13 @@ impl HashIndex {
     }
 
     #[inline(always)]
-    pub(crate) fn prefetch(&self, hash: u64) {
+    pub fn prefetch(&self, hash: u64) {
         prefetch(&self.slots, hash.wrapping_shr(self.shift()) as usize);
     }
 
     /// A candidate entry for each of at most [`STRIDE`] hashes.
     #[inline]
-    pub(crate) fn candidates(&self, hashes: &[u64], candidates: &mut Candidates) {
+    pub fn candidates(&self, hashes: &[u64], candidates: &mut Candidates) {
         let (shift, mask) = (self.shift(), self.slots.len() - 1);
         let slots = self.slots.as_slice();
         for (candidate, hash) in candidates.iter_mut().zip(hashes) {
@@ -118,13 +118,13 @@ impl HashIndex {
 
     /// The matching entry with this hash.
     #[inline]
-    pub(crate) fn find(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Option<u32> {
+    pub fn find(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Option<u32> {
         self.probe(hash, is_match).ok()
     }
 
     /// The matching entry with this hash, or else the slot for [`HashIndex::add_at`].
     #[inline(always)]
-    pub(crate) fn probe(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Result<u32, usize> {
+    pub fn probe(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Result<u32, usize> {
         let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
         loop {
             let slot = self.slots[at];
@@ -144,13 +144,13 @@ impl HashIndex {
     /// # Errors
     /// If there are too many.
     #[inline]
-    pub(crate) fn add(&mut self, hash: u64, number: usize) -> Result<()> {
+    pub fn add(&mut self, hash: u64, number: usize) -> Result<()> {
         self.add_at(self.free_slot(hash), hash, number)
     }
 
     /// Adds an entry in the slot that a probe for its hash has just ended at.
     #[inline(always)]
-    pub(crate) fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
+    pub fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
         self.slots[at] = (hash & UPPER) | u64::from((number as u32).wrapping_add(1));
         self.entry_count = self.entry_count.wrapping_add(1);
         let slots_per_entry =

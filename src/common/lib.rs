@@ -1,38 +1,40 @@
-//! Types that every layer uses: errors, notes, units, SQL type names and the commit point.
+//! What every layer uses: errors, notes, units, SQL type names, the parsing and display of single
+//! [`values`], comparison keys, the commit point, and the calls of the operating system.
 
-pub(crate) mod calendar;
-pub(crate) mod command_line;
-pub(crate) mod commit_point;
-pub(crate) mod comparison_key;
-pub(crate) mod cpu;
-pub(crate) mod disk_sort;
-pub(crate) mod error;
-pub(crate) mod forward_scan;
-#[cfg(test)]
-pub(crate) mod generated_docs;
-pub(crate) mod hash_index;
-pub(crate) mod logical_type;
-#[cfg(test)]
-pub(crate) mod mutations;
-pub(crate) mod nested_types;
-pub(crate) mod nested_values;
-pub(crate) mod normalized_key;
-pub(crate) mod notes;
-pub(crate) mod overlay;
-pub(crate) mod parallel;
-pub(crate) mod platform;
-pub(crate) mod replaced;
-pub(crate) mod row_edits;
-pub(crate) mod scan_budget;
-pub(crate) mod secrets;
-pub(crate) mod sql_type;
-pub(crate) mod string_store;
-pub(crate) mod string_view;
-pub(crate) mod table_words;
-pub(crate) mod terminal;
-pub(crate) mod time_zone;
-pub(crate) mod traverse;
-pub(crate) mod units;
-pub(crate) mod window;
-pub(crate) mod zone;
-pub(crate) mod zone_offsets;
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
+pub mod calendar;
+pub mod command_line;
+pub mod commit_point;
+pub mod comparison_key;
+pub mod cpu;
+pub mod disk_sort;
+#[warn(missing_docs, reason = "`swath` re-exports from it")]
+pub mod error;
+pub mod forward_scan;
+pub mod hash_index;
+pub mod logical_type;
+pub mod nested_types;
+pub mod nested_values;
+pub mod normalized_key;
+#[warn(missing_docs, reason = "`swath` re-exports from it")]
+pub mod notes;
+pub mod overlay;
+pub mod parallel;
+pub mod platform;
+pub mod replaced;
+pub mod row_edits;
+pub mod scan_budget;
+pub mod secrets;
+pub mod sql_type;
+pub mod string_store;
+pub mod string_view;
+pub mod table_words;
+pub mod terminal;
+pub mod time_zone;
+pub mod traverse;
+pub mod units;
+pub mod values;
+pub mod window;
+pub mod zone;
+pub mod zone_offsets;

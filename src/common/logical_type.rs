@@ -10,7 +10,7 @@ use super::sql_type::sql_type_name;
 use super::units::quote_literal;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum LogicalType {
+pub enum LogicalType {
     Json,
     Uuid,
     /// The labels, in their order.
@@ -22,15 +22,15 @@ pub(crate) enum LogicalType {
     Map(Box<LogicalType>),
 }
 
-pub(crate) const KEY: &str = "key";
-pub(crate) const VALUE: &str = "value";
+pub const KEY: &str = "key";
+pub const VALUE: &str = "value";
 
 /// The logical types of the columns of a table. Trailing columns that have none may be missing.
-pub(crate) type LogicalTypes = Vec<Option<LogicalType>>;
+pub type LogicalTypes = Vec<Option<LogicalType>>;
 
 impl LogicalType {
     /// `None` if no field has a logical type.
-    pub(crate) fn new_struct(
+    pub fn new_struct(
         fields: impl IntoIterator<Item = (impl Into<String>, Option<Self>)>,
     ) -> Option<Self> {
         let mut fields: Vec<(String, Self)> = fields
@@ -41,27 +41,27 @@ impl LogicalType {
         (!fields.is_empty()).then_some(Self::Struct(fields))
     }
 
-    pub(crate) fn new_map(key: Option<Self>, value: Option<Self>) -> Option<Self> {
+    pub fn new_map(key: Option<Self>, value: Option<Self>) -> Option<Self> {
         Self::new_struct([(KEY, key), (VALUE, value)]).map(|entry| Self::Map(Box::new(entry)))
     }
 
-    pub(crate) fn into_list(self) -> Self {
+    pub fn into_list(self) -> Self {
         Self::List(Box::new(self))
     }
 
     /// The type of an item of a list, or of an entry of a map.
-    pub(crate) fn into_item(self) -> Option<Self> {
+    pub fn into_item(self) -> Option<Self> {
         if let Self::List(item) | Self::Map(item) = self { Some(*item) } else { None }
     }
 
-    pub(crate) fn field(&self, name: &str) -> Option<&Self> {
+    pub fn field(&self, name: &str) -> Option<&Self> {
         let Self::Struct(fields) = self else { return None };
         fields.iter().find(|(field, _)| field == name).map(|(_, logical)| logical)
     }
 
     /// The field names that lead to each JSON value, except for the keys of maps, which are
     /// always written as strings.
-    pub(crate) fn json_paths(&self) -> Vec<Vec<&str>> {
+    pub fn json_paths(&self) -> Vec<Vec<&str>> {
         match self {
             Self::Json => vec![Vec::new()],
             Self::Uuid | Self::Enum(_) => Vec::new(),
@@ -82,7 +82,7 @@ impl LogicalType {
         }
     }
 
-    pub(crate) fn from_sql(sql_type: &ast::DataType) -> Option<Self> {
+    pub fn from_sql(sql_type: &ast::DataType) -> Option<Self> {
         use ast::ArrayElemTypeDef::{AngleBracket, SquareBracket};
         use ast::EnumMember::{Name, NamedValue};
         match sql_type {
@@ -109,12 +109,12 @@ impl LogicalType {
     }
 
     /// The SQL name of the type of a column or a field, which may have a logical type.
-    pub(crate) fn column_type_name(logical_type: Option<&Self>, data_type: &DataType) -> String {
+    pub fn column_type_name(logical_type: Option<&Self>, data_type: &DataType) -> String {
         logical_type.map_or_else(|| sql_type_name(data_type), |it| it.sql_name(data_type))
     }
 
     /// The SQL name of this type, for values that have the given Arrow type.
-    pub(crate) fn sql_name(&self, data_type: &DataType) -> String {
+    pub fn sql_name(&self, data_type: &DataType) -> String {
         match (self, data_type) {
             (Self::Json, _) => "JSON".to_string(),
             (Self::Uuid, _) => "UUID".to_string(),
@@ -147,19 +147,19 @@ impl LogicalType {
     }
 
     /// This type without the lists around it.
-    pub(crate) fn innermost(&self) -> &Self {
+    pub fn innermost(&self) -> &Self {
         if let Self::List(item) = self { item.innermost() } else { self }
     }
 
     /// The logical type that all of some values have. Structs keep the fields on which they agree.
-    pub(crate) fn common(mut types: impl Iterator<Item = Option<Self>>) -> Option<Self> {
+    pub fn common(mut types: impl Iterator<Item = Option<Self>>) -> Option<Self> {
         let first = types.next()??;
         types.try_fold(first, |common, other| common.intersect(&other?))
     }
 
     /// [`Self::common`], in which an untyped NULL at any depth agrees with every type. `data_type`
     /// gives the Arrow type that the value at a position has before it is cast to the common type.
-    pub(crate) fn common_ignoring_nulls(
+    pub fn common_ignoring_nulls(
         types: &[Option<Self>],
         data_type: impl Fn(usize) -> Option<DataType>,
     ) -> Option<Self> {
@@ -222,7 +222,7 @@ impl LogicalType {
     }
 
     /// The JSON, UUID and ENUM types within this one, each with the field names that lead to it.
-    pub(crate) fn leaves(&self) -> Vec<(Vec<&str>, &Self)> {
+    pub fn leaves(&self) -> Vec<(Vec<&str>, &Self)> {
         match self {
             Self::List(item) | Self::Map(item) => item.leaves(),
             Self::Struct(fields) => {
@@ -239,11 +239,11 @@ impl LogicalType {
         }
     }
 
-    pub(crate) fn has_enum(&self) -> bool {
+    pub fn has_enum(&self) -> bool {
         self.leaves().iter().any(|(_, leaf)| matches!(leaf, Self::Enum(_)))
     }
 
-    pub(crate) fn has_json(&self) -> bool {
+    pub fn has_json(&self) -> bool {
         self.leaves().iter().any(|(_, leaf)| **leaf == Self::Json)
     }
 }

@@ -7,7 +7,7 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 
 /// The item of a list of any layout.
-pub(crate) fn list_item(data_type: &DataType) -> Option<&FieldRef> {
+pub fn list_item(data_type: &DataType) -> Option<&FieldRef> {
     match data_type {
         DataType::List(item)
         | DataType::LargeList(item)
@@ -19,12 +19,12 @@ pub(crate) fn list_item(data_type: &DataType) -> Option<&FieldRef> {
 }
 
 /// The type of the elements, if this is a list type.
-pub(crate) fn element_of(data_type: &DataType) -> Option<&DataType> {
+pub fn element_of(data_type: &DataType) -> Option<&DataType> {
     list_item(data_type).map(|item| item.data_type())
 }
 
 /// The fields of a struct, or the key and the value of a map.
-pub(crate) fn fields_of(data_type: &DataType) -> &[FieldRef] {
+pub fn fields_of(data_type: &DataType) -> &[FieldRef] {
     match data_type {
         DataType::Struct(fields) => fields,
         DataType::Map(entry, _) => fields_of(entry.data_type()),
@@ -33,7 +33,7 @@ pub(crate) fn fields_of(data_type: &DataType) -> &[FieldRef] {
 }
 
 /// Whether a type matches, or any scalar type in its lists, maps, structs and dictionaries.
-pub(crate) fn contains_type(data_type: &DataType, matches: fn(&DataType) -> bool) -> bool {
+pub fn contains_type(data_type: &DataType, matches: fn(&DataType) -> bool) -> bool {
     match data_type {
         DataType::List(item)
         | DataType::LargeList(item)
@@ -48,7 +48,7 @@ pub(crate) fn contains_type(data_type: &DataType, matches: fn(&DataType) -> bool
 }
 
 /// The offsets and elements of lists, without the elements that a slice keeps of other rows.
-pub(crate) fn trim_elements<O: OffsetSizeTrait>(
+pub fn trim_elements<O: OffsetSizeTrait>(
     offsets: &OffsetBuffer<O>,
     elements: &dyn Array,
 ) -> (OffsetBuffer<O>, ArrayRef) {
@@ -57,10 +57,7 @@ pub(crate) fn trim_elements<O: OffsetSizeTrait>(
 }
 
 /// The type with `map` applied to each scalar type in its lists, maps, structs and dictionaries.
-pub(crate) fn map_scalar_types(
-    data_type: &DataType,
-    map: &dyn Fn(&DataType) -> DataType,
-) -> DataType {
+pub fn map_scalar_types(data_type: &DataType, map: &dyn Fn(&DataType) -> DataType) -> DataType {
     let field = |field: &FieldRef| {
         Arc::new(field.as_ref().clone().with_data_type(map_scalar_types(field.data_type(), map)))
     };
@@ -79,7 +76,7 @@ pub(crate) fn map_scalar_types(
 
 /// The position in `fields` of the counterpart of `name`, which is one of `siblings`. Case is
 /// ignored unless either side has several names that differ only by case.
-pub(crate) fn find_counterpart(fields: &Fields, name: &str, siblings: &Fields) -> Option<usize> {
+pub fn find_counterpart(fields: &Fields, name: &str, siblings: &Fields) -> Option<usize> {
     if let Some((idx, _)) = fields.find(name) {
         return Some(idx);
     }

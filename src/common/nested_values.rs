@@ -19,7 +19,7 @@ use super::sql_type::sql_type_name;
 
 /// Converts the values that a path of field names leads to. The path omits lists, and a map counts
 /// as a list of structs. `convert` may change the type, and sees only values that some row has.
-pub(crate) fn map_values_at(
+pub fn map_values_at(
     values: &ArrayRef,
     path: &[String],
     convert: &dyn Fn(&ArrayRef) -> Result<ArrayRef>,
@@ -29,7 +29,7 @@ pub(crate) fn map_values_at(
 
 /// Like [`map_values_at`]. If `is_try` is set, `convert` must keep the type and must not fail, and
 /// a map is NULL if its converted keys are invalid.
-pub(crate) fn cast_values_at(
+pub fn cast_values_at(
     values: &ArrayRef,
     path: &[String],
     is_try: bool,
@@ -68,7 +68,7 @@ pub(crate) fn cast_values_at(
 }
 
 /// Converts the items of lists, or the entries of maps.
-pub(crate) fn map_items(
+pub fn map_items(
     values: &ArrayRef,
     convert: &dyn Fn(&ArrayRef) -> Result<ArrayRef>,
 ) -> Result<ArrayRef> {
@@ -89,7 +89,7 @@ pub(crate) fn map_items(
     Ok(make_array(lists.build()?))
 }
 
-pub(crate) fn map_field(
+pub fn map_field(
     rows: &StructArray,
     position: usize,
     convert: &dyn Fn(&ArrayRef) -> Result<ArrayRef>,
@@ -107,7 +107,7 @@ pub(crate) fn map_field(
 
 /// Builds maps from their keys and values. A map with a NULL or repeated key is an error, or NULL
 /// if `is_try` is set.
-pub(crate) fn build_maps(
+pub fn build_maps(
     target: &DataType,
     offsets: &OffsetBuffer<i32>,
     nulls: Option<&NullBuffer>,

@@ -10,7 +10,7 @@ use datafusion::common::{Result, internal_err};
 const SIGN: u64 = 1 << 63;
 
 /// Whether [`normalize`] supports a type.
-pub(crate) fn is_supported(data_type: &DataType) -> bool {
+pub fn is_supported(data_type: &DataType) -> bool {
     use DataType::{
         Boolean, Date32, Date64, Decimal128, Duration, Float32, Float64, Time32, Time64, Timestamp,
     };
@@ -27,7 +27,7 @@ pub(crate) fn is_supported(data_type: &DataType) -> bool {
 ///
 /// # Errors
 /// If the type is not supported.
-pub(crate) fn normalize(array: &dyn Array, options: SortOptions) -> Result<Vec<Vec<u64>>> {
+pub fn normalize(array: &dyn Array, options: SortOptions) -> Result<Vec<Vec<u64>>> {
     let mut columns = vec![ascending_words(array)?];
     if let DataType::Decimal128(..) = array.data_type() {
         let values = native::<i128>(array);
@@ -60,7 +60,7 @@ pub(crate) fn normalize(array: &dyn Array, options: SortOptions) -> Result<Vec<V
 /// One word for each value of any type, which is never greater than that of a value that sorts
 /// after it, also in another array. Also returns whether equal words in this array mean equal
 /// values.
-pub(crate) fn prefix_words(array: &dyn Array, options: SortOptions) -> (Vec<u64>, bool) {
+pub fn prefix_words(array: &dyn Array, options: SortOptions) -> (Vec<u64>, bool) {
     fn strings<'a>(values: impl Iterator<Item = Option<&'a str>>) -> (Vec<u64>, bool) {
         (values.map(|value| leading_bytes(value.unwrap_or_default().as_bytes())).collect(), false)
     }
@@ -88,7 +88,7 @@ pub(crate) fn prefix_words(array: &dyn Array, options: SortOptions) -> (Vec<u64>
 
 /// The word of NULL.
 #[inline]
-pub(crate) fn null_word(options: SortOptions) -> u64 {
+pub fn null_word(options: SortOptions) -> u64 {
     if options.nulls_first { 0 } else { u64::MAX }
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn null_word(options: SortOptions) -> u64 {
 ///
 /// # Errors
 /// If the type is not supported.
-pub(crate) fn ascending_words(array: &dyn Array) -> Result<Vec<u64>> {
+pub fn ascending_words(array: &dyn Array) -> Result<Vec<u64>> {
     match fixed_width_words(array) {
         Some(words) => Ok(words),
         None => internal_err!("cannot normalize a sort key of type {}", array.data_type()),
@@ -105,7 +105,7 @@ pub(crate) fn ascending_words(array: &dyn Array) -> Result<Vec<u64>> {
 }
 
 /// [`ascending_words`], or None for a type that has none.
-pub(crate) fn fixed_width_words(array: &dyn Array) -> Option<Vec<u64>> {
+pub fn fixed_width_words(array: &dyn Array) -> Option<Vec<u64>> {
     fn convert<T: ArrowNativeType>(array: &dyn Array, word: impl Fn(T) -> u64) -> Vec<u64> {
         native::<T>(array).iter().map(|value| word(*value)).collect()
     }
@@ -139,7 +139,7 @@ pub(crate) fn fixed_width_words(array: &dyn Array) -> Option<Vec<u64>> {
 
 /// The first eight bytes of a string, padded with zeros.
 #[inline]
-pub(crate) fn leading_bytes(bytes: &[u8]) -> u64 {
+pub fn leading_bytes(bytes: &[u8]) -> u64 {
     match bytes.first_chunk::<8>() {
         Some(chunk) => u64::from_be_bytes(*chunk),
         None => bytes.iter().enumerate().map(|(at, byte)| u64::from(*byte) << (56 - 8 * at)).sum(),
@@ -147,7 +147,7 @@ pub(crate) fn leading_bytes(bytes: &[u8]) -> u64 {
 }
 
 /// The values of a primitive array whose elements have the size of `T`.
-pub(crate) fn native<T: ArrowNativeType>(array: &dyn Array) -> ScalarBuffer<T> {
+pub fn native<T: ArrowNativeType>(array: &dyn Array) -> ScalarBuffer<T> {
     let data = array.to_data();
     ScalarBuffer::new(data.buffers()[0].clone(), data.offset(), data.len())
 }

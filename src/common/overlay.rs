@@ -3,7 +3,7 @@
 use datafusion::arrow::buffer::BooleanBuffer;
 
 /// Overwrites the selected rows of `results` with mapped `values`. A single value is broadcast.
-pub(crate) fn overwrite<T: Copy>(
+pub fn overwrite<T: Copy>(
     results: &mut [T],
     rows: &BooleanBuffer,
     values: &[T],

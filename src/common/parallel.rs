@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 /// Runs `work` for each index below `count` on up to `thread_count` threads, and returns the
 /// results by index. A result is `None` if `work` panicked, so that the caller can name the file.
-pub(crate) fn in_parallel<T: Send>(
+pub fn in_parallel<T: Send>(
     count: usize,
     thread_count: usize,
     work: impl Fn(usize) -> T + Sync,
@@ -32,7 +32,7 @@ pub(crate) fn in_parallel<T: Send>(
 }
 
 /// Maps items on up to `thread_count` threads, including this one. A panic reaches the caller.
-pub(crate) fn map_in_parallel<T: Send, R: Send>(
+pub fn map_in_parallel<T: Send, R: Send>(
     items: Vec<T>,
     thread_count: usize,
     work: impl Fn(T) -> R + Sync,
@@ -58,14 +58,14 @@ pub(crate) fn map_in_parallel<T: Send, R: Send>(
 
 /// Divides rows into at least one range and at most `thread_count`, each worth starting a thread
 /// for.
-pub(crate) fn split_rows(row_count: usize, thread_count: usize) -> Vec<Range<usize>> {
+pub fn split_rows(row_count: usize, thread_count: usize) -> Vec<Range<usize>> {
     const ROWS_MIN: usize = 1 << 15;
     let count = thread_count.min(row_count / ROWS_MIN).max(1);
     (0..count).map(|idx| row_count * idx / count..row_count * (idx + 1) / count).collect()
 }
 
 /// Fills a slice on several threads. `fill` receives a part of the slice and its range.
-pub(crate) fn fill_in_parallel<T: Send, E: Send>(
+pub fn fill_in_parallel<T: Send, E: Send>(
     values: &mut [T],
     thread_count: usize,
     fill: impl Fn(Range<usize>, &mut [T]) -> Result<(), E> + Sync,
@@ -78,10 +78,7 @@ pub(crate) fn fill_in_parallel<T: Send, E: Send>(
 }
 
 /// Consecutive parts of a slice with these lengths.
-pub(crate) fn split_into<T>(
-    mut values: &mut [T],
-    lens: impl Iterator<Item = usize>,
-) -> Vec<&mut [T]> {
+pub fn split_into<T>(mut values: &mut [T], lens: impl Iterator<Item = usize>) -> Vec<&mut [T]> {
     let take = |len| {
         let (part, rest) = std::mem::take(&mut values).split_at_mut(len);
         values = rest;
@@ -91,7 +88,7 @@ pub(crate) fn split_into<T>(
 }
 
 /// The number of cores that the process may use.
-pub(crate) fn core_count() -> usize {
+pub fn core_count() -> usize {
     // Asking the system takes several file reads.
     static COUNT: OnceLock<usize> = OnceLock::new();
     *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
@@ -99,6 +96,6 @@ pub(crate) fn core_count() -> usize {
 
 /// The number of threads of the engine. The threads on which a dataset inspects many files at once
 /// are outside its runtime, so they do not start more threads.
-pub(crate) fn thread_count() -> usize {
+pub fn thread_count() -> usize {
     tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers())
 }

@@ -8,7 +8,7 @@ use super::units::{format_bytes, format_counted};
 
 /// The data files that a write removes.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Replaced {
+pub struct Replaced {
     pub file_count: u64,
     /// `None` if it is not known.
     pub len_bytes: Option<u64>,
@@ -18,7 +18,7 @@ pub(crate) struct Replaced {
 
 impl Replaced {
     /// Adds the note, unless nothing was replaced.
-    pub(crate) fn report(&self, written_row_count: u64, notes: &Notes) {
+    pub fn report(&self, written_row_count: u64, notes: &Notes) {
         if self.file_count == 0 {
             return;
         }

@@ -7,38 +7,38 @@ use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::buffer::{BooleanBuffer, ScalarBuffer};
 
 /// The name of the `UInt64` column with row IDs, which follows the columns of a target table.
-pub(crate) const ROW_ID: &str = "__swath_row_id";
+pub const ROW_ID: &str = "__swath_row_id";
 /// The low bits of a row ID, which hold the position.
-pub(crate) const POSITION_BITS: u32 = 36;
+pub const POSITION_BITS: u32 = 36;
 
 /// The file and the position of a row.
-pub(crate) fn split_row_id(id: u64) -> (usize, u64) {
+pub fn split_row_id(id: u64) -> (usize, u64) {
     ((id >> POSITION_BITS) as usize, id & ((1 << POSITION_BITS) - 1))
 }
 
 /// Changes to some rows of one file. All arrays have the length of `positions`.
 #[derive(Debug, Clone)]
-pub(crate) struct RowEdits {
+pub struct RowEdits {
     /// Strictly ascending.
-    pub(crate) positions: ScalarBuffer<u64>,
-    pub(crate) is_deleted: BooleanBuffer,
+    pub positions: ScalarBuffer<u64>,
+    pub is_deleted: BooleanBuffer,
     /// The same columns in all edits of a statement.
-    pub(crate) columns: Vec<ColumnEdits>,
+    pub columns: Vec<ColumnEdits>,
 }
 
 /// The new values of one column.
 #[derive(Debug, Clone)]
-pub(crate) struct ColumnEdits {
+pub struct ColumnEdits {
     /// The index of the column in the table.
-    pub(crate) column: usize,
+    pub column: usize,
     /// Of the type of that column. Arbitrary where `is_assigned` is false.
-    pub(crate) values: ArrayRef,
+    pub values: ArrayRef,
     /// False for deleted rows, and for those that keep their value.
-    pub(crate) is_assigned: BooleanBuffer,
+    pub is_assigned: BooleanBuffer,
 }
 
 impl RowEdits {
-    pub(crate) fn slice(&self, start: usize, len: usize) -> Self {
+    pub fn slice(&self, start: usize, len: usize) -> Self {
         let columns = self.columns.iter().map(|edits| ColumnEdits {
             column: edits.column,
             values: edits.values.slice(start, len),

@@ -10,7 +10,7 @@ use super::error::{Error, ErrorKind, Result};
 use super::units::{format_bytes, format_counted};
 
 #[derive(Debug, Default)]
-pub(crate) struct ScanBudget(Mutex<Option<Balance>>);
+pub struct ScanBudget(Mutex<Option<Balance>>);
 
 #[derive(Debug)]
 struct Balance {
@@ -21,7 +21,7 @@ struct Balance {
 
 impl ScanBudget {
     /// Starts the count for a plan. `None` is no limit.
-    pub(crate) fn start(&self, max_bytes: Option<u64>) {
+    pub fn start(&self, max_bytes: Option<u64>) {
         *self.0.lock() =
             max_bytes.map(|max_bytes| Balance { max_bytes, len_bytes: 0, file_count: 0 });
     }
@@ -30,7 +30,7 @@ impl ScanBudget {
     ///
     /// # Errors
     /// When they exceed the limit together with the earlier ones.
-    pub(crate) fn charge(&self, len_bytes: u64, file_count: usize) -> Result<()> {
+    pub fn charge(&self, len_bytes: u64, file_count: usize) -> Result<()> {
         let mut balance = self.0.lock();
         let Some(balance) = balance.as_mut() else { return Ok(()) };
         balance.len_bytes = balance.len_bytes.saturating_add(len_bytes);

@@ -3,7 +3,7 @@
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
 /// The name of a type as SQL writes it: `BIGINT`, `DECIMAL(10,2)`, `TIMESTAMP`.
-pub(crate) fn sql_type_name(data_type: &DataType) -> String {
+pub fn sql_type_name(data_type: &DataType) -> String {
     match data_type {
         DataType::Boolean => "BOOLEAN".into(),
         DataType::Int8 => "TINYINT".into(),
@@ -68,7 +68,7 @@ fn quote_field(name: &str) -> String {
 }
 
 /// The type to suggest for a column that is too narrow for values of this one.
-pub(crate) fn wider_type_name(given: &DataType) -> String {
+pub fn wider_type_name(given: &DataType) -> String {
     match given {
         DataType::Decimal128(_, scale) => sql_type_name(&DataType::Decimal128(38, *scale)),
         _ if given.is_floating() => sql_type_name(&DataType::Float64),

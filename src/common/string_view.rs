@@ -14,7 +14,7 @@ use datafusion::arrow::error::ArrowError;
 use super::overlay::overwrite;
 
 /// The longest value that a view holds itself.
-pub(crate) const INLINE_LEN_MAX: usize = 12;
+pub const INLINE_LEN_MAX: usize = 12;
 
 /// The view of a long string has the index of its buffer at this bit.
 const BUFFER_INDEX_SHIFT: u32 = 64;
@@ -24,7 +24,7 @@ const BUFFER_INDEX_SHIFT: u32 = 64;
 /// # Safety
 /// The arguments must be valid for [`GenericByteViewArray::try_new`].
 #[expect(unsafe_code, reason = "callers have validated the values in bulk")]
-pub(crate) unsafe fn array_from_valid_views<T: ByteViewType>(
+pub unsafe fn array_from_valid_views<T: ByteViewType>(
     views: ScalarBuffer<u128>,
     buffers: Arc<[Buffer]>,
     nulls: Option<NullBuffer>,
@@ -40,7 +40,7 @@ pub(crate) unsafe fn array_from_valid_views<T: ByteViewType>(
     unsafe_code,
     reason = "validating the strings again would take longer than selecting them"
 )]
-pub(crate) fn overlay_strings(
+pub fn overlay_strings(
     row_count: usize,
     layers: &[(&BooleanBuffer, &StringViewArray)],
     nulls: Option<NullBuffer>,
@@ -72,7 +72,7 @@ pub(crate) fn overlay_strings(
 
 /// Copies the strings or bytes of a view array into new buffers if the current ones are more than
 /// `waste_max` times as large as the bytes in use.
-pub(crate) fn compact(array: &ArrayRef, waste_max: f64) -> ArrayRef {
+pub fn compact(array: &ArrayRef, waste_max: f64) -> ArrayRef {
     match array.data_type() {
         DataType::Utf8View => compact_views::<StringViewType>(array, waste_max),
         DataType::BinaryView => compact_views::<BinaryViewType>(array, waste_max),
@@ -82,7 +82,7 @@ pub(crate) fn compact(array: &ArrayRef, waste_max: f64) -> ArrayRef {
 
 /// Copies the values of a few selected rows out of long buffers, so that an operator that keeps the
 /// rows does not keep, or account for, those buffers.
-pub(crate) fn release_unused_buffers(array: ArrayRef) -> ArrayRef {
+pub fn release_unused_buffers(array: ArrayRef) -> ArrayRef {
     const SHARED_LEN_MAX_BYTES: usize = 64 * 1024;
     match array.get_buffer_memory_size() > SHARED_LEN_MAX_BYTES + 16 * array.len() {
         true => compact(&array, 4.0),
@@ -91,7 +91,7 @@ pub(crate) fn release_unused_buffers(array: ArrayRef) -> ArrayRef {
 }
 
 /// Compacts the columns that use less than half of their buffers.
-pub(crate) fn compact_batch(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
+pub fn compact_batch(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
     let columns = batch.columns().iter().map(|column| compact(column, 2.0)).collect();
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(batch.schema(), columns, &options)

@@ -12,7 +12,7 @@ const LABEL_LEN_MAX_BYTES: usize = 60;
 
 /// How a cell announces a total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Label {
+pub enum Label {
     /// `Total`, which can also be a category or a name.
     Plain,
     /// `Grand Total` or `Subtotal`, which can hardly be anything else.
@@ -25,7 +25,7 @@ pub(crate) enum Label {
 
 /// The kind of total that a cell announces, if any.
 #[inline]
-pub(crate) fn total_label(cell: &str) -> Option<Label> {
+pub fn total_label(cell: &str) -> Option<Label> {
     match cell.as_bytes() {
         // Numbers, dates and times are the most common cells, and the fastest to rule out.
         [] | [_] | [b'0'..=b'9' | b'-', .., b'0'..=b'9'] => None,
@@ -109,7 +109,7 @@ fn is_listed(word: &str, list: &str) -> bool {
 }
 
 /// Whether a line is the row count that psql, sqlcmd, mysql, SQL*Plus or Db2 prints.
-pub(crate) fn is_row_count(line: &str) -> bool {
+pub fn is_row_count(line: &str) -> bool {
     const NOUNS: &str = "row rows row(s) record records record(s) zeile zeilen ligne lignes fila \
         filas linha linhas riga righe rij rijen строка строки строк 行";
     const VERBS: &str = "affected selected returned fetched exported retrieved found in ausgewählt";
@@ -128,7 +128,7 @@ pub(crate) fn is_row_count(line: &str) -> bool {
 }
 
 /// Whether a cell starts with a footnote mark, or with a short label and a colon.
-pub(crate) fn starts_like_remark(cell: &str) -> bool {
+pub fn starts_like_remark(cell: &str) -> bool {
     let is_label =
         |label: &str| label.starts_with(char::is_alphabetic) && label.split(' ').nth(3).is_none();
     let label = cell.split_once(": ").or_else(|| cell.split_once('：')).map(|(label, _)| label);
@@ -138,7 +138,7 @@ pub(crate) fn starts_like_remark(cell: &str) -> bool {
 }
 
 /// Whether a cell reads like a remark or a title, and not like a name or a malformed value.
-pub(crate) fn is_sentence(cell: &str) -> bool {
+pub fn is_sentence(cell: &str) -> bool {
     let word_count = cell.split_whitespace().count();
     let has_digit = |word: &&str| word.contains(|c: char| c.is_ascii_digit());
     // Chinese and Japanese are written without spaces.
@@ -151,17 +151,17 @@ pub(crate) fn is_sentence(cell: &str) -> bool {
 
 /// Whether a cell has several words, as the question of a survey has, whatever numbers are among
 /// them.
-pub(crate) fn is_description(cell: &str) -> bool {
+pub fn is_description(cell: &str) -> bool {
     cell.split_whitespace().filter(|word| word.starts_with(char::is_alphabetic)).count() >= 3
 }
 
 /// Whether a cell or a line consists of the characters that tables are drawn with.
-pub(crate) fn is_dashes(text: &str) -> bool {
+pub fn is_dashes(text: &str) -> bool {
     text.contains(['-', '=', '_', '─']) && text.chars().all(|c| "-=_─+┼|: \t".contains(c))
 }
 
 /// Whether a cell denotes a missing value, as it may in a column of any type.
-pub(crate) fn is_missing(cell: &str) -> bool {
+pub fn is_missing(cell: &str) -> bool {
     const WORD_LEN_MAX_BYTES: usize = 7;
     const WORDS: [&str; 13] = [
         "unknown", "none", "missing", "nan", "nil", "tbd", "tba", "pending", "error", "absent",
@@ -177,12 +177,12 @@ pub(crate) fn is_missing(cell: &str) -> bool {
 }
 
 /// Whether a cell is what a row of units or types has in a column of strings.
-pub(crate) fn is_units_label(cell: &str) -> bool {
+pub fn is_units_label(cell: &str) -> bool {
     is_listed(cell, "unit units einheit unité eenheid string text varchar")
 }
 
 /// Whether a cell names a unit of measurement or a data type, or labels a row of them.
-pub(crate) fn is_unit(cell: &str) -> bool {
+pub fn is_unit(cell: &str) -> bool {
     const WORDS: &str = "unit units einheit unité eenheid mg g kg t lb lbs oz nm mm cm m km in ft \
         mi m2 m3 ha ml l gal ns us ms s sec min h hr hrs d seconds minutes hours days weeks months \
         years yr c f k degc degf deg degrees celsius rad pa hpa kpa mpa bar mbar psi v mv kv a ma \

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 
 /// The whitespace that multi-line output keeps.
-pub(crate) const LINE_BREAK_AND_TAB: &[char] = &['\n', '\t'];
+pub const LINE_BREAK_AND_TAB: &[char] = &['\n', '\t'];
 
 /// Replaces control characters, except those in `kept`, with escapes such as `\u{1b}`.
-pub(crate) fn escape_control<'t>(text: &'t str, kept: &[char]) -> Cow<'t, str> {
+pub fn escape_control<'t>(text: &'t str, kept: &[char]) -> Cow<'t, str> {
     let must_escape = |c: char| is_control(c) && !kept.contains(&c);
     if !text.contains(must_escape) {
         return Cow::Borrowed(text);
@@ -23,6 +23,6 @@ pub(crate) fn escape_control<'t>(text: &'t str, kept: &[char]) -> Cow<'t, str> {
 
 /// Whether a terminal acts on a character instead of showing it. Bidirectional embeddings,
 /// overrides and isolates count, because they reorder the rest of the line.
-pub(crate) fn is_control(character: char) -> bool {
+pub fn is_control(character: char) -> bool {
     character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

@@ -15,10 +15,10 @@ use super::nested_types::map_scalar_types;
 use super::zone::Zone;
 
 /// The default session time zone.
-pub(crate) const UTC: &str = "+00:00";
+pub const UTC: &str = "+00:00";
 
 /// The type with each TIMESTAMPTZ in it in a time zone. A cast to it changes no instant.
-pub(crate) fn in_time_zone(data_type: &DataType, zone: &str) -> DataType {
+pub fn in_time_zone(data_type: &DataType, zone: &str) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         // Most files have this other name for the default, and are read without a cast.
         DataType::Timestamp(_, Some(current)) if zone == UTC && current.as_ref() == "UTC" => {
@@ -30,7 +30,7 @@ pub(crate) fn in_time_zone(data_type: &DataType, zone: &str) -> DataType {
 }
 
 /// [`in_time_zone`] for each column.
-pub(crate) fn schema_in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
+pub fn schema_in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
     let convert = |field: &FieldRef| match in_time_zone(field.data_type(), zone) {
         data_type if data_type == *field.data_type() => Arc::clone(field),
         data_type => Arc::new(field.as_ref().clone().with_data_type(data_type)),
@@ -40,7 +40,8 @@ pub(crate) fn schema_in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
 }
 
 /// The local time at an instant. `None` if it is out of range.
-pub(crate) fn utc_to_local(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64> {
+#[inline]
+pub fn utc_to_local(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64> {
     let per_second = ticks_per_second(unit);
     let utc = DateTime::from_timestamp(time.div_euclid(per_second), 0)?.naive_utc();
     let offset = zone.offset_from_utc_datetime(&utc);
@@ -49,7 +50,8 @@ pub(crate) fn utc_to_local(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64
 
 /// The instant of a local time. A repeated time is the later one, and a skipped time has the offset
 /// from before the transition. `None` if it is out of range.
-pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64> {
+#[inline]
+pub fn local_to_utc(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64> {
     let per_second = ticks_per_second(unit);
     let local = DateTime::from_timestamp(time.div_euclid(per_second), 0)?.naive_utc();
     let offset = match zone.offset_from_local_datetime(&local) {
@@ -63,7 +65,7 @@ pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64
 }
 
 /// Whether a day between 1900 and 2100 starts later than at midnight in a zone.
-pub(crate) fn skips_midnight(zone: &str) -> bool {
+pub fn skips_midnight(zone: &str) -> bool {
     static KNOWN: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
     let Ok(parsed) = zone.parse::<Zone>() else { return false };
     *KNOWN.lock().entry(zone.to_string()).or_insert_with(|| {
@@ -74,11 +76,11 @@ pub(crate) fn skips_midnight(zone: &str) -> bool {
 }
 
 /// Whether a zone has one of the two usual names of UTC.
-pub(crate) fn is_utc(zone: &str) -> bool {
+pub fn is_utc(zone: &str) -> bool {
     matches!(zone, UTC | "UTC")
 }
 
-pub(crate) fn ticks_per_second(unit: TimeUnit) -> i64 {
+pub fn ticks_per_second(unit: TimeUnit) -> i64 {
     match unit {
         TimeUnit::Second => 1,
         TimeUnit::Millisecond => 1_000,

@@ -14,7 +14,7 @@ type Visit<'f, 'n, N> = &'f mut dyn FnMut(&'n N) -> Visited;
 type Rewrite<'f, N> = &'f mut dyn FnMut(N) -> Rewritten<N>;
 
 /// The methods of [`TreeNode`] with the same names.
-pub(crate) trait Traverse: TreeNode {
+pub trait Traverse: TreeNode {
     fn apply<'n>(&'n self, mut f: impl FnMut(&'n Self) -> Visited) -> Visited {
         TreeNode::apply(self, &mut f as Visit<Self>)
     }
@@ -52,7 +52,7 @@ impl<N: TreeNode> Traverse for N {}
 
 /// Traversals that also enter the plans of subqueries: the `_with_subqueries` methods of
 /// [`LogicalPlan`].
-pub(crate) trait TraverseSubqueries: Sized {
+pub trait TraverseSubqueries: Sized {
     fn apply_deep(&self, f: impl FnMut(&Self) -> Visited) -> Visited;
     fn transform_down_deep(self, f: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self>;
     fn transform_up_deep(self, f: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self>;
@@ -73,7 +73,7 @@ impl TraverseSubqueries for LogicalPlan {
 }
 
 /// Whether an expression contains a subquery or an outer reference.
-pub(crate) fn contains_subquery(filter: &Expr) -> bool {
+pub fn contains_subquery(filter: &Expr) -> bool {
     Traverse::exists(filter, |expr| {
         Ok(matches!(
             expr,

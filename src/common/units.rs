@@ -6,20 +6,20 @@ use std::time::Duration;
 use super::error::{Error, Result};
 
 /// The prefix of the columns that rewrites add. Neither `*` nor a hint shows them.
-pub(crate) const HIDDEN: &str = "__swath_hidden_";
+pub const HIDDEN: &str = "__swath_hidden_";
 /// The name of the function that reads a field of a struct. Parquet scans recognize it.
-pub(crate) const STRUCT_FIELD: &str = "swath_field";
+pub const STRUCT_FIELD: &str = "swath_field";
 /// The Unicode byte order mark, which some editors write at the start of a file.
-pub(crate) const BOM: char = '\u{feff}';
+pub const BOM: char = '\u{feff}';
 
 /// Whether a word means NULL in a numeric, date or boolean column of a text file.
 #[inline]
-pub(crate) fn is_usual_null_word(word: &str) -> bool {
+pub fn is_usual_null_word(word: &str) -> bool {
     matches!(word, "NA" | "N/A" | "n/a" | "NULL" | "null" | "Null" | "-" | "." | "\\N" | "#N/A")
 }
 
 /// Makes names unique, ignoring case, by appending `_1`, `_2` and so on to duplicates.
-pub(crate) fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<String> {
+pub fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<String> {
     let mut taken = HashSet::new();
     let unique = names.into_iter().map(|name| {
         let suffixed = (1..).map(|suffix| format!("{name}_{suffix}"));
@@ -33,7 +33,7 @@ pub(crate) fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<Strin
 ///
 /// # Errors
 /// When the string is not a number with a known unit.
-pub(crate) fn parse_bytes(text: &str) -> Result<usize> {
+pub fn parse_bytes(text: &str) -> Result<usize> {
     let trimmed = text.trim();
     let split = trimmed.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(trimmed.len());
     let (number, unit) = trimmed.split_at(split);
@@ -61,7 +61,7 @@ pub(crate) fn parse_bytes(text: &str) -> Result<usize> {
 ///
 /// # Errors
 /// When the string is not a number with a known unit.
-pub(crate) fn parse_duration(text: &str) -> Result<Duration> {
+pub fn parse_duration(text: &str) -> Result<Duration> {
     let trimmed = text.trim();
     let split = trimmed.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(trimmed.len());
     let (number, unit) = trimmed.split_at(split);
@@ -83,7 +83,7 @@ fn invalid_quantity(what: &str, text: &str, examples: &str) -> Error {
 }
 
 /// Formats a size with three significant digits: `1.23 GB`.
-pub(crate) fn format_bytes(bytes: u64) -> String {
+pub fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
     if bytes < 1000 {
         return format!("{bytes} B");
@@ -99,7 +99,7 @@ pub(crate) fn format_bytes(bytes: u64) -> String {
 }
 
 /// Formats a count with thousands separators: `1,234,567`.
-pub(crate) fn format_count(count: u64) -> String {
+pub fn format_count(count: u64) -> String {
     let digits = count.to_string();
     let mut shown = String::with_capacity(digits.len() + digits.len() / 3);
     for (idx, digit) in digits.chars().enumerate() {
@@ -112,18 +112,18 @@ pub(crate) fn format_count(count: u64) -> String {
 }
 
 /// Formats a count with its noun: `1 file`, `2 files`.
-pub(crate) fn format_counted(count: u64, noun: &str) -> String {
+pub fn format_counted(count: u64, noun: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
     format!("{} {noun}{ending}", format_count(count))
 }
 
 /// Formats a duration in seconds with three decimals: `1.234 s`.
-pub(crate) fn format_seconds(duration: Duration) -> String {
+pub fn format_seconds(duration: Duration) -> String {
     format!("{:.3} s", duration.as_secs_f64())
 }
 
 /// Quotes a string as a SQL literal.
-pub(crate) fn quote_literal(text: &str) -> String {
+pub fn quote_literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 

@@ -24,7 +24,7 @@ use datafusion::arrow::util::display::{
 use super::time_zone::{is_utc, ticks_per_second};
 
 /// The start of 2100 in seconds since 1970.
-pub(crate) const TABLES_END: i64 = 4_102_444_800;
+pub const TABLES_END: i64 = 4_102_444_800;
 /// The start of 1973. Since then, all offsets are whole minutes.
 const WHOLE_MINUTES_START: i64 = 94_694_400;
 /// These years have only regular transitions, and March starts on each day of the week.
@@ -82,7 +82,7 @@ fn day_in_tables(day: NaiveDate) -> NaiveDate {
 }
 
 /// A name as the time zone database spells it, whatever its case. Other text is returned as it is.
-pub(crate) fn canonical_name(name: &str) -> &str {
+pub fn canonical_name(name: &str) -> &str {
     if name.parse::<Tz>().is_ok() {
         return name;
     }
@@ -91,12 +91,12 @@ pub(crate) fn canonical_name(name: &str) -> &str {
 }
 
 /// Whether the offset of a zone can depend on the date.
-pub(crate) fn is_named(zone: &str) -> bool {
+pub fn is_named(zone: &str) -> bool {
     !zone.starts_with(['+', '-']) && !is_utc(zone)
 }
 
 /// Whether the offset of a zone still changes within a year when the tables end.
-pub(crate) fn has_daylight_saving(name: &str) -> bool {
+pub fn has_daylight_saving(name: &str) -> bool {
     let Ok(zone) = name.parse::<Zone>() else { return false };
     let offset_in = |month: u32| {
         let day = NaiveDate::from_ymd_opt(REGULAR_YEARS.end, month, 1)?;
@@ -106,19 +106,19 @@ pub(crate) fn has_daylight_saving(name: &str) -> bool {
 }
 
 /// Whether an array has timestamps in a named zone, of which some are after 2099.
-pub(crate) fn exceeds_tables(times: &dyn Array) -> bool {
+pub fn exceeds_tables(times: &dyn Array) -> bool {
     matches!(times.data_type(), DataType::Timestamp(_, Some(zone)) if is_named(zone))
         && has_time_outside(times, ..TABLES_END)
 }
 
 /// Whether Arrow could show a wrong offset for a timestamp of an array.
-pub(crate) fn has_irregular_offsets(times: &dyn Array) -> bool {
+pub fn has_irregular_offsets(times: &dyn Array) -> bool {
     matches!(times.data_type(), DataType::Timestamp(_, Some(zone)) if is_named(zone))
         && has_time_outside(times, WHOLE_MINUTES_START..TABLES_END)
 }
 
 /// Whether an array has a timestamp outside a range of seconds since 1970.
-pub(crate) fn has_time_outside(times: &dyn Array, seconds: impl RangeBounds<i64>) -> bool {
+pub fn has_time_outside(times: &dyn Array, seconds: impl RangeBounds<i64>) -> bool {
     let DataType::Timestamp(unit, _) = times.data_type() else { return false };
     let Ok(ticks) = ticks_of(times) else { return false };
     let in_ticks = |second: &i64| second.saturating_mul(ticks_per_second(*unit));

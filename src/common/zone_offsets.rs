@@ -23,14 +23,14 @@ const CACHED_ZONES_MAX: usize = 64;
 const UNKNOWN: i32 = i32::MIN;
 const NEAR_TRANSITION: i32 = i32::MAX;
 
-pub(crate) struct ZoneOffsets {
+pub struct ZoneOffsets {
     zone: Zone,
     periods: Vec<AtomicI32>,
 }
 
 impl ZoneOffsets {
     /// The table of a zone, which all statements share. `name` is what `zone` was parsed from.
-    pub(crate) fn shared(name: &str, zone: Zone) -> Arc<Self> {
+    pub fn shared(name: &str, zone: Zone) -> Arc<Self> {
         static CACHE: Mutex<BTreeMap<String, Arc<ZoneOffsets>>> = Mutex::new(BTreeMap::new());
         let mut cache = CACHE.lock();
         if cache.len() > CACHED_ZONES_MAX {
@@ -44,7 +44,7 @@ impl ZoneOffsets {
 
     /// See [`time_zone::utc_to_local`].
     #[inline(always)]
-    pub(crate) fn utc_to_local(&self, time: i64, unit: TimeUnit) -> Option<i64> {
+    pub fn utc_to_local(&self, time: i64, unit: TimeUnit) -> Option<i64> {
         match self.stable_offset(time, unit) {
             Some(offset) => time.checked_add(offset),
             None => time_zone::utc_to_local(time, unit, &self.zone),
@@ -53,7 +53,7 @@ impl ZoneOffsets {
 
     /// See [`time_zone::local_to_utc`].
     #[inline(always)]
-    pub(crate) fn local_to_utc(&self, time: i64, unit: TimeUnit) -> Option<i64> {
+    pub fn local_to_utc(&self, time: i64, unit: TimeUnit) -> Option<i64> {
         match self.stable_offset(time, unit) {
             Some(offset) => time.checked_sub(offset),
             None => time_zone::local_to_utc(time, unit, &self.zone),
@@ -64,7 +64,7 @@ impl ZoneOffsets {
     /// An hour or a minute that occurs twice keeps the offset of `time`. A date has only one
     /// instant, that of its cast, so that its rows form one group.
     #[inline]
-    pub(crate) fn truncated_instant(&self, local: i64, time: i64, is_date: bool) -> Option<i64> {
+    pub fn truncated_instant(&self, local: i64, time: i64, is_date: bool) -> Option<i64> {
         self.unique_instant(local).or_else(|| {
             if is_date {
                 return self.local_to_utc(local, TimeUnit::Second);
@@ -79,7 +79,7 @@ impl ZoneOffsets {
 
     /// The instant of a local time, in seconds, unless a transition skips or repeats it.
     #[inline]
-    pub(crate) fn unique_instant(&self, local: i64) -> Option<i64> {
+    pub fn unique_instant(&self, local: i64) -> Option<i64> {
         let offset = self.stable_offset(local, TimeUnit::Second).or_else(|| {
             let local = DateTime::from_timestamp(local, 0)?.naive_utc();
             Some(

@@ -5,6 +5,17 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::logical_expr::Expr;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::Notes;
+use swath_formats::column_cache::ColumnCache;
+use swath_formats::csv::Depth;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::parquet::{InFlight, TableView};
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FormatOptions, InputFormat};
+use swath_storage::file_location::FileLocation;
+use swath_storage::object_store::Objects;
+use swath_storage::table_format::TableFormat;
 
 use super::file_selection::FileSelection;
 use super::hive_partitions::Partitions;
@@ -13,17 +24,6 @@ use super::listing::StorageContext;
 use super::options::ReadOptions;
 use super::provider::{FILE_ROW_NUMBER, FILENAME, table_schema};
 use super::{Dataset, DatasetFile, LayoutCache, OpenRequest, REQUESTS_MAX, in_parallel};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::Notes;
-use crate::formats::column_cache::ColumnCache;
-use crate::formats::csv::Depth;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::parquet::{InFlight, TableView};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FormatOptions, InputFormat};
-use crate::storage::file_location::FileLocation;
-use crate::storage::object_store::Objects;
-use crate::storage::table_format::TableFormat;
 
 /// Runs work that opens files, which does not count as planning time.
 pub(crate) type UntimedRunner = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;

@@ -5,24 +5,24 @@
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::Schema;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::sql_type::sql_type_name;
+use swath_formats::csv::Depth;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FileLayout, Found, InputFormat};
 
 use super::hive_partitions::Partitions;
 use super::layout_cache::Layouts;
 use super::options::ReadOptions;
 use super::{Dataset, DatasetFile, LayoutCache, provider};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::sql_type::sql_type_name;
-use crate::formats::csv::Depth;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, Found, InputFormat};
 
 impl Dataset {
     /// Reads the footers of the files. Blocks on I/O.
     ///
     /// # Errors
     /// When a file cannot be read or has other columns than the schema.
-    pub(crate) fn from_declared(
+    pub fn from_declared(
         id: u64,
         schema: &Schema,
         sources: &[Arc<SourceFile>],

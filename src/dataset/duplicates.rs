@@ -7,12 +7,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::scalar::ScalarValue;
+use swath_common::error::Result;
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::units::format_counted;
+use swath_formats::source_file::SourceFile;
 
 use super::layout_cache::Layouts;
-use crate::common::error::Result;
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::units::format_counted;
-use crate::formats::source_file::SourceFile;
 
 /// Files up to this size are compared byte by byte if their fingerprints are equal.
 const COMPARED_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;

@@ -2,18 +2,19 @@
 
 use std::collections::{HashMap, HashSet};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::units::quote_literal;
+use swath_common::values::parse::{DateOrder, LeadingZeros};
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::reject::OnError;
+use swath_formats::text::type_inference::{Evidence, NotationConflict, SeenNotation};
+use swath_storage::load_record::{ColumnEntry, hash};
+
 use super::Dataset;
 use super::options::ReadOptions;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::quote_literal;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::OnError;
-use crate::formats::text::type_inference::{Evidence, NotationConflict, SeenNotation};
-use crate::storage::load_record::{ColumnEntry, hash};
-use crate::values::parse::{DateOrder, LeadingZeros};
 
 #[derive(Debug)]
-pub(crate) struct EarlierLoads {
+pub struct EarlierLoads {
     notations: HashMap<u32, SeenNotation>,
     /// The lower-case names of the columns whose type the user gave. `None` stands for all.
     typed_by_user: Option<HashSet<String>>,
@@ -26,7 +27,7 @@ fn hash_name(column: &str) -> u32 {
 
 impl EarlierLoads {
     /// `options` are those that the user wrote.
-    pub(crate) fn new(entries: &[ColumnEntry], options: &ReadOptions) -> Self {
+    pub fn new(entries: &[ColumnEntry], options: &ReadOptions) -> Self {
         let mut notations: HashMap<u32, SeenNotation> = HashMap::new();
         for &ColumnEntry { name, flags, currency } in entries {
             notations.entry(name).or_default().merge(SeenNotation { flags, currency });
@@ -78,7 +79,7 @@ impl EarlierLoads {
     }
 
     /// The entries that a load of a dataset adds to the record.
-    pub(crate) fn new_entries(&self, dataset: &Dataset) -> Vec<ColumnEntry> {
+    pub fn new_entries(&self, dataset: &Dataset) -> Vec<ColumnEntry> {
         let columns = dataset.columns.iter().map(|column| (&column.name, column.seen_notation));
         let keys = dataset.partitions.fields.iter().filter(|key| {
             key.data_type().is_numeric()

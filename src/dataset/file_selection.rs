@@ -15,15 +15,15 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_formats::json::{Confirmation, unconfirmed};
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::{Scope, is_url};
 
 use super::OpenRequest;
 use super::limit::RowCounts;
 use super::listing::{self, Deferral, Listing, RemoteAccess};
 use super::unlisted::is_placeholder;
-use crate::common::error::{Error, Result};
-use crate::formats::json::{Confirmation, unconfirmed};
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::{Scope, is_url};
 
 /// Locations with up to this many files are inspected completely, which is fast and finds every
 /// column.
@@ -32,7 +32,7 @@ pub(super) const INSPECTED_FILES_MAX: usize = 256;
 /// What the syntax of a statement suggests about its scans. Hints decide only where inspection
 /// starts: a scan asks for every file that it needs.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct ScanHints {
+pub struct ScanHints {
     pub has_filter: bool,
     /// The number of rows, with the offset, of a `LIMIT` that may take the first rows of a table.
     pub limit: Option<usize>,
@@ -49,7 +49,7 @@ pub(super) struct Deferred {
 
 /// The files that one statement must inspect. All clones share them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct FileSelection(Arc<Mutex<Inner>>);
+pub struct FileSelection(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -96,7 +96,7 @@ struct ProvisionalDataset {
 impl FileSelection {
     /// For a statement that is run. If it `may_sample`, it must call [`Self::check_confirmed`]
     /// before it has any effect.
-    pub(crate) fn new(may_sample: bool) -> Self {
+    pub fn new(may_sample: bool) -> Self {
         FileSelection(Arc::new(Mutex::new(Inner { may_sample, ..Inner::default() })))
     }
 
@@ -105,7 +105,7 @@ impl FileSelection {
         inner.may_sample && !inner.all
     }
 
-    pub(crate) fn forbid_provisional_layouts(&self) {
+    pub fn forbid_provisional_layouts(&self) {
         self.0.lock().may_sample = false;
     }
 
@@ -122,12 +122,12 @@ impl FileSelection {
         }
     }
 
-    pub(crate) fn has_provisional_layouts(&self) -> bool {
+    pub fn has_provisional_layouts(&self) -> bool {
         !self.0.lock().provisional.is_empty()
     }
 
     /// Records that the result depends on the column at a position in the schema of a dataset.
-    pub(crate) fn require_confirmed(&self, dataset: u64, column: usize) {
+    pub fn require_confirmed(&self, dataset: u64, column: usize) {
         if let Some(dataset) = self.0.lock().provisional.get(&dataset)
             && let Some(name) = dataset.columns.get(column)
         {
@@ -136,14 +136,14 @@ impl FileSelection {
     }
 
     /// Fails unless scans have confirmed all provisional layouts of this attempt.
-    pub(crate) fn check_confirmed(&self) -> Result<()> {
+    pub fn check_confirmed(&self) -> Result<()> {
         let inner = self.0.lock();
         let mut files = inner.provisional.values().flat_map(|dataset| &dataset.files);
         if files.all(|file| file.is_complete()) { Ok(()) } else { Err(unconfirmed()) }
     }
 
     /// Returns whether there were provisional layouts; later plans then have none.
-    pub(crate) fn discard_provisional_layouts(&self) -> bool {
+    pub fn discard_provisional_layouts(&self) -> bool {
         let mut inner = self.0.lock();
         let had_any = !std::mem::take(&mut inner.provisional).is_empty();
         inner.may_sample &= !had_any;
@@ -151,11 +151,11 @@ impl FileSelection {
     }
 
     /// For statements that are planned only for the names of their columns.
-    pub(crate) fn quick_sample() -> Self {
+    pub fn quick_sample() -> Self {
         FileSelection(Arc::new(Mutex::new(Inner { is_quick_sample: true, ..Inner::default() })))
     }
 
-    pub(crate) fn is_quick_sample(&self) -> bool {
+    pub fn is_quick_sample(&self) -> bool {
         self.0.lock().is_quick_sample
     }
 
@@ -196,7 +196,7 @@ impl FileSelection {
     /// Whether the same read of an object store has used a listing before, so that there is no need
     /// to look for a table log again.
     #[cfg(any(feature = "delta", feature = "iceberg"))]
-    pub(crate) fn was_listed(&self, request: &OpenRequest<'_>) -> bool {
+    pub fn was_listed(&self, request: &OpenRequest<'_>) -> bool {
         read_key(request).is_some_and(|key| self.0.lock().listed_reads.contains(&key))
     }
 
@@ -284,28 +284,28 @@ impl FileSelection {
     }
 
     /// From now on all files are inspected.
-    pub(crate) fn select_all(&self) {
+    pub fn select_all(&self) {
         self.0.lock().all = true;
     }
 
     /// Whether a scan of the current plan lacks files.
-    pub(crate) fn has_requests(&self) -> bool {
+    pub fn has_requests(&self) -> bool {
         self.0.lock().has_requests
     }
 
     /// Whether only a sample was inspected, and the statement may need other files to run.
-    pub(crate) fn is_partial(&self) -> bool {
+    pub fn is_partial(&self) -> bool {
         self.0.lock().is_partial
     }
 
     /// Lets scans request files until [`Self::end_plan`].
-    pub(crate) fn begin_plan(&self) {
+    pub fn begin_plan(&self) {
         let mut inner = self.0.lock();
         (inner.accepts_requests, inner.has_requests, inner.is_partial) = (true, false, false);
     }
 
     /// If the plan `is_discarded`, the next one reuses its listings.
-    pub(crate) fn end_plan(&self, is_discarded: bool) {
+    pub fn end_plan(&self, is_discarded: bool) {
         let mut inner = self.0.lock();
         inner.accepts_requests = false;
         let listings = std::mem::take(&mut inner.listings);
@@ -313,7 +313,7 @@ impl FileSelection {
     }
 
     /// Discards the listings of object stores, because objects have changed.
-    pub(crate) fn discard_remote_listings(&self) {
+    pub fn discard_remote_listings(&self) {
         let mut inner = self.0.lock();
         inner.remote = RemoteAccess::default();
         inner.samples.clear();

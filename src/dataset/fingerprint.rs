@@ -4,25 +4,25 @@ use std::hash::Hasher;
 use std::io::{self, Read};
 use std::sync::Arc;
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, Result};
+use swath_formats::compression::Compression;
+use swath_formats::csv::Depth;
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FileColumn, FormatDetails, FormatOptions, Found, InputFormat, inspect};
+use swath_storage::load_record::hash;
 use twox_hash::XxHash64;
 
 use super::hive_partitions::keys_in;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, Result};
-use crate::formats::compression::Compression;
-use crate::formats::csv::Depth;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileColumn, FormatDetails, FormatOptions, Found, InputFormat, inspect};
-use crate::storage::load_record::hash;
 
 const BUFFER_LEN_BYTES: u64 = 256 * 1024;
 const SIGNATURE_LEN_BYTES: usize = 16;
 
 /// The fields `content` and `sheet` of an entry in the load record.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Fingerprint {
-    pub(crate) content: u64,
-    pub(crate) sheet: u16,
+pub struct Fingerprint {
+    pub content: u64,
+    pub sheet: u16,
 }
 
 impl Fingerprint {
@@ -30,7 +30,7 @@ impl Fingerprint {
     ///
     /// # Errors
     /// When the file cannot be read. Invalid content is left for its reader to report.
-    pub(crate) fn read(
+    pub fn read(
         file: &Arc<SourceFile>,
         options: &FormatOptions,
         commit_point: &CommitPoint,
@@ -83,7 +83,7 @@ fn find_sheet(file: &Arc<SourceFile>, options: &FormatOptions) -> Option<String>
 }
 
 /// Whether a file has only column names. Many exports of a day without data are equal in that way.
-pub(crate) fn has_no_values(file: &Arc<SourceFile>, options: &FormatOptions) -> bool {
+pub fn has_no_values(file: &Arc<SourceFile>, options: &FormatOptions) -> bool {
     let is_empty = |it: &FileColumn| matches!(&it.found, Found::Sniffed(seen) if seen.is_empty());
     inspect(file, options, Depth::Head).is_ok_and(|layout| match layout.parquet() {
         Some(footer) => footer.row_count() == 0,

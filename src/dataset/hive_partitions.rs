@@ -9,20 +9,20 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::scalar::ScalarValue;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, Notes};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_common::values::display::Values;
+use swath_common::values::parse::{LeadingZeros, has_leading_zero};
+use swath_output::{is_code, is_null_word, key_and_value, null_word_key};
 
 use super::options::ReadOptions;
 use super::partition_types::{self, TypedKey};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, Notes};
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::output::{is_code, is_null_word, key_and_value, null_word_key};
-use crate::values::display::Values;
-use crate::values::parse::{LeadingZeros, has_leading_zero};
 
 /// The partition columns of a dataset and each file's values.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Partitions {
+pub struct Partitions {
     /// One field for each key, in order of first appearance.
     pub fields: Vec<Field>,
     /// For each file one value for each field.
@@ -49,7 +49,7 @@ impl Partitions {
     /// Whether a key has an inferred type although statements may mean its strings: a cast to
     /// VARCHAR does not restore the directory names (`month=01`), or the first release read such
     /// values as VARCHAR.
-    pub(crate) fn is_converted(&self, name: &str) -> bool {
+    pub fn is_converted(&self, name: &str) -> bool {
         self.converted.iter().any(|key| key.eq_ignore_ascii_case(name))
     }
 
@@ -225,18 +225,18 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
 }
 
 /// The decoded `key=value` directories of a path, without the file name.
-pub(crate) fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
+pub fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
     let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
     directories.split('/').filter_map(key_and_value).filter(|(key, _)| !key.is_empty()).collect()
 }
 
 /// Whether a path has a `key=value` directory with this key.
-pub(crate) fn has_key(path: &str, key: &str) -> bool {
+pub fn has_key(path: &str, key: &str) -> bool {
     keys_in(path).iter().any(|(name, _)| name.eq_ignore_ascii_case(key))
 }
 
 /// A partition value as results display it.
-pub(crate) fn format_value(value: &ScalarValue) -> String {
+pub fn format_value(value: &ScalarValue) -> String {
     let array = value.to_array().ok();
     let formatted = array.as_ref().and_then(|array| Values::new(array).ok()?.get(0).ok()?);
     formatted.unwrap_or_else(|| value.to_string())

@@ -7,6 +7,17 @@
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::nested_types::map_scalar_types;
+use swath_common::notes::{Counts, FileNote, NoteKind, Notes};
+use swath_common::time_zone::{UTC, in_time_zone};
+use swath_common::units::format_count;
+use swath_formats::FileLayout;
+use swath_formats::csv::Depth;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::source_file::SourceFile;
+use swath_output::partition;
+use swath_storage::object_store::shown;
 
 use super::duplicates::report_duplicates;
 use super::file_selection::{Deferred, INSPECTED_FILES_MAX};
@@ -22,17 +33,6 @@ use super::{
     Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, hive_partitions, in_parallel,
     is_worth_caching, options_key, provider, schema_merge,
 };
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::nested_types::map_scalar_types;
-use crate::common::notes::{Counts, FileNote, NoteKind, Notes};
-use crate::common::time_zone::{UTC, in_time_zone};
-use crate::common::units::format_count;
-use crate::formats::FileLayout;
-use crate::formats::csv::Depth;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::source_file::SourceFile;
-use crate::output::partition;
-use crate::storage::object_store::shown;
 
 /// How many files are sampled in the middle and at the end as well.
 const DEEP_FILES_MAX: usize = 24;

@@ -11,13 +11,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use swath_common::error::Result;
+use swath_formats::csv::Depth;
+use swath_formats::source_file::{Identity, SourceFile};
+use swath_formats::{FileLayout, FormatOptions};
 
 use super::duplicates::same_content;
 use super::metadata_cache::MetadataCache;
-use crate::common::error::Result;
-use crate::formats::csv::Depth;
-use crate::formats::source_file::{Identity, SourceFile};
-use crate::formats::{FileLayout, FormatOptions};
 
 /// Inspecting fewer files is faster than loading their layouts from disk.
 const FILES_MIN: usize = 8;
@@ -30,7 +30,7 @@ const ENTRIES_MAX: usize = 200_000;
 /// The layouts that a session has inspected, by file identity and options, and the results of its
 /// comparisons of files.
 #[derive(Debug, Default)]
-pub(crate) struct LayoutCache {
+pub struct LayoutCache {
     layouts: Mutex<HashMap<LayoutKey, Arc<FileLayout>>>,
     /// The files that had a provisional layout. A file that is used again is worth inspecting.
     sampled: Mutex<HashSet<LayoutKey>>,
@@ -96,7 +96,7 @@ impl<'a> Layouts<'a> {
         may_sample: bool,
     ) -> Result<Arc<FileLayout>> {
         let inspect_file =
-            |options: &FormatOptions| crate::formats::inspect(file, options, depth).map(Arc::new);
+            |options: &FormatOptions| swath_formats::inspect(file, options, depth).map(Arc::new);
         if !file.has_state() {
             return inspect_file(self.options);
         }
@@ -213,10 +213,12 @@ impl LayoutCache {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::common::notes::NoteKind;
     use std::path::Path;
     use std::time::{Duration, SystemTime};
+
+    use swath_common::notes::NoteKind;
+
+    use super::*;
 
     fn write(path: &Path, text: &str, age: Duration) {
         std::fs::write(path, text).expect("written");
@@ -286,7 +288,7 @@ mod tests {
             stored
                 .layout
                 .notes
-                .push(crate::common::notes::FileNote::new(NoteKind::Dialect, "kept".into()));
+                .push(swath_common::notes::FileNote::new(NoteKind::Dialect, "kept".into()));
         }
         cache.store_layouts("location", &stored);
         let stored_count = |depth| {

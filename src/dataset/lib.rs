@@ -6,38 +6,41 @@
 //!          -> merge the schemas by column name -> DatasetTable
 //! ```
 
+#![forbid(unsafe_code)]
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 mod data_files;
 mod declared;
 #[cfg(feature = "delta")]
-pub(crate) mod delta;
+pub mod delta;
 mod duplicates;
-pub(crate) mod earlier_loads;
-pub(crate) mod file_selection;
-pub(crate) mod fingerprint;
-pub(crate) mod hive_partitions;
+pub mod earlier_loads;
+pub mod file_selection;
+pub mod fingerprint;
+pub mod hive_partitions;
 #[cfg(feature = "iceberg")]
 pub(crate) mod iceberg;
 mod inspect;
 mod layout_cache;
 mod limit;
-pub(crate) mod listing;
-pub(crate) mod logical_types;
-pub(crate) mod metadata_cache;
+pub mod listing;
+pub mod logical_types;
+pub mod metadata_cache;
 mod null_columns;
-pub(crate) mod options;
+pub mod options;
 mod partition_types;
-pub(crate) mod provider;
+pub mod provider;
 pub(crate) mod pruning;
-pub(crate) mod row_ids;
-pub(crate) mod schema_merge;
-pub(crate) mod snapshot;
-pub(crate) mod stray_value;
-pub(crate) mod subset;
-pub(crate) mod table_functions;
+pub mod row_ids;
+pub mod schema_merge;
+pub mod snapshot;
+pub mod stray_value;
+pub mod subset;
+pub mod table_functions;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
-pub(crate) mod table_log;
-pub(crate) mod transaction;
+pub mod table_log;
+pub mod transaction;
 mod unlisted;
 
 use std::collections::{HashMap, HashSet};
@@ -46,6 +49,19 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
+pub use layout_cache::LayoutCache;
+pub use partition_types::infer_key_type;
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+pub use swath_common::parallel::in_parallel;
+use swath_formats::FileLayout;
+use swath_formats::column_cache::ColumnCache;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::dialect::Ragged;
+use swath_formats::csv::reject::OnError;
+use swath_formats::csv::zone_map::ZoneMap;
+use swath_formats::parquet::InFlight;
+use swath_formats::source_file::SourceFile;
 
 use self::file_selection::FileSelection;
 use self::hive_partitions::Partitions;
@@ -54,28 +70,15 @@ use self::metadata_cache::MetadataCache;
 use self::options::ReadOptions;
 use self::schema_merge::TypeMismatches;
 use self::snapshot::Snapshot;
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-pub(crate) use crate::common::parallel::in_parallel;
-use crate::formats::FileLayout;
-use crate::formats::column_cache::ColumnCache;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::dialect::Ragged;
-use crate::formats::csv::reject::OnError;
-use crate::formats::csv::zone_map::ZoneMap;
-use crate::formats::parquet::InFlight;
-use crate::formats::source_file::SourceFile;
-pub(crate) use layout_cache::LayoutCache;
-pub(crate) use partition_types::infer_key_type;
 
 /// How many objects are inspected concurrently.
-pub(crate) const REQUESTS_MAX: usize = 32;
+pub const REQUESTS_MAX: usize = 32;
 /// Smaller files are faster to read than their cache entries.
 const CACHED_LEN_MIN_BYTES: u64 = 256 * 1024;
 
 /// Many files seen as one table.
 #[derive(Debug, Clone)]
-pub(crate) struct Dataset {
+pub struct Dataset {
     /// The number that errors refer to.
     pub id: u64,
     /// The files, in path order.
@@ -104,7 +107,7 @@ pub(crate) struct Dataset {
 
 /// One file of a dataset.
 #[derive(Debug, Clone)]
-pub(crate) struct DatasetFile {
+pub struct DatasetFile {
     /// The file.
     pub source: Arc<SourceFile>,
     /// The result of inspection. An error is raised only if the file is read.
@@ -121,7 +124,7 @@ pub(crate) struct DatasetFile {
 
 /// What is needed to open a dataset.
 #[derive(Debug)]
-pub(crate) struct OpenRequest<'a> {
+pub struct OpenRequest<'a> {
     /// The number that errors will refer to.
     pub id: u64,
     /// The locations.
@@ -166,7 +169,7 @@ impl Dataset {
     ///
     /// # Errors
     /// When nothing matches, no file can be read, or the schemas cannot be merged.
-    pub(crate) fn open(mut request: OpenRequest<'_>) -> Result<Self> {
+    pub fn open(mut request: OpenRequest<'_>) -> Result<Self> {
         if request.selection.is_quick_sample() || request.options.subset.is_some() {
             // Loading the cache entries of all files takes longer than inspecting a few.
             request.cache = None;
@@ -193,6 +196,6 @@ fn is_worth_caching(file: &SourceFile, layout: &FileLayout) -> bool {
 }
 
 /// The part of a cache key that identifies how a file is read.
-pub(crate) fn options_key(options: &ReadOptions) -> String {
+pub fn options_key(options: &ReadOptions) -> String {
     format!("{:?}", options.format)
 }

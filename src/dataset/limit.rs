@@ -6,11 +6,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Schema;
+use swath_common::notes::Notes;
+use swath_formats::csv::reject::{OnError, Rejects};
+use swath_formats::{FilePart, ReadRequest};
 
 use super::{Dataset, DatasetFile, REQUESTS_MAX, in_parallel};
-use crate::common::notes::Notes;
-use crate::formats::csv::reject::{OnError, Rejects};
-use crate::formats::{FilePart, ReadRequest};
 
 const BATCH_ROWS_MAX: usize = 8192;
 /// By which factor the number of inspected files grows at most from one attempt to the next.

@@ -2,16 +2,16 @@
 //! Parquet files record.
 
 use datafusion::catalog::TableProvider;
+use swath_common::logical_type::{LogicalType, LogicalTypes};
+use swath_formats::FileLayout;
 
 use super::Dataset;
 use super::provider::DatasetTable;
 use super::row_ids::RowIdTable;
 use super::table_functions::contents::{Content, ContentTable};
-use crate::common::logical_type::{LogicalType, LogicalTypes};
-use crate::formats::FileLayout;
 
 /// Empty for a table that does not read files.
-pub(crate) fn logical_types_of_files(table: &dyn TableProvider) -> LogicalTypes {
+pub fn logical_types_of_files(table: &dyn TableProvider) -> LogicalTypes {
     #[cfg(any(feature = "delta", feature = "iceberg"))]
     if let Some(table) = super::table_log::as_versioned(table) {
         return table.logical_types();
@@ -24,7 +24,7 @@ pub(crate) fn logical_types_of_files(table: &dyn TableProvider) -> LogicalTypes 
 }
 
 /// Whether the values that a table returns must still be converted to its logical types.
-pub(crate) fn has_declared_logical_types(table: &dyn TableProvider) -> bool {
+pub fn has_declared_logical_types(table: &dyn TableProvider) -> bool {
     dataset_of(table).is_some_and(|dataset| !dataset.options.logical_types.is_empty())
 }
 

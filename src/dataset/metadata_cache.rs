@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use swath_formats::csv::zone_map::ZoneMap;
+use swath_formats::source_file::SourceFile;
+use swath_storage::disk_cache::DiskCache;
 
 use super::layout_cache::LayoutEntry;
-use crate::formats::csv::zone_map::ZoneMap;
-use crate::formats::source_file::SourceFile;
-use crate::storage::disk_cache::DiskCache;
 
 /// Must be increased when [`LayoutEntry`] changes, because its encoding is not self-describing. It
 /// must also be increased when type inference or the wording of a cached note changes, because an
@@ -21,7 +21,7 @@ const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;
 
 /// The disk cache of zone maps, type mismatches and layouts.
 #[derive(Debug, Clone)]
-pub(crate) struct MetadataCache {
+pub struct MetadataCache {
     store: DiskCache,
 }
 
@@ -38,12 +38,12 @@ pub(crate) struct Entry {
 
 impl MetadataCache {
     /// A cache in a directory, which is created when the first entry is stored.
-    pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
+    pub fn new(directory: impl Into<PathBuf>) -> Self {
         MetadataCache { store: DiskCache::new(directory.into().join("learned"), LEN_MAX_BYTES) }
     }
 
     /// The underlying disk cache.
-    pub(crate) fn store(&self) -> &DiskCache {
+    pub fn store(&self) -> &DiskCache {
         &self.store
     }
 
@@ -75,13 +75,7 @@ impl MetadataCache {
     }
 
     /// Adds a value that did not fit its column to the entry of a file.
-    pub(crate) fn store_mismatch(
-        &self,
-        file: &SourceFile,
-        options: &str,
-        column: &str,
-        text: &str,
-    ) {
+    pub fn store_mismatch(&self, file: &SourceFile, options: &str, column: &str, text: &str) {
         let mut entry = self.load(file, options).unwrap_or_default();
         entry.mismatches.entry(column.to_lowercase()).or_default().push(text.to_string());
         self.keep(file, options, &entry);
@@ -101,9 +95,10 @@ fn layouts_key(location: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::path::Path;
     use std::time::{Duration, SystemTime};
+
+    use super::*;
 
     fn file(path: &Path) -> SourceFile {
         let metadata = std::fs::metadata(path).expect("metadata");

@@ -9,10 +9,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_formats::text::type_inference::Evidence;
+use swath_formats::{FileLayout, Found};
 
 use super::schema_merge::widen;
-use crate::formats::text::type_inference::Evidence;
-use crate::formats::{FileLayout, Found};
 
 /// The layouts to merge: a Parquet column that has only NULLs loses its type if other files have
 /// values of another kind.

@@ -8,28 +8,28 @@ use std::sync::Arc;
 
 use chrono::format::{Item, StrftimeItems};
 use datafusion::arrow::datatypes::DataType;
+use swath_common::error::{Error, ErrorCode, Result, nearest};
+use swath_common::logical_type::{LogicalType, LogicalTypes};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::units::unique_names;
+use swath_formats::csv::dialect::{Ragged, one_byte};
+use swath_formats::csv::reject::OnError;
+use swath_formats::excel::{CellRange, SheetChoice};
+use swath_formats::{FileColumn, FormatOptions, InputFormat};
+use swath_storage::table_format::TableFormat;
 
 use super::earlier_loads::EarlierLoads;
 use super::subset::FileSubset;
-use crate::common::error::{Error, ErrorCode, Result, nearest};
-use crate::common::logical_type::{LogicalType, LogicalTypes};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::units::unique_names;
-use crate::formats::csv::dialect::{Ragged, one_byte};
-use crate::formats::csv::reject::OnError;
-use crate::formats::excel::{CellRange, SheetChoice};
-use crate::formats::{FileColumn, FormatOptions, InputFormat};
-use crate::storage::table_format::TableFormat;
 
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
 
 /// Parses the name of a SQL type.
-pub(crate) type ParseType<'a> = &'a dyn Fn(&str) -> Result<(DataType, Option<LogicalType>)>;
+pub type ParseType<'a> = &'a dyn Fn(&str) -> Result<(DataType, Option<LogicalType>)>;
 
 /// The value of one option.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum OptionValue {
+pub enum OptionValue {
     /// `'text'`.
     Text(String),
     /// A number.
@@ -49,7 +49,7 @@ impl OptionValue {
     ///
     /// # Errors
     /// When the option expects another kind of value.
-    pub(crate) fn parse(option: &OptionDoc, text: &str) -> Result<Self> {
+    pub fn parse(option: &OptionDoc, text: &str) -> Result<Self> {
         let wanted = match option.value {
             "BOOL" => "true or false",
             "MAP" => "of the form name=TYPE,name=TYPE",
@@ -102,7 +102,7 @@ fn split_types(text: &str) -> Vec<String> {
 /// A table column that a field of a text file is assigned to or compared with. The field must not
 /// silently lose digits because of it.
 #[derive(Debug, Clone)]
-pub(crate) struct Counterpart {
+pub struct Counterpart {
     pub data_type: DataType,
     /// Whether the field is assigned to it, and not only compared with it.
     pub is_assigned: bool,
@@ -110,7 +110,7 @@ pub(crate) struct Counterpart {
 
 /// The read options of all formats.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ReadOptions {
+pub struct ReadOptions {
     /// The options that are passed to the file formats.
     pub format: FormatOptions,
     /// Types that the user gave to columns, by lower-case name.
@@ -160,7 +160,7 @@ pub(crate) struct ReadOptions {
 
 /// Time travel: which version of a table is read.
 #[derive(Debug, Clone)]
-pub(crate) enum AsOf {
+pub enum AsOf {
     /// For Iceberg, the ID of a snapshot.
     Version(i64),
     /// A branch or a tag.
@@ -171,7 +171,7 @@ pub(crate) enum AsOf {
 
 /// One option, for help, flags and "did you mean".
 #[derive(Debug)]
-pub(crate) struct OptionDoc {
+pub struct OptionDoc {
     /// The name.
     pub name: &'static str,
     /// The values it takes, as help shows them.
@@ -193,7 +193,7 @@ impl OptionDoc {
     ///
     /// # Errors
     /// When there is none.
-    pub(crate) fn find(name: &str) -> Result<&'static Self> {
+    pub fn find(name: &str) -> Result<&'static Self> {
         let name_used = canonical_name(&name.to_lowercase()).to_string();
         OPTIONS.iter().find(|option| option.name == name_used).ok_or_else(|| unknown(name))
     }
@@ -238,7 +238,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 45] = [
+pub const OPTIONS: [OptionDoc; 45] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -372,7 +372,7 @@ pub(crate) const OPTIONS: [OptionDoc; 45] = [
 
 impl ReadOptions {
     /// The initial options of a table function such as `read_csv`, if a format has that function.
-    pub(crate) fn for_function(name: &str) -> Option<Self> {
+    pub fn for_function(name: &str) -> Option<Self> {
         let table_format = match name {
             "delta_scan" => Some(TableFormat::Delta),
             "iceberg_scan" => Some(TableFormat::Iceberg),
@@ -391,7 +391,7 @@ impl ReadOptions {
     }
 
     /// Turns the options that are set so far into defaults, which later ones override.
-    pub(crate) fn mark_as_defaults(&mut self) {
+    pub fn mark_as_defaults(&mut self) {
         // Defaults are for whichever files they fit, so none is reported as ignored.
         self.format_specific.clear();
         self.overridden_defaults = (!self.types_in_order.is_empty()).then(BTreeSet::new);
@@ -414,7 +414,7 @@ impl ReadOptions {
     ///
     /// # Errors
     /// When there is no such option, or the value is of the wrong kind.
-    pub(crate) fn set(
+    pub fn set(
         &mut self,
         name: &str,
         value: &OptionValue,
@@ -644,7 +644,7 @@ impl ReadOptions {
             return Err(Error::sql(format!(
                 "{} types were specified, but the first file has {}",
                 types.len(),
-                crate::common::units::format_counted(columns.len() as u64, "column")
+                swath_common::units::format_counted(columns.len() as u64, "column")
             ))
             .with_code(ErrorCode::InvalidParameterValue)
             .hint("to set types by column name: types => {'price': 'DOUBLE'}"));
@@ -690,7 +690,7 @@ fn time_format<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
 }
 
 /// Whether a string has `%` specifiers, and all of them are known.
-pub(crate) fn is_time_format(text: &str) -> bool {
+pub fn is_time_format(text: &str) -> bool {
     text.contains('%') && StrftimeItems::new(text).all(|item| item != Item::Error)
 }
 
@@ -736,8 +736,9 @@ fn unknown(name: &str) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::generated_docs::{check_section, table};
+
     use super::*;
-    use crate::common::generated_docs::{check_section, table};
 
     fn row(option: &OptionDoc) -> [String; 6] {
         let with_default = option.help.strip_suffix(']').and_then(|help| help.rsplit_once(" ["));

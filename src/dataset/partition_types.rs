@@ -15,12 +15,11 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
-
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::text::type_inference::Evidence;
-use crate::output::{is_code, is_null_word};
-use crate::values::parse::{DateOrder, Notation, parse_date, parse_integer};
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::values::parse::{DateOrder, Notation, parse_date, parse_integer};
+use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use swath_formats::text::type_inference::Evidence;
+use swath_output::{is_code, is_null_word};
 
 /// The distinct values of a key, in its type.
 pub(super) struct TypedKey {
@@ -107,7 +106,7 @@ fn infer_present(values: &[&str]) -> Option<TypedKey> {
 }
 
 /// The type of a key that has only this string; `None` for VARCHAR.
-pub(crate) fn infer_key_type(value: &str) -> Option<DataType> {
+pub fn infer_key_type(value: &str) -> Option<DataType> {
     Some(infer_present(&[value])?.values.data_type().clone())
 }
 

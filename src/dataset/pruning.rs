@@ -18,11 +18,10 @@ use datafusion::physical_expr::conjunction;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
 use datafusion::scalar::ScalarValue;
-
-use crate::common::traverse::contains_subquery;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::zone_map::{ColumnBounds, Zone, ZoneMap};
-use crate::formats::parquet::ParquetLayout;
+use swath_common::traverse::contains_subquery;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::zone_map::{ColumnBounds, Zone, ZoneMap};
+use swath_formats::parquet::ParquetLayout;
 
 /// Finds the files, row groups and byte ranges in which no row can match a filter.
 pub(crate) struct FilePruner {

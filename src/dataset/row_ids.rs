@@ -15,18 +15,18 @@ use datafusion::physical_expr::expressions::{binary, cast, col};
 use datafusion::physical_expr::projection::ProjectionExpr;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
+use swath_common::error::Error;
+use swath_common::forward_scan;
+use swath_common::row_edits::{POSITION_BITS, ROW_ID};
 
 use super::Dataset;
 use super::provider::{DatasetTable, FILENAME, table_schema};
-use crate::common::error::Error;
-use crate::common::forward_scan::forward_scan;
-use crate::common::row_edits::{POSITION_BITS, ROW_ID};
 
 const FIRST_ROW_ID: &str = "__swath_first_row_id";
 const POSITION: &str = "__swath_position";
 
 /// The rows of a Parquet dataset, without virtual columns. Files count as in `dataset.files`.
-pub(crate) fn with_row_ids(dataset: &Dataset) -> crate::Result<Arc<dyn TableProvider>> {
+pub fn with_row_ids(dataset: &Dataset) -> swath_common::error::Result<Arc<dyn TableProvider>> {
     let mut dataset = dataset.clone();
     let options = &mut dataset.options;
     if options.filename || options.file_row_number {
@@ -37,7 +37,9 @@ pub(crate) fn with_row_ids(dataset: &Dataset) -> crate::Result<Arc<dyn TableProv
 }
 
 /// The same for a dataset or a Delta Lake table that was opened without virtual columns.
-pub(crate) fn add_row_ids(table: Arc<dyn TableProvider>) -> crate::Result<Arc<dyn TableProvider>> {
+pub fn add_row_ids(
+    table: Arc<dyn TableProvider>,
+) -> swath_common::error::Result<Arc<dyn TableProvider>> {
     let schema = table.schema();
     let mut reserved = [ROW_ID, FIRST_ROW_ID, POSITION].into_iter();
     if let Some(name) = reserved.find(|name| schema.column_with_name(name).is_some()) {
@@ -49,7 +51,7 @@ pub(crate) fn add_row_ids(table: Arc<dyn TableProvider>) -> crate::Result<Arc<dy
 
 /// Adds the virtual column `filename` to a table of files with row IDs. Other tables stay as they
 /// are.
-pub(crate) fn add_filename(rows: &Arc<dyn TableProvider>) -> Arc<dyn TableProvider> {
+pub fn add_filename(rows: &Arc<dyn TableProvider>) -> Arc<dyn TableProvider> {
     match rows.downcast_ref::<RowIdTable>() {
         Some(RowIdTable { table, schema, .. })
             if !schema.fields().iter().any(|it| it.name().eq_ignore_ascii_case(FILENAME)) =>

@@ -5,15 +5,16 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{NoteKind, NoteTag, Notes};
+use swath_common::units::quote_literal;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::shown;
+use swath_storage::table_format::{Table, TableFormat};
+
 use super::hive_partitions::Partitions;
 use super::listing::{Listing, SkipReason, Skipped};
 use super::{OpenRequest, file_selection, hive_partitions};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{NoteKind, NoteTag, Notes};
-use crate::common::units::quote_literal;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::shown;
-use crate::storage::table_format::{Table, TableFormat};
 
 /// The files of a table at one moment.
 #[derive(Debug)]
@@ -90,7 +91,7 @@ impl Snapshot {
 }
 
 /// The error for a statement that needs a table format that this build lacks.
-pub(crate) fn missing_feature(format: TableFormat) -> Error {
+pub fn missing_feature(format: TableFormat) -> Error {
     Error::sql(format!("this build of swath does not support {format}"))
         .with_code(ErrorCode::FeatureNotSupported)
         .hint(format!("build it with the `{}` feature", format.short_name()))

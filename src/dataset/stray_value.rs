@@ -8,20 +8,20 @@ use std::sync::Arc;
 use datafusion::arrow::array::{AsArray, RecordBatch};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::Place;
+use swath_common::logical_type::LogicalType;
+use swath_common::notes::Notes;
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_formats::compression::Compression;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::reject::{OnError, Reject, Rejects};
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FORMATS, FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
+use swath_storage::object_store::shown;
 
 use super::{Dataset, DatasetFile, provider};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::Place;
-use crate::common::logical_type::LogicalType;
-use crate::common::notes::Notes;
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::formats::compression::Compression;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::{OnError, Reject, Rejects};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FORMATS, FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
-use crate::storage::object_store::shown;
 
 const BATCH_ROWS: usize = 8192;
 
@@ -30,14 +30,14 @@ const STREAM_HEAD_LENS_BYTES: [usize; 5] = [16 << 10, 64 << 10, 1 << 20, 4 << 20
 
 /// A value that does not have the type of the other values of its column.
 #[derive(Debug, Clone)]
-pub(crate) struct StrayValue {
-    pub(crate) text: String,
-    pub(crate) place: Place,
+pub struct StrayValue {
+    pub text: String,
+    pub place: Place,
 }
 
 impl StrayValue {
     /// The value in single quotes, shortened if it is long.
-    pub(crate) fn quoted(&self) -> String {
+    pub fn quoted(&self) -> String {
         const SHOWN_LEN_MAX: usize = 60;
         let shown: String = self.text.chars().take(SHOWN_LEN_MAX).collect();
         let more = if shown.len() < self.text.len() { "..." } else { "" };
@@ -45,7 +45,7 @@ impl StrayValue {
     }
 
     /// Its file and line.
-    pub(crate) fn line(&self) -> Place {
+    pub fn line(&self) -> Place {
         match self.place.clone() {
             Place::File { path, line, .. } => Place::File { path, line, column: None },
             other => other,
@@ -57,7 +57,7 @@ impl Dataset {
     /// The first value of a column that does not fit its [`ColumnSpec::majority`]. Blocks on I/O.
     ///
     /// A stream is not consumed, but nothing is found in one that has been.
-    pub(crate) fn find_stray_value(&self, column: &ColumnSpec) -> Option<StrayValue> {
+    pub fn find_stray_value(&self, column: &ColumnSpec) -> Option<StrayValue> {
         let majority = majority_of(column)?;
         self.files_to_search(column).find_map(|file| {
             let layout = file.layout.as_ref().ok()?;
@@ -71,7 +71,7 @@ impl Dataset {
     /// The first value of a column that `is_wanted` and is not a `data_type` in the notation of
     /// SQL. A string type stands for an ENUM without labels. Streams are not searched. Blocks on
     /// I/O.
-    pub(crate) fn find_invalid_value(
+    pub fn find_invalid_value(
         &self,
         column: &ColumnSpec,
         data_type: &DataType,
@@ -90,7 +90,7 @@ impl Dataset {
 
     /// A file, other than a stream, that has a string in a VARCHAR column. The line is known if the
     /// string is the first stray value of that file. Blocks on I/O until `commit_point` is closed.
-    pub(crate) fn find_string(
+    pub fn find_string(
         &self,
         column: &ColumnSpec,
         text: &str,
@@ -132,7 +132,7 @@ impl Dataset {
 
     /// A call that reads a column of these locations with a type, with more options after it. If
     /// the statement has options of its own, which a new call would lack, it says what to add.
-    pub(crate) fn format_read_call(
+    pub fn format_read_call(
         &self,
         locations: &[String],
         has_options: bool,

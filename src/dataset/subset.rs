@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::formats::source_file::SourceFile;
+use swath_formats::source_file::SourceFile;
 
 /// The files that are read in place of a location, which is then not listed. They are in path
 /// order, and there is at least one.
-pub(crate) type FileSubset = [Arc<SourceFile>];
+pub type FileSubset = [Arc<SourceFile>];

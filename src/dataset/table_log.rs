@@ -7,26 +7,26 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
 use datafusion::arrow::datatypes::TimeUnit;
 use datafusion::catalog::TableProvider;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::logical_type::LogicalTypes;
+use swath_common::values::parse::{DateOrder, Notation, normalize_local_time};
+use swath_common::zone::Zone;
+use swath_formats::InputFormat;
+#[cfg(feature = "delta")]
+use swath_storage::delta::DeltaLog;
+#[cfg(feature = "iceberg")]
+use swath_storage::iceberg::TableSource;
+use swath_storage::object_store;
+use swath_storage::table_format::TableFormat;
 
 use super::data_files::UntimedRunner;
 use super::listing::{self, StorageContext};
 use super::options::ReadOptions;
 use super::snapshot::missing_feature;
 use super::{Dataset, OpenRequest};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::logical_type::LogicalTypes;
-use crate::common::zone::Zone;
-use crate::formats::InputFormat;
-#[cfg(feature = "delta")]
-use crate::storage::delta::DeltaLog;
-#[cfg(feature = "iceberg")]
-use crate::storage::iceberg::TableSource;
-use crate::storage::object_store;
-use crate::storage::table_format::TableFormat;
-use crate::values::parse::{DateOrder, Notation, normalize_local_time};
 
 /// One version of a table with a log.
-pub(crate) trait VersionedTable: TableProvider {
+pub trait VersionedTable: TableProvider {
     /// Its columns without the virtual ones.
     fn column_names(&self) -> Vec<String>;
 
@@ -42,7 +42,7 @@ pub(crate) trait VersionedTable: TableProvider {
     fn open_all_files(&self) -> Result<Dataset>;
 }
 
-pub(crate) fn as_versioned(table: &dyn TableProvider) -> Option<&dyn VersionedTable> {
+pub fn as_versioned(table: &dyn TableProvider) -> Option<&dyn VersionedTable> {
     #[cfg(feature = "delta")]
     if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
         return Some(table);
@@ -55,7 +55,7 @@ pub(crate) fn as_versioned(table: &dyn TableProvider) -> Option<&dyn VersionedTa
 }
 
 /// The log of a table. All its methods block.
-pub(crate) enum TableLog {
+pub enum TableLog {
     #[cfg(feature = "delta")]
     Delta(Box<DeltaLog>),
     #[cfg(feature = "iceberg")]
@@ -64,7 +64,7 @@ pub(crate) enum TableLog {
 
 impl TableLog {
     /// The log of the table that `locations` names; `None` if they name plain files.
-    pub(crate) fn find(
+    pub fn find(
         locations: &[String],
         options: &ReadOptions,
         storage: &StorageContext,
@@ -76,7 +76,7 @@ impl TableLog {
     }
 
     /// The same where plain files are an error.
-    pub(crate) fn require(
+    pub fn require(
         locations: &[String],
         options: &ReadOptions,
         storage: &StorageContext,
@@ -146,7 +146,7 @@ impl TableLog {
     }
 
     /// Reads the version that a request asks for. Instants get the time zone `zone`.
-    pub(crate) fn open(
+    pub fn open(
         &self,
         request: &OpenRequest<'_>,
         zone: &Arc<str>,
@@ -166,7 +166,7 @@ impl TableLog {
 
     /// The result of `history('path')`.
     #[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
-    pub(crate) fn history(&self, storage: &StorageContext, zone: &str) -> Result<RecordBatch> {
+    pub fn history(&self, storage: &StorageContext, zone: &str) -> Result<RecordBatch> {
         match self {
             #[cfg(feature = "delta")]
             TableLog::Delta(log) => super::delta::history_table(log, zone),
@@ -179,11 +179,7 @@ impl TableLog {
 
     /// Hashes something that changes whenever the table does.
     #[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
-    pub(crate) fn hash_state(
-        &self,
-        storage: &StorageContext,
-        hasher: &mut impl Hasher,
-    ) -> Result<()> {
+    pub fn hash_state(&self, storage: &StorageContext, hasher: &mut impl Hasher) -> Result<()> {
         match self {
             #[cfg(feature = "delta")]
             TableLog::Delta(log) => log.hash_state(hasher),
@@ -198,10 +194,10 @@ impl TableLog {
 
 /// `FROM` reads the metadata files of an Iceberg table as JSON, which is easily taken for the table.
 #[cfg(feature = "iceberg")]
-pub(crate) fn note_metadata_files(dataset: &Dataset, notes: &crate::common::notes::Notes) {
-    use crate::common::notes::{NoteKind, NoteTag};
-    use crate::common::units::quote_literal;
-    use crate::storage::table_format::is_iceberg_metadata;
+pub fn note_metadata_files(dataset: &Dataset, notes: &swath_common::notes::Notes) {
+    use swath_common::notes::{NoteKind, NoteTag};
+    use swath_common::units::quote_literal;
+    use swath_storage::table_format::is_iceberg_metadata;
 
     let Some(first) = dataset.files.first().map(|file| file.source.name.as_str()) else { return };
     let (directory, name) = first.rsplit_once(['/', '\\']).unwrap_or(("", first));
@@ -227,7 +223,7 @@ fn may_be_directory(url: &str) -> bool {
 }
 
 /// The time of a time travel, which is in `zone` unless it has an offset.
-pub(crate) fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
+pub fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
     let parse = || {
         let moment = Notation::default().moment(text.as_bytes(), DateOrder::Iso)?;
         if moment.zoned {

@@ -4,29 +4,30 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::listing::{FirstListings, StorageContext};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::output::commit::DirectoryChanges;
-use crate::output::transaction::{PendingWrites, PreparedWrite};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_output::commit::DirectoryChanges;
+use swath_output::transaction::{PendingWrites, PreparedWrite};
 #[cfg(feature = "delta")]
-use crate::storage::delta::{DeltaLog, write::DeltaTable};
+use swath_storage::delta::{DeltaLog, write::DeltaTable};
 #[cfg(feature = "iceberg")]
-use crate::storage::iceberg::{PinnedTables, TableSource, TableState};
-use crate::storage::object_store;
-use crate::storage::sandbox::{Sandbox, resolve_links};
+use swath_storage::iceberg::{PinnedTables, TableSource, TableState};
+use swath_storage::object_store;
+use swath_storage::sandbox::{Sandbox, resolve_links};
+
+use super::listing::{FirstListings, StorageContext};
 
 #[derive(Debug, Default)]
-pub(crate) struct FileTransaction {
-    pub(crate) writes: Arc<PendingWrites>,
-    pub(crate) listings: FirstListings,
+pub struct FileTransaction {
+    pub writes: Arc<PendingWrites>,
+    pub listings: FirstListings,
     #[cfg(feature = "iceberg")]
     iceberg_tables: PinnedTables,
 }
 
 impl FileTransaction {
     /// Ends the transaction, and returns a commit for each location unless one has a conflict.
-    pub(crate) fn prepare(
+    pub fn prepare(
         &self,
         sandbox: &Sandbox,
         commit_point: &CommitPoint,
@@ -39,7 +40,7 @@ impl FileTransaction {
     }
 
     /// Fails if another writer has changed anything that it has read.
-    pub(crate) fn check_reads(&self) -> Result<()> {
+    pub fn check_reads(&self) -> Result<()> {
         #[cfg(feature = "delta")]
         self.writes.tables.logs.check_unchanged()?;
         #[cfg(feature = "iceberg")]
@@ -49,22 +50,18 @@ impl FileTransaction {
 }
 
 impl StorageContext {
-    pub(crate) fn pending_writes(&self) -> Option<Arc<PendingWrites>> {
+    pub fn pending_writes(&self) -> Option<Arc<PendingWrites>> {
         self.transaction.as_ref().map(|transaction| Arc::clone(&transaction.writes))
     }
 
     /// The changes of the transaction to local directories, if there is one.
-    pub(crate) fn directory_changes(&self) -> DirectoryChanges {
+    pub fn directory_changes(&self) -> DirectoryChanges {
         self.transaction.as_ref().map(|it| it.writes.directories.changes()).unwrap_or_default()
     }
 
     /// The context for maintenance of a location, which takes effect at once. If that `may_commit`,
     /// the transaction must have no changes there.
-    pub(crate) fn leave_transaction(
-        &self,
-        location: &str,
-        may_commit: bool,
-    ) -> Result<StorageContext> {
+    pub fn leave_transaction(&self, location: &str, may_commit: bool) -> Result<StorageContext> {
         let outside = StorageContext { transaction: None, ..self.clone() };
         let Some(transaction) = self.transaction.as_ref().filter(|_| may_commit) else {
             return Ok(outside);
@@ -93,7 +90,7 @@ impl StorageContext {
 
     /// Keeps the transaction from conflicting with its own OPTIMIZE or VACUUM of a Delta table.
     #[cfg(feature = "delta")]
-    pub(crate) fn follow_maintenance(&self, location: &str) -> Result<()> {
+    pub fn follow_maintenance(&self, location: &str) -> Result<()> {
         let Some(transaction) = &self.transaction else { return Ok(()) };
         let log = DeltaLog::new(location, &self.objects, &self.sandbox)?;
         transaction.writes.tables.logs.follow_maintenance(location, log)
@@ -101,14 +98,14 @@ impl StorageContext {
 
     /// The log at a location as a statement sees it, if that is the root of a table.
     #[cfg(feature = "delta")]
-    pub(crate) fn find_delta_log(&self, location: &str) -> Result<Option<DeltaLog>> {
+    pub fn find_delta_log(&self, location: &str) -> Result<Option<DeltaLog>> {
         let log = DeltaLog::find(location, &self.objects, &self.sandbox)?;
         log.map(|log| self.within_transaction(location, log)).transpose()
     }
 
     /// The latest version that a statement sees of a table, which need not exist.
     #[cfg(feature = "delta")]
-    pub(crate) fn open_delta_table(&self, location: &str) -> Result<DeltaTable> {
+    pub fn open_delta_table(&self, location: &str) -> Result<DeltaTable> {
         DeltaTable::from_log(location, self.delta_log(location)?)
     }
 

@@ -6,11 +6,12 @@
 
 use std::sync::Arc;
 
+use swath_common::notes::Notes;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::is_web;
+
 use super::hive_partitions::{self, KeyTyping, Partitions};
 use super::snapshot::Snapshot;
-use crate::common::notes::Notes;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::is_web;
 
 /// Whether a file stands for a directory that was not listed.
 pub(super) fn is_placeholder(file: &SourceFile) -> bool {

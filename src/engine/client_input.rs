@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::sync::Arc;
 
+use swath_sql::parser::with_stack;
+use swath_sql::types::postgres_literals::ByteaStrings;
+use swath_sql::types::postgres_type_names;
+
 use super::planner::statement::Statement;
 use super::session::Session;
-use crate::sql::parser::with_stack;
-use crate::sql::types::postgres_literals::ByteaStrings;
-use crate::sql::types::postgres_type_names;
 
 /// Gives the type names in a statement the meaning that they have in PostgreSQL. Returns notices
 /// about those that cannot have it.

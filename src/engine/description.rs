@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use parking_lot::Mutex;
+use swath_common::error::Result;
+use swath_sql::params::Params;
 
 use super::planner::statement::{Mode, ParameterTypes, Statement};
 use super::results::answer::AnswerKind;
 use super::runtime::handle::Handle;
 use super::session::Session;
-use crate::common::error::Result;
-use crate::sql::params::Params;
 
 /// What a statement takes and returns; see [`Session::describe`].
 #[derive(Debug, Clone)]

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_sql::params::Params;
+
 use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport};
 use super::results::answer::{Answer, AnswerStream};
@@ -10,14 +13,14 @@ use super::runtime::handle::Handle;
 use super::runtime::session_options::SessionOptions;
 use super::runtime::shared::Inner;
 use super::session::Session;
-use crate::common::error::Result;
-use crate::sql::params::Params;
 
 /// Runs SQL over files. It is `Clone + Send + Sync`, has its own runtime, and also works inside
 /// another one.
 ///
 /// ```
+/// # use swath_engine as swath;
 /// # fn main() -> swath::Result<()> {
+/// # std::env::set_current_dir("../..").expect("the repository");
 /// let engine = swath::Engine::open()?;
 /// let answer = engine.query("SELECT region, count(*) AS n FROM 'testdata/sales' GROUP BY ALL")?;
 /// println!("{answer}");
@@ -67,12 +70,14 @@ impl Engine {
 
     /// Gives canceled statements time to delete their staged files. Dropping the engine does not,
     /// because they may still hold it.
-    pub(crate) fn wait_for_stopped(&self) {
+    #[doc(hidden)]
+    pub fn wait_for_stopped(&self) {
         self.inner.workers.wait_for_stopped();
     }
 
     /// The spill directory.
-    pub(crate) fn spill_path(&self) -> &std::path::Path {
+    #[doc(hidden)]
+    pub fn spill_path(&self) -> &std::path::Path {
         self.inner.spill_directory.path()
     }
 
@@ -108,6 +113,7 @@ impl Engine {
     /// Runs statements with parameters: `$day` is bound to `params["day"]` as a value.
     ///
     /// ```
+    /// # use swath_engine as swath;
     /// # fn main() -> swath::Result<()> {
     /// let engine = swath::Engine::open()?;
     /// let params = swath::params! { "least" => 2 };
@@ -126,6 +132,7 @@ impl Engine {
     /// Runs statements and streams the result of the last one.
     ///
     /// ```
+    /// # use swath_engine as swath;
     /// # fn main() -> swath::Result<()> {
     /// let engine = swath::Engine::open()?;
     /// let mut rows = 0;
@@ -166,7 +173,9 @@ impl Engine {
     /// commit. The rows stay the same.
     ///
     /// ```
+    /// # use swath_engine as swath;
     /// # fn main() -> swath::Result<()> {
+    /// # std::env::set_current_dir("../..").expect("the repository");
     /// let engine = swath::Engine::open()?;
     /// let options = swath::CompactOptions::default().target_size(64_000_000).dry_run(true);
     /// let report = engine.compact("testdata/sales", &options)?;

@@ -14,11 +14,14 @@
 //! runtime/     threads, limits, settings and the executor
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod catalog;
 mod client_input;
 mod compact;
 mod description;
 mod instance;
+mod param_macros;
 mod planner;
 mod results;
 mod runner;
@@ -30,7 +33,11 @@ mod statements;
 mod table;
 mod udfs;
 mod watch;
-pub(crate) mod write;
+pub mod write;
+
+pub use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+pub use swath_common::notes::{Note, NoteKind, Notes};
+pub use swath_sql::params::{Param, Params};
 
 pub use self::catalog::transaction::TransactionStatus;
 pub use self::client_input::adapt_type_names;
@@ -41,13 +48,12 @@ pub use self::planner::statement::Statement;
 pub use self::results::answer::{Answer, AnswerKind, AnswerStream};
 pub use self::results::export::{AnswerReader, WriteReport};
 pub use self::results::rows::{ColumnIndex, FromSql, Row, ValueRef};
-pub use self::runtime::allocations::granted;
-#[cfg(feature = "shell")]
-pub(crate) use self::runtime::allocations::{RELEASE_FREE_MEMORY, count_allocation, follow_tasks};
+pub use self::runtime::allocations::{
+    RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted,
+};
 pub use self::runtime::builder::EngineBuilder;
 pub use self::runtime::handle::Handle;
 pub use self::runtime::session_options::SessionOptions;
 pub use self::session::Session;
 pub use self::statements::effect::Effect;
 pub use self::watch::Watch;
-pub use crate::sql::params::{Param, Params};

@@ -3,22 +3,22 @@
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use swath_common::error::{Error, Result};
+use swath_sql::binder::identifiers::name_parts;
+use swath_sql::binder::references::table_names;
+use swath_sql::desugar::name_described;
+use swath_sql::locations::sources::check_no_nested_statement;
+use swath_sql::params::Params;
+use swath_sql::parser::with_stack;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::table_names::change_references;
+use swath_sql::types::logical::LogicalType;
 
 use super::catalog::names::{DEFAULT_SCHEMA, qualified_name};
 use super::planner::scope::{Entry, apply_scope};
 use super::planner::statement::Statement;
 use super::session::Session;
 use super::statements::effect::Effect;
-use crate::common::error::{Error, Result};
-use crate::sql::binder::identifiers::name_parts;
-use crate::sql::binder::references::table_names;
-use crate::sql::desugar::name_described;
-use crate::sql::locations::sources::check_no_nested_statement;
-use crate::sql::params::Params;
-use crate::sql::parser::with_stack;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::change_references;
-use crate::sql::types::logical::LogicalType;
 
 /// Bounds the depth and the size of a syntax tree that the parser has not seen as a whole.
 const QUERIES_MAX: usize = 100;

@@ -8,6 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::FieldRef;
+use swath_common::error::{Error, Result};
+use swath_dataset::file_selection::FileSelection;
+use swath_sql::complexity_limits;
+use swath_sql::params::Params;
+use swath_storage::object_store::Objects;
 
 use super::catalog::session_catalog::SessionCatalog;
 use super::catalog::stored::Catalog;
@@ -28,11 +33,6 @@ use super::runtime::shared::Inner;
 use super::statements::dispatch;
 use super::statements::effect::{Effect, effect_of};
 use super::watch::Watch;
-use crate::common::error::{Error, Result};
-use crate::dataset::file_selection::FileSelection;
-use crate::sql::complexity_limits;
-use crate::sql::params::Params;
-use crate::storage::object_store::Objects;
 
 /// Tables, views and settings that persist between statements. Cheap to clone.
 #[derive(Clone)]
@@ -97,7 +97,7 @@ impl Session {
     /// When a statement is too long, or a quote or comment is not closed.
     pub fn split<'a>(&self, sql: &'a str) -> Result<Vec<&'a str>> {
         complexity_limits::check_len(sql, self.runtime.settings().planning_limit)?;
-        let statements = crate::sql::parser::split_statements(sql);
+        let statements = swath_sql::parser::split_statements(sql);
         if statements.is_empty() {
             // The parser reports what the tokenizer could not read.
             self.parse(sql)?;
@@ -215,7 +215,8 @@ impl Session {
     }
 
     /// Like [`Session::column_names`], with the types.
-    pub(crate) fn column_fields(&self, query: &str) -> Vec<FieldRef> {
+    #[doc(hidden)]
+    pub fn column_fields(&self, query: &str) -> Vec<FieldRef> {
         let parsed = self.parse(&format!("SELECT * FROM ({query}) LIMIT 0"));
         let Some(statement) = parsed.ok().and_then(|mut statements| statements.pop()) else {
             return Vec::new();
@@ -256,24 +257,26 @@ impl Session {
     }
 
     /// Creates a file for a result.
-    #[cfg(feature = "shell")]
-    pub(crate) fn output(&self, target: &std::path::Path) -> Result<crate::output::OutputFile> {
-        crate::output::OutputFile::create(target, self.objects(), self.sandbox())
+    #[doc(hidden)]
+    pub fn output(&self, target: &std::path::Path) -> Result<swath_output::OutputFile> {
+        swath_output::OutputFile::create(target, self.objects(), self.sandbox())
     }
 
     /// The directories that statements are confined to.
-    #[cfg(feature = "shell")]
-    pub(crate) fn sandbox(&self) -> &crate::storage::sandbox::Sandbox {
+    #[doc(hidden)]
+    pub fn sandbox(&self) -> &swath_storage::sandbox::Sandbox {
         &self.runtime.storage().sandbox
     }
 
     /// The approximate size limit of a Parquet row group, which is held in memory until it is
     /// complete.
-    pub(crate) fn row_group_len_max_bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn row_group_len_max_bytes(&self) -> usize {
         self.runtime.row_group_len_max_bytes()
     }
 
-    pub(crate) fn thread_count(&self) -> usize {
+    #[doc(hidden)]
+    pub fn thread_count(&self) -> usize {
         self.runtime.thread_count()
     }
 
@@ -282,7 +285,7 @@ impl Session {
     /// # Errors
     /// When the scheduler cannot be reached.
     #[cfg(feature = "cluster")]
-    pub fn members(&self) -> Result<Option<Vec<crate::cluster::Member>>> {
+    pub fn members(&self) -> Result<Option<Vec<swath_cluster::Member>>> {
         let remote = self.runtime.remote();
         let Some(cluster) = remote.cluster else { return Ok(None) };
         let members = async move { cluster.members().await };
@@ -295,8 +298,8 @@ impl Session {
     /// # Errors
     /// When the address is invalid or the scheduler cannot be reached.
     #[cfg(feature = "cluster")]
-    pub fn connect(&self, address: Option<&str>) -> Result<Vec<crate::cluster::Member>> {
-        let cluster = address.map(crate::cluster::Cluster::new).transpose()?;
+    pub fn connect(&self, address: Option<&str>) -> Result<Vec<swath_cluster::Member>> {
+        let cluster = address.map(swath_cluster::Cluster::new).transpose()?;
         let key = self.runtime.remote().key;
         let cluster = cluster.map(|cluster| cluster.with_key(key.clone()));
         let before = self.runtime.replace_remote(Remote { cluster, key });

@@ -9,15 +9,15 @@ use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
+use swath_common::error::{Error, Result};
+use swath_common::values::canonical_nan::one_nan;
+use swath_functions::registry::FunctionDoc;
 
 use super::catalog::memory_tables::TableDetails;
 use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport, compact};
 use super::runtime::handle::Handle;
 use super::session::Session;
-use crate::common::error::{Error, Result};
-use crate::functions::registry::FunctionDoc;
-use crate::values::canonical_nan::one_nan;
 
 /// A table of batches from a program. Like the readers of files, it returns only the canonical NaN.
 fn memory_table(
@@ -37,8 +37,8 @@ fn memory_table(
 
 impl Session {
     /// The data files and the directories with data in the current directory, as SQL literals.
-    #[cfg(feature = "shell")]
-    pub(crate) fn data_paths(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn data_paths(&self) -> Vec<String> {
         self.catalog.data_paths(|_| true)
     }
 
@@ -50,22 +50,23 @@ impl Session {
     }
 
     /// The schema and the name of each table that [`Session::table_names`] omits.
-    #[cfg(feature = "shell")]
-    pub(crate) fn tables_in_other_schemas(&self) -> Vec<(String, String)> {
+    #[doc(hidden)]
+    pub fn tables_in_other_schemas(&self) -> Vec<(String, String)> {
         let _ = self.catalog.refresh_catalog();
         let tables = self.catalog.tables_in_other_schemas();
         tables.into_iter().map(|table| (table.schema, table.name)).collect()
     }
 
     /// Whether a name without quotes, such as `s.t`, refers to a table or a view.
-    #[cfg(feature = "shell")]
-    pub(crate) fn has_relation(&self, name: &str) -> bool {
+    #[doc(hidden)]
+    pub fn has_relation(&self, name: &str) -> bool {
         let _ = self.catalog.refresh_catalog();
         self.catalog.find_relation(name).is_some()
     }
 
     /// Names of all prepared statements, sorted.
-    pub(crate) fn prepared_names(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn prepared_names(&self) -> Vec<String> {
         self.catalog.prepared_names()
     }
 
@@ -75,7 +76,8 @@ impl Session {
     }
 
     /// The description of every function that no macro of the user replaces, sorted by name.
-    pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
+    #[doc(hidden)]
+    pub fn function_docs(&self) -> Vec<FunctionDoc> {
         self.catalog.function_docs()
     }
 
@@ -84,8 +86,8 @@ impl Session {
     /// # Errors
     /// When the location cannot be read.
     pub fn register(&self, name: &str, location: &str) -> Result<()> {
-        let location = crate::common::units::quote_literal(location);
-        let name = crate::sql::ast::build::name(name);
+        let location = swath_common::units::quote_literal(location);
+        let name = swath_sql::ast::build::name(name);
         let sql = format!("CREATE OR REPLACE TEMP VIEW {name} AS SELECT * FROM {location}");
         self.query(&sql).map(drop)
     }
@@ -177,8 +179,8 @@ impl Session {
     }
 
     /// The names of the tables, views and macros that end with the session.
-    #[cfg(feature = "shell")]
-    pub(crate) fn temporary_names(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn temporary_names(&self) -> Vec<String> {
         self.catalog.temporary_names()
     }
 }

@@ -10,16 +10,16 @@ use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::catalog::TableFunctionImpl;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
+use swath_functions::closure::scalar::{self, ScalarFunction};
+use swath_functions::closure::table::ClosureTable;
+use swath_functions::closure::values::{FunctionArgument, FunctionResult};
 
 use super::catalog::listing::is_built_in;
 use super::catalog::session_catalog::SessionCatalog;
 use super::catalog::zoned_table::ZonedFunction;
 use super::session::Session;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
-use crate::functions::closure::scalar::{self, ScalarFunction};
-use crate::functions::closure::table::ClosureTable;
-use crate::functions::closure::values::{FunctionArgument, FunctionResult};
 
 impl Session {
     /// Registers a closure as a scalar function, replacing any function that was registered under
@@ -166,7 +166,8 @@ impl Session {
     }
 
     /// The names of the table functions that the program registered, sorted.
-    pub(crate) fn registered_table_functions(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn registered_table_functions(&self) -> Vec<String> {
         self.catalog.registered_table_functions()
     }
 }

@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 use datafusion::arrow::array::Array;
 use datafusion::catalog::{MemTable, SchemaProvider};
 use datafusion::common::TableReference;
+use swath_common::error::{ErrorKind, Result};
+use swath_dataset::listing;
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+use swath_dataset::table_log::TableLog;
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::params::Params;
 
 use super::results::answer::Answer;
 use super::runtime::handle::Handle;
 use super::{Session, Statement};
-use crate::common::error::{ErrorKind, Result};
-use crate::dataset::listing;
-#[cfg(any(feature = "delta", feature = "iceberg"))]
-use crate::dataset::table_log::TableLog;
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::params::Params;
 
 /// How often cancellation is checked, which is also the shortest polling interval.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -10,8 +10,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
 use parking_lot::Mutex;
-
-use crate::common::cpu::with_best_instructions;
+use swath_common::cpu::with_best_instructions;
 
 /// A filter of the form `column op value`.
 #[derive(Debug, Clone)]
@@ -43,7 +42,7 @@ struct Entry {
 
 /// The bounds of arrays, by their addresses.
 #[derive(Debug, Default)]
-pub(crate) struct ArrayBounds(Mutex<HashMap<usize, Entry>>);
+pub struct ArrayBounds(Mutex<HashMap<usize, Entry>>);
 
 impl ArrayBounds {
     /// Whether no row of a batch can pass a filter.

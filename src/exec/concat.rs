@@ -5,8 +5,7 @@ use datafusion::arrow::array::{Array, ArrayData, ArrayRef, NullBufferBuilder, ma
 use datafusion::arrow::buffer::MutableBuffer;
 use datafusion::arrow::compute::concat;
 use datafusion::common::Result;
-
-use crate::common::parallel::{map_in_parallel, split_into, split_rows};
+use swath_common::parallel::{map_in_parallel, split_into, split_rows};
 
 /// Like [`concat`]. Only values of a fixed width are copied in parallel.
 pub(super) fn concat_in_parallel(parts: &[&dyn Array], thread_count: usize) -> Result<ArrayRef> {

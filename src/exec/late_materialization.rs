@@ -37,14 +37,14 @@ use datafusion::physical_plan::{
 };
 use futures::TryStreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
+use swath_common::units::format_counted;
+use swath_formats::file_source::FilePlan;
 
 use super::parquet_scan::{FALLBACK_FILES, SelectiveParquetSource, count_fallback_files};
-use crate::common::units::format_counted;
-use crate::formats::file_source::FilePlan;
 
 /// Describes how to read the output columns of the selected rows.
 #[derive(Debug)]
-pub(crate) struct LateColumns {
+pub struct LateColumns {
     /// A scan of all needed columns, followed by the file index and the row number.
     pub scan: FileScanConfig,
     /// All files, by index.
@@ -59,7 +59,7 @@ pub(crate) struct LateColumns {
 
 /// The operator. Its input is sorted, and ends with the file index and the row number.
 #[derive(Debug)]
-pub(crate) struct LateMaterializationExec {
+pub struct LateMaterializationExec {
     input: Arc<dyn ExecutionPlan>,
     /// The order of the input.
     input_order: LexOrdering,
@@ -70,7 +70,7 @@ pub(crate) struct LateMaterializationExec {
 
 impl LateMaterializationExec {
     /// Returns the columns of the rows that the input identifies, in input order.
-    pub(crate) fn new(
+    pub fn new(
         input: Arc<dyn ExecutionPlan>,
         input_order: LexOrdering,
         late: Arc<LateColumns>,

@@ -1,4 +1,8 @@
-//! Execution: our physical operators and expressions, spilling, resource limits and progress.
+//! Execution: our physical operators and expressions, spilling, resource limits and progress, and
+//! how [`explain`] shows them. Nothing here knows SQL, datasets or sessions.
+
+#![forbid(unsafe_code)]
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
 /// Makes a wrapper expression compare, hash and display like the expression that it wraps.
 macro_rules! as_wrapped {
@@ -25,32 +29,35 @@ macro_rules! as_wrapped {
     };
 }
 
-pub(crate) mod aggregate_cache;
-pub(crate) mod array_bounds;
+pub mod aggregate_cache;
+pub mod array_bounds;
 mod concat;
 mod counting_sort;
-pub(crate) mod expr;
-pub(crate) mod external_sort;
-pub(crate) mod hash_aggregate;
-pub(crate) mod hash_join;
-pub(crate) mod late_materialization;
-pub(crate) mod loop_join;
-pub(crate) mod ordered_coalesce;
-pub(crate) mod parquet_scan;
-pub(crate) mod partitioned_top_n;
-pub(crate) mod progress;
-pub(crate) mod property_barrier;
-pub(crate) mod range_join;
-pub(crate) mod recursive_cte;
-pub(crate) mod resources;
-pub(crate) mod session_pool;
-pub(crate) mod shared_subplan;
-pub(crate) mod spill;
-pub(crate) mod spool;
-pub(crate) mod stage_graph;
-pub(crate) mod unnest;
-pub(crate) mod unpivot;
-pub(crate) mod window;
+pub mod explain;
+pub mod expr;
+pub mod external_sort;
+pub mod hash_aggregate;
+pub mod hash_join;
+pub mod late_materialization;
+pub mod loop_join;
+pub mod ordered_coalesce;
+pub mod parquet_scan;
+pub mod partitioned_top_n;
+#[warn(missing_docs, reason = "`swath` re-exports from it")]
+pub mod progress;
+pub mod property_barrier;
+pub mod range_join;
+pub mod recursive_cte;
+pub mod resources;
+pub mod session_pool;
+pub mod shared_subplan;
+pub mod spill;
+pub mod spool;
+#[warn(missing_docs, reason = "`swath` re-exports from it")]
+pub mod stage_graph;
+pub mod unnest;
+pub mod unpivot;
+pub mod window;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -63,13 +70,12 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, AggregateMode};
+use swath_common::traverse::Traverse;
 
-use crate::common::traverse::Traverse;
-
-pub(crate) type Expr = Arc<dyn PhysicalExpr>;
+pub type Expr = Arc<dyn PhysicalExpr>;
 
 /// The indices of the columns that some expressions refer to, in ascending order.
-pub(crate) fn column_indices<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> Vec<usize> {
+pub fn column_indices<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> Vec<usize> {
     let columns = exprs.into_iter().flat_map(collect_columns);
     let mut indices: Vec<usize> = columns.map(|column| column.index()).collect();
     indices.sort_unstable();
@@ -81,7 +87,7 @@ pub(crate) fn column_indices<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> V
 ///
 /// # Errors
 /// When the expression cannot be rebuilt.
-pub(crate) fn substitute_columns(expr: &Expr, columns: &[Expr]) -> Result<Expr> {
+pub fn substitute_columns(expr: &Expr, columns: &[Expr]) -> Result<Expr> {
     let replace = |expr: Expr| {
         Ok(match expr.downcast_ref::<Column>() {
             Some(column) => Transformed::yes(Arc::clone(&columns[column.index()])),
@@ -105,7 +111,7 @@ fn set_indices(bits: &BooleanBuffer) -> Vec<u32> {
         }
         bytes
     };
-    crate::common::cpu::with_best_instructions(
+    swath_common::cpu::with_best_instructions(
         #[inline(always)]
         || {
             let (mut indices, mut count) = (vec![0; bits.count_set_bits() + 8], 0_usize);
@@ -132,7 +138,7 @@ fn set_indices(bits: &BooleanBuffer) -> Vec<u32> {
 ///
 /// # Errors
 /// When the expression cannot be rebuilt.
-pub(crate) fn remap_columns(
+pub fn remap_columns(
     expr: &Arc<dyn PhysicalExpr>,
     kept: &[usize],
 ) -> Result<Arc<dyn PhysicalExpr>> {
@@ -164,7 +170,7 @@ impl YieldTimer {
 }
 
 /// One phase of an aggregate, over input rows or over the states of an earlier phase.
-pub(crate) fn phase(
+pub fn phase(
     aggregate: &AggregateExec,
     mode: AggregateMode,
     input: Arc<dyn ExecutionPlan>,

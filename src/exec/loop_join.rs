@@ -31,12 +31,12 @@ use datafusion::physical_plan::{
 };
 use futures::future::{BoxFuture, Shared, ready};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
+use swath_functions::bounds::Bounds;
+use swath_functions::bounds::size::{Views, array_bytes, largest_value_bytes};
 
 use super::expr::cancelable::cancelable;
 use super::hash_join::{SharedHashJoinExec, find_alternatives};
 use super::spill::{LowMemoryMode, MemoryBudget, stream_source};
-use crate::functions::bounds::Bounds;
-use crate::functions::bounds::size::{Views, array_bytes, largest_value_bytes};
 
 /// The most that a nested loop join copies of its left rows for one batch.
 const COPIED_BYTES_MAX: usize = 16 << 20;
@@ -45,7 +45,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 type SharedJoin = Shared<BoxFuture<'static, Result<Arc<ChosenJoin>, Arc<DataFusionError>>>>;
 
 /// Our operator for a cross join or a nested loop join of DataFusion.
-pub(crate) fn replacement(plan: &Plan) -> Option<Plan> {
+pub fn replacement(plan: &Plan) -> Option<Plan> {
     (plan.is::<NestedLoopJoinExec>() || plan.is::<CrossJoinExec>())
         .then(|| LoopJoinExec::plan(Arc::clone(plan)))
 }
@@ -55,7 +55,7 @@ pub(crate) fn replacement(plan: &Plan) -> Option<Plan> {
 ///
 /// # Errors
 /// When the join cannot be built.
-pub(crate) fn indexed_replacement(plan: &Plan) -> Result<Option<Plan>> {
+pub fn indexed_replacement(plan: &Plan) -> Result<Option<Plan>> {
     let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() else { return Ok(None) };
     if join.left().output_partitioning().partition_count() != 1
         || join.filter().and_then(find_alternatives).is_none()

@@ -8,9 +8,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::hash_join::SharedHashJoinExec;
-use crate::common::traverse::Traverse;
-use crate::functions::registry::{Property, has_property};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err};
 use datafusion::datasource::source::DataSourceExec;
@@ -27,7 +24,10 @@ use datafusion::physical_plan::{
     replace_children_if_necessary,
 };
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::traverse::Traverse;
+use swath_functions::registry::{Property, has_property};
 
+use super::hash_join::SharedHashJoinExec;
 use super::range_join::RangeJoinExec;
 use super::shared_subplan::SharedSubplanExec;
 
@@ -35,9 +35,7 @@ use super::shared_subplan::SharedSubplanExec;
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn preserve_partition_order(
-    plan: Arc<dyn ExecutionPlan>,
-) -> Result<Arc<dyn ExecutionPlan>> {
+pub fn preserve_partition_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = plan
         .transform_up(|node| {
             let Some(merge) = node.downcast_ref::<CoalescePartitionsExec>() else {
@@ -75,7 +73,7 @@ fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn preserve_order_where_observable(
+pub fn preserve_order_where_observable(
     plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let in_order = |node: Arc<dyn ExecutionPlan>| {
@@ -141,7 +139,7 @@ pub(crate) fn pin_files_to_partitions(
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn gather_in_file_order(
+pub fn gather_in_file_order(
     plan: &Arc<dyn ExecutionPlan>,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     comes_from_files(plan).then(|| coalesce_concurrently(plan)).transpose()
@@ -152,7 +150,7 @@ pub(crate) fn gather_in_file_order(
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn preserve_file_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub fn preserve_file_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     if comes_from_files(&plan) { pin_files_to_partitions(&plan) } else { Ok(plan) }
 }
 
@@ -185,7 +183,7 @@ fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
 
 /// A LIMIT of up to this many rows returns the same rows each time. Each partition may have to
 /// buffer that many.
-pub(crate) const HEAD_ROWS_MAX: usize = 100_000;
+pub const HEAD_ROWS_MAX: usize = 100_000;
 /// A partition buffers at most this many batches, and resumes when its turn comes.
 const WAITING_BATCHES_MAX: usize = 64;
 

@@ -29,11 +29,11 @@ use datafusion::physical_plan::{
     PlanProperties, apply_expression_roots,
 };
 use futures::{StreamExt, TryStreamExt};
+use swath_common::normalized_key::normalize;
+use swath_common::string_view;
 
 use super::hash_aggregate::group_ids::GroupIds;
 use super::spill::{Batches, LowMemoryMode, MemoryBudget};
-use crate::common::normalized_key::normalize;
-use crate::common::string_view;
 
 /// After this many rows, the operator must be selective. Until then most rows may start a group.
 const SAMPLE_ROWS: usize = 1 << 20;
@@ -46,7 +46,7 @@ const SPARE_ROWS_MAX: usize = 1 << 19;
 
 /// The operator.
 #[derive(Debug)]
-pub(crate) struct PartitionedTopNExec {
+pub struct PartitionedTopNExec {
     input: Arc<dyn ExecutionPlan>,
     keys: Vec<Arc<dyn PhysicalExpr>>,
     order: PhysicalSortExpr,
@@ -59,16 +59,16 @@ pub(crate) struct PartitionedTopNExec {
 
 /// Which rows of a group are kept.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct GroupLimit {
-    pub(crate) count: usize,
+pub struct GroupLimit {
+    pub count: usize,
     /// Whether all rows that tie with the last of these are kept too: for `rank`, and if further
     /// sort keys decide between them.
-    pub(crate) keeps_ties: bool,
+    pub keeps_ties: bool,
 }
 
 impl PartitionedTopNExec {
     /// Keeps the first rows of each group.
-    pub(crate) fn new(
+    pub fn new(
         input: Arc<dyn ExecutionPlan>,
         keys: Vec<Arc<dyn PhysicalExpr>>,
         order: PhysicalSortExpr,
@@ -93,22 +93,22 @@ impl PartitionedTopNExec {
     }
 
     /// The partition keys.
-    pub(crate) fn keys(&self) -> &[Arc<dyn PhysicalExpr>] {
+    pub fn keys(&self) -> &[Arc<dyn PhysicalExpr>] {
         &self.keys
     }
 
     /// The sort key within a group.
-    pub(crate) fn order(&self) -> &PhysicalSortExpr {
+    pub fn order(&self) -> &PhysicalSortExpr {
         &self.order
     }
 
     /// Which rows of a group are kept.
-    pub(crate) fn limit(&self) -> GroupLimit {
+    pub fn limit(&self) -> GroupLimit {
         self.limit
     }
 
     /// Whether all rows of a group come to one task.
-    pub(crate) fn is_final(&self) -> bool {
+    pub fn is_final(&self) -> bool {
         self.is_final
     }
 }
@@ -422,13 +422,14 @@ fn keep_minimum(all: &mut [u64], groups: &[usize], words: &[u64]) -> (bool, usiz
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::arrow::array::Int32Array;
     use datafusion::arrow::datatypes::{DataType, Field, Schema};
     use datafusion::catalog::memory::MemorySourceConfig;
     use datafusion::execution::config::SessionConfig;
     use datafusion::physical_expr::expressions::col;
     use datafusion::physical_plan::collect;
+
+    use super::*;
 
     /// Without memory, all rows are passed through, even if the first batch is empty.
     #[test]

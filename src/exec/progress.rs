@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::Serialize;
+use swath_common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 use super::stage_graph::Measured;
-use crate::common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 const BAR_LEN: usize = 24;
 
@@ -46,7 +46,7 @@ pub struct Progress {
 
 /// The progress of a statement that runs on a cluster; cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RemoteProgress(Arc<Mutex<RemoteState>>);
+pub struct RemoteProgress(Arc<Mutex<RemoteState>>);
 
 /// The latest figures reported by the cluster.
 #[derive(Debug, Default)]
@@ -63,17 +63,17 @@ struct RemoteState {
 
 impl RemoteProgress {
     /// Adds the metrics of the stages of a finished job.
-    pub(crate) fn add_measured(&self, stages: Vec<Measured>) {
+    pub fn add_measured(&self, stages: Vec<Measured>) {
         self.0.lock().measured.extend(stages);
     }
 
     /// The metrics of all stages, once all have finished.
-    pub(crate) fn measured(&self) -> Vec<Measured> {
+    pub fn measured(&self) -> Vec<Measured> {
         self.0.lock().measured.clone()
     }
 
     /// Sets the number of finished tasks and of all tasks for each stage.
-    pub(crate) fn set(&self, stages: impl Iterator<Item = (usize, usize)>) {
+    pub fn set(&self, stages: impl Iterator<Item = (usize, usize)>) {
         let stages: Vec<_> = stages.collect();
         if !stages.is_empty() {
             self.0.lock().stages = stages;
@@ -81,19 +81,19 @@ impl RemoteProgress {
     }
 
     /// Sets the rows and bytes read so far.
-    pub(crate) fn set_read(&self, rows: u64, bytes: u64) {
+    pub fn set_read(&self, rows: u64, bytes: u64) {
         let mut state = self.0.lock();
         (state.rows_read, state.bytes_read) = (rows, bytes);
     }
 
     /// Sets the total number and size of the files to read.
-    pub(crate) fn set_total(&self, files: u64, bytes: u64) {
+    pub fn set_total(&self, files: u64, bytes: u64) {
         let mut state = self.0.lock();
         (state.file_count, state.bytes_total) = (files, bytes);
     }
 
     /// Updates local progress with the figures of the cluster, if it has reported any.
-    pub(crate) fn merge_into(&self, progress: &mut Progress) {
+    pub fn merge_into(&self, progress: &mut Progress) {
         let state = self.0.lock();
         let stages = &state.stages;
         if stages.is_empty() {

@@ -31,7 +31,7 @@ use datafusion::physical_plan::{
 
 /// The operator.
 #[derive(Debug)]
-pub(crate) struct PropertyBarrierExec {
+pub struct PropertyBarrierExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
     reported: Reported,
@@ -47,7 +47,7 @@ enum Reported {
 
 impl PropertyBarrierExec {
     /// A barrier that reports neither constants nor an ordering.
-    pub(crate) fn new(input: Arc<dyn ExecutionPlan>) -> Self {
+    pub fn new(input: Arc<dyn ExecutionPlan>) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(input.schema()),
             input.output_partitioning().clone(),
@@ -58,7 +58,7 @@ impl PropertyBarrierExec {
     }
 
     /// A barrier that requires and preserves the order of its input.
-    pub(crate) fn in_order(input: Arc<dyn ExecutionPlan>, order: LexOrdering) -> Self {
+    pub fn in_order(input: Arc<dyn ExecutionPlan>, order: LexOrdering) -> Self {
         PropertyBarrierExec {
             properties: Arc::clone(input.properties()),
             input,
@@ -67,7 +67,7 @@ impl PropertyBarrierExec {
     }
 
     /// A barrier that reports the properties of another plan, which has the same rows as `input`.
-    pub(crate) fn like(input: Arc<dyn ExecutionPlan>, other: &Arc<PlanProperties>) -> Self {
+    pub fn like(input: Arc<dyn ExecutionPlan>, other: &Arc<PlanProperties>) -> Self {
         PropertyBarrierExec {
             input,
             properties: Arc::clone(other),

@@ -18,12 +18,12 @@ use datafusion::execution::memory_pool::{
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use object_store::memory::InMemory;
+use swath_common::error::{Error, Result};
+use swath_common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
+use swath_common::platform::usage::machine_bytes;
+use swath_formats::column_cache::ColumnCache;
 
 use super::spill::files::{MERGED_RUNS_MAX, SpillFiles};
-use crate::common::error::{Error, Result};
-use crate::common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
-use crate::common::platform::usage::machine_bytes;
-use crate::formats::column_cache::ColumnCache;
 
 /// The share of the machine's memory that is the default limit.
 const MEMORY_SHARE: f64 = 0.7;
@@ -37,17 +37,17 @@ pub(super) const REPORTED_CONSUMERS: NonZeroUsize =
     NonZeroUsize::new(3).expect("three is not zero");
 
 /// The default memory limit: a share of what the machine or its control group allows.
-pub(crate) fn default_memory_bytes() -> usize {
+pub fn default_memory_bytes() -> usize {
     (machine_bytes().unwrap_or(MEMORY_FALLBACK_BYTES) as f64 * MEMORY_SHARE) as usize
 }
 
 /// The default number of threads: one for each core that the process may use.
-pub(crate) fn default_threads() -> usize {
-    crate::common::parallel::core_count()
+pub fn default_threads() -> usize {
+    swath_common::parallel::core_count()
 }
 
 /// The memory pool, column cache and spill directory that the statements of an engine share.
-pub(crate) struct RuntimeResources {
+pub struct RuntimeResources {
     /// The bounded memory pool and the disk manager.
     pub environment: Arc<RuntimeEnv>,
     /// Uses the memory of the pool while no statement needs it.
@@ -60,7 +60,7 @@ pub(crate) struct RuntimeResources {
 ///
 /// # Errors
 /// When the spill directory cannot be used.
-pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeResources> {
+pub fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeResources> {
     let (directory, disk) = spill_to(spill_dir)?;
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), REPORTED_CONSUMERS);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
@@ -75,7 +75,7 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<R
 }
 
 /// A new spill directory below the given one or that of the system, and its manager.
-pub(crate) fn spill_to(parent: Option<&Path>) -> Result<(SpillDirectory, DiskManagerBuilder)> {
+pub fn spill_to(parent: Option<&Path>) -> Result<(SpillDirectory, DiskManagerBuilder)> {
     if let Some(dir) = parent {
         std::fs::create_dir_all(dir).map_err(|error| {
             Error::usage(format!("cannot create the spill directory {}: {error}", dir.display()))
@@ -89,7 +89,7 @@ pub(crate) fn spill_to(parent: Option<&Path>) -> Result<(SpillDirectory, DiskMan
 
 /// Hides the local file system from DataFusion. Only our readers and writers, which enforce the
 /// sandbox, may open files.
-pub(crate) fn hide_local_filesystem(environment: &RuntimeEnv) {
+pub fn hide_local_filesystem(environment: &RuntimeEnv) {
     environment.register_object_store(
         ObjectStoreUrl::local_filesystem().as_ref(),
         Arc::new(InMemory::new()),
@@ -154,7 +154,7 @@ impl MemoryPool for EvictingPool {
 
 /// The spill directory of an engine, `swath-spill-PROCESS-NUMBER`; deleted when dropped.
 #[derive(Debug)]
-pub(crate) struct SpillDirectory {
+pub struct SpillDirectory {
     path: PathBuf,
     /// Held as long as the directory is in use.
     lock: Option<File>,
@@ -163,7 +163,7 @@ pub(crate) struct SpillDirectory {
 impl SpillDirectory {
     /// Creates a spill directory in `parent`, and deletes those that dead processes have left
     /// there.
-    pub(crate) fn below(parent: &Path) -> Self {
+    pub fn below(parent: &Path) -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         sweep(parent);
         loop {
@@ -193,7 +193,7 @@ impl SpillDirectory {
     }
 
     /// The path of the directory.
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.path
     }
 }
@@ -207,7 +207,7 @@ impl Drop for SpillDirectory {
 }
 
 /// Deletes a directory into which abandoned threads may still spill.
-pub(crate) fn remove_spilled(directory: &Path) {
+pub fn remove_spilled(directory: &Path) {
     // Under another name it gets no more files, and is still swept if this process is killed.
     let aside = directory.with_added_extension("gone");
     let _ = std::fs::remove_dir_all(if std::fs::rename(directory, &aside).is_ok() {

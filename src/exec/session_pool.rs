@@ -13,13 +13,13 @@ use super::resources::REPORTED_CONSUMERS;
 /// Divides a limit among the operators of one session. The engine's pool sees only their total, so
 /// a plan with many operators does not reduce the share of other sessions.
 #[derive(Debug)]
-pub(crate) struct SessionPool {
+pub struct SessionPool {
     pool: TrackConsumersPool<FairSpillPool>,
     total: MemoryReservation,
 }
 
 impl SessionPool {
-    pub(crate) fn new(limit_bytes: usize, engine: &Arc<dyn MemoryPool>) -> Self {
+    pub fn new(limit_bytes: usize, engine: &Arc<dyn MemoryPool>) -> Self {
         SessionPool {
             pool: TrackConsumersPool::new(FairSpillPool::new(limit_bytes), REPORTED_CONSUMERS),
             total: MemoryConsumer::new("Session").register(engine),

@@ -23,18 +23,18 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
 };
+use swath_common::forward_scan;
+use swath_common::row_edits::{POSITION_BITS, ROW_ID};
+use swath_common::string_view::compact_batch;
 
 use super::array_bounds::{ArrayBounds, Comparison};
 use super::spill::{LowMemoryMode, RowWriter, SpilledRows, with_columns};
-use crate::common::forward_scan::forward_scan;
-use crate::common::row_edits::{POSITION_BITS, ROW_ID};
-use crate::common::string_view::compact_batch;
 
 /// A scan has one partition for at least this many rows.
 const PARTITION_ROWS_MIN: usize = 100_000;
 
 /// Collects the batches of a [`Spool`].
-pub(crate) struct SpoolWriter {
+pub struct SpoolWriter {
     parts: Vec<Part>,
     reservation: MemoryReservation,
     memory_bytes: usize,
@@ -42,7 +42,7 @@ pub(crate) struct SpoolWriter {
 }
 
 impl SpoolWriter {
-    pub(crate) fn new(context: &Arc<TaskContext>, memory_bytes: usize) -> Self {
+    pub fn new(context: &Arc<TaskContext>, memory_bytes: usize) -> Self {
         SpoolWriter {
             parts: Vec::new(),
             reservation: MemoryConsumer::new("Spool").register(context.memory_pool()),
@@ -51,7 +51,7 @@ impl SpoolWriter {
         }
     }
 
-    pub(crate) fn push(&mut self, batch: &RecordBatch) -> Result<()> {
+    pub fn push(&mut self, batch: &RecordBatch) -> Result<()> {
         if batch.num_rows() == 0 {
             return Ok(());
         }
@@ -70,7 +70,7 @@ impl SpoolWriter {
     }
 
     /// The rows so far, which have the types of `schema`.
-    pub(crate) fn to_table(&self, schema: &Schema) -> Spool {
+    pub fn to_table(&self, schema: &Schema) -> Spool {
         Spool::new(schema, self.parts.iter().cloned().collect())
     }
 }
@@ -84,7 +84,7 @@ enum Part {
 
 /// A table of batches, whose last column has the row IDs.
 #[derive(Clone)]
-pub(crate) struct Spool {
+pub struct Spool {
     schema: SchemaRef,
     parts: Arc<[Part]>,
     /// For each batch, the only rows that scans return.
@@ -110,25 +110,25 @@ impl Spool {
         }
     }
 
-    pub(crate) fn from_batches(schema: &Schema, batches: &[RecordBatch]) -> Self {
+    pub fn from_batches(schema: &Schema, batches: &[RecordBatch]) -> Self {
         Spool::new(schema, batches.iter().cloned().map(Part::InMemory).collect())
     }
 
     /// Lets scans use the bounds that those of earlier statements have computed.
-    pub(crate) fn with_bounds(self, bounds: Arc<ArrayBounds>) -> Self {
+    pub fn with_bounds(self, bounds: Arc<ArrayBounds>) -> Self {
         Spool { bounds, ..self }
     }
 
-    pub(crate) fn with_selection(&self, selection: Vec<BooleanArray>) -> Self {
+    pub fn with_selection(&self, selection: Vec<BooleanArray>) -> Self {
         Spool { selection: Some(selection.into()), ..self.clone() }
     }
 
-    pub(crate) fn is_in_memory(&self) -> bool {
+    pub fn is_in_memory(&self) -> bool {
         self.parts.iter().all(|part| matches!(part, Part::InMemory(_)))
     }
 
     /// The number of rows in each batch.
-    pub(crate) fn batch_lens(&self) -> impl Iterator<Item = usize> {
+    pub fn batch_lens(&self) -> impl Iterator<Item = usize> {
         self.parts.iter().map(|part| match part {
             Part::InMemory(batch) => batch.num_rows(),
             Part::OnDisk(rows) => rows.row_count(),
@@ -136,7 +136,7 @@ impl Spool {
     }
 
     /// All batches as they were added, without row IDs.
-    pub(crate) fn into_batches(self) -> impl Iterator<Item = Result<RecordBatch>> + Send {
+    pub fn into_batches(self) -> impl Iterator<Item = Result<RecordBatch>> + Send {
         (0..self.parts.len()).map(move |idx| self.read(idx))
     }
 

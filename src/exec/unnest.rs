@@ -20,15 +20,14 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::unnest::UnnestExec;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, TryStreamExt, stream};
-
-use crate::functions::bounds::Bounds;
+use swath_functions::bounds::Bounds;
 
 /// Operators account for the whole array behind a slice, so the items of longer arrays are copied.
 const SLICED_BATCHES_MAX: usize = 4;
 
 /// The operator. NULL and empty lists produce no rows.
 #[derive(Debug)]
-pub(crate) struct ListUnnestExec {
+pub struct ListUnnestExec {
     /// The operator that this one replaces, which has the input and the properties.
     original: UnnestExec,
     column: usize,
@@ -37,7 +36,7 @@ pub(crate) struct ListUnnestExec {
 
 impl ListUnnestExec {
     /// The replacement for one of DataFusion's operators, if it unnests one level of one list.
-    pub(crate) fn from_plan(unnest: &UnnestExec) -> Option<Self> {
+    pub fn from_plan(unnest: &UnnestExec) -> Option<Self> {
         let ([list], []) = (unnest.list_column_indices(), unnest.struct_column_indices()) else {
             return None;
         };

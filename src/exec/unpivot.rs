@@ -18,13 +18,12 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-
-use crate::values::dictionary_codes::Codes;
+use swath_common::values::dictionary_codes::Codes;
 
 /// The operator. Its input ends with one column for each label. In its output, the label and the
 /// value take their place.
 #[derive(Debug, Clone)]
-pub(crate) struct UnpivotExec {
+pub struct UnpivotExec {
     input: Arc<dyn ExecutionPlan>,
     labels: ArrayRef,
     keeps_nulls: bool,
@@ -33,7 +32,7 @@ pub(crate) struct UnpivotExec {
 }
 
 impl UnpivotExec {
-    pub(crate) fn new(
+    pub fn new(
         input: Arc<dyn ExecutionPlan>,
         schema: SchemaRef,
         labels: ArrayRef,
@@ -55,7 +54,7 @@ impl UnpivotExec {
         }
     }
 
-    pub(crate) fn without_nulls(&self) -> Self {
+    pub fn without_nulls(&self) -> Self {
         UnpivotExec { keeps_nulls: false, ..self.clone() }
     }
 

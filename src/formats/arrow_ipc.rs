@@ -15,6 +15,9 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc;
 use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_length};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::Counts;
+use swath_common::values::canonical_nan::one_nan;
 
 use super::compression::Compression;
 use super::convert::convert_column;
@@ -24,9 +27,6 @@ use super::{
     Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
     FormatOptions, Found, InputFormat, ReadRequest, Rows, Wanted,
 };
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::Counts;
-use crate::values::canonical_nan::one_nan;
 
 type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
 

@@ -25,6 +25,10 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation};
 use parking_lot::{Mutex, MutexGuard};
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+use swath_common::string_view;
+use swath_common::values::dictionary_codes::Codes;
 
 use super::csv::decode::ColumnSpec;
 use super::csv::dialect::Ragged;
@@ -33,10 +37,6 @@ use super::file_source::FilePlan;
 use super::parquet::Chunk;
 use super::source_file::SourceFile;
 use super::{ReadRequest, Rows, Wanted};
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::common::string_view;
-use crate::values::dictionary_codes::Codes;
 
 /// Shorter files are read about as fast as they are looked up.
 const FILE_LEN_MIN_BYTES: u64 = 256 * 1024;
@@ -52,7 +52,7 @@ const SEEN_MAX: usize = 100_000;
 
 /// The column cache of an engine. It is cheap to clone.
 #[derive(Clone)]
-pub(crate) struct ColumnCache(Arc<Shared>);
+pub struct ColumnCache(Arc<Shared>);
 
 struct Shared {
     limit_bytes: usize,
@@ -98,12 +98,12 @@ impl std::fmt::Debug for ColumnCache {
 
 impl ColumnCache {
     /// Creates a cache of at most `limit_bytes`, which are reserved from `pool`.
-    pub(crate) fn new(limit_bytes: usize, pool: Arc<dyn MemoryPool>) -> Self {
+    pub fn new(limit_bytes: usize, pool: Arc<dyn MemoryPool>) -> Self {
         ColumnCache(Arc::new(Shared { limit_bytes, pool, state: Mutex::default() }))
     }
 
     /// Releases all memory, including that of scans in progress. Returns false if there was none.
-    pub(crate) fn release_memory(&self) -> bool {
+    pub fn release_memory(&self) -> bool {
         let mut state = self.state();
         state.len_bytes = 0;
         let splits = std::mem::take(&mut state.splits);
@@ -165,12 +165,12 @@ impl ColumnCache {
     }
 
     /// Whether no read of any Parquet file has been recorded.
-    pub(crate) fn has_no_parquet_reads(&self) -> bool {
+    pub fn has_no_parquet_reads(&self) -> bool {
         self.state().read.is_empty()
     }
 
     /// How many bytes of these chunks of a Parquet file were read before.
-    pub(crate) fn len_read(&self, file: &SourceFile, chunks: impl Iterator<Item = Chunk>) -> u64 {
+    pub fn len_read(&self, file: &SourceFile, chunks: impl Iterator<Item = Chunk>) -> u64 {
         let Some(key) = file_key(file) else { return 0 };
         let state = self.state();
         let Some(ranges) = state.read.get(&key) else { return 0 };
@@ -178,7 +178,7 @@ impl ColumnCache {
     }
 
     /// Whether `len_bytes` of these files fit, including what is already cached of them.
-    pub(crate) fn has_room_for<'a>(
+    pub fn has_room_for<'a>(
         &self,
         files: impl Iterator<Item = &'a SourceFile>,
         len_bytes: usize,

@@ -52,13 +52,13 @@ impl Compression {
     }
 
     /// A file name without its compression extension, if it has one.
-    pub(crate) fn strip_extension(name: &str) -> &str {
+    pub fn strip_extension(name: &str) -> &str {
         [".gz", ".zst", ".bz2", ".xz"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name)
     }
 
     /// How many bytes of a file are enough to decompress its first `text_len` bytes. Zstandard and
     /// bzip2 return nothing of a block before its end.
-    pub(crate) fn stored_len_for(self, text_len: usize) -> usize {
+    pub fn stored_len_for(self, text_len: usize) -> usize {
         match self {
             Compression::None | Compression::Zip => text_len,
             Compression::Gzip | Compression::Xz | Compression::Zstd => 4 * text_len + (256 << 10),

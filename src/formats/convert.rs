@@ -15,13 +15,12 @@ use datafusion::arrow::compute::{CastOptions, can_cast_types, cast_with_options}
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::FormatOptions;
+use swath_common::nested_types::{find_counterpart, list_item};
 
 use super::csv::decode::strict_cast;
 
-use crate::common::nested_types::{find_counterpart, list_item};
-
 /// Converts a column. A value that does not fit is an error.
-pub(crate) fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
+pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
     if array.data_type() == to {
         return Ok(Arc::clone(array));
     }
@@ -68,7 +67,7 @@ pub(crate) fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef
 
 /// Whether DataFusion's cast may stand in for [`convert_column`]. Unlike a function call, a cast
 /// lets it prune by statistics and read single fields of a struct.
-pub(crate) fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
+pub fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
     match (from, to) {
         _ if from == to => true,
         (DataType::Dictionary(_, values), _) => !to.is_nested() && is_plain_cast(values, to),

@@ -5,19 +5,20 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+
 use super::compression::Compression;
 use super::csv::Depth;
 use super::csv::dialect::{CsvOptions, Ragged};
 use super::csv::reject::OnError;
 use super::source_file::SourceFile;
 use super::{Detection, FileLayout, FormatOptions, InputFormat};
-use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// Detects the format and compression of a file, and inspects it with that format.
 ///
 /// # Errors
 /// When it cannot be read or is of no known format.
-pub(crate) fn inspect(
+pub fn inspect(
     file: &Arc<SourceFile>,
     options: &FormatOptions,
     depth: Depth,
@@ -99,7 +100,7 @@ fn skips_lines(options: &CsvOptions) -> bool {
 }
 
 /// The first bytes of a file, at most 4096 and decompressed if it is compressed.
-pub(crate) fn read_content_head(file: &Arc<SourceFile>) -> Result<Vec<u8>> {
+pub fn read_content_head(file: &Arc<SourceFile>) -> Result<Vec<u8>> {
     let head = file.head(4096)?;
     match Compression::detect(&head) {
         Compression::None => Ok(head),
@@ -123,7 +124,7 @@ fn decompress_head(file: &Arc<SourceFile>, compression: Compression) -> Result<V
 }
 
 /// The error for a DuckDB or SQLite database, if `head` is the start of one.
-pub(crate) fn database_error(head: &[u8], name: &str) -> Option<Error> {
+pub fn database_error(head: &[u8], name: &str) -> Option<Error> {
     let is_plain = name.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
     let argument =
         if is_plain { name.to_string() } else { format!("'{}'", name.replace('\'', r"'\''")) };

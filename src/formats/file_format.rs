@@ -6,15 +6,16 @@
 
 use std::sync::Arc;
 
+use swath_common::error::Result;
+
 use super::compression::Compression;
 use super::csv::zone_map::ZoneMapBuilder;
 use super::csv::{Depth, Split};
 use super::source_file::SourceFile;
 use super::{FileLayout, FormatOptions, ReadRequest, Rows};
-use crate::common::error::Result;
 
 /// An input format. Implementations are stateless and listed in [`super::FORMATS`].
-pub(crate) trait FileFormat: Sync {
+pub trait FileFormat: Sync {
     /// The name in messages and results, such as `Parquet`.
     fn name(&self) -> &'static str;
 
@@ -97,7 +98,7 @@ pub(crate) trait FileFormat: Sync {
 
 /// The properties that all files of a format share.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Capabilities {
+pub struct Capabilities {
     /// The format cannot be mistaken for another, so naming the wrong one is an error. A text file
     /// is read as whichever text format the user names.
     pub is_binary: bool,
@@ -114,7 +115,7 @@ pub(crate) struct Capabilities {
 
 /// The evidence that a file has some format, from weakest to strongest. The strongest wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Detection {
+pub enum Detection {
     /// The file does not have this format.
     No,
     /// Any file could have this format.
@@ -130,7 +131,7 @@ pub(crate) enum Detection {
 
 /// The part of a file that one task reads. The default is the whole file.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct FilePart<'a> {
+pub struct FilePart<'a> {
     /// A byte range of a splittable file.
     pub split: Option<&'a Split>,
     /// The index of a row group.

@@ -30,6 +30,8 @@ use datafusion_datasource::projection::{ProjectionOpener, SplitProjection};
 use futures::StreamExt;
 use object_store::ObjectStore;
 use parking_lot::Mutex;
+use swath_common::notes::{Counts, Notes};
+use swath_common::traverse::Traverse;
 
 use super::column_cache::{CacheRequest, ColumnCache};
 use super::csv::Split;
@@ -42,17 +44,15 @@ use super::parquet::RowGroup;
 use super::prefetch::{Prefetcher, SharedExtents};
 use super::source_file::SourceFile;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
-use crate::common::notes::{Counts, Notes};
-use crate::common::traverse::Traverse;
 
 /// The name of the metric for bytes read, as in DataFusion.
-pub(crate) const READ_BYTES: &str = "bytes_scanned";
+pub const READ_BYTES: &str = "bytes_scanned";
 /// The name that EXPLAIN shows for a scan over files of several formats.
-pub(crate) const MIXED_LABEL: &str = "rows";
+pub const MIXED_LABEL: &str = "rows";
 
 /// A file or split to scan. It is attached to DataFusion's `PartitionedFile` as an extension.
 #[derive(Debug, Clone)]
-pub(crate) struct FilePlan {
+pub struct FilePlan {
     /// The file.
     pub file: Arc<SourceFile>,
     /// The result of inspecting it.
@@ -73,7 +73,7 @@ pub(crate) struct FilePlan {
 
 impl FilePlan {
     /// A plan that reads a whole file, without statistics and without collecting a zone map.
-    pub(crate) fn whole(
+    pub fn whole(
         file: Arc<SourceFile>,
         layout: Arc<FileLayout>,
         dataset_file_count: usize,
@@ -91,7 +91,7 @@ impl FilePlan {
     }
 
     /// Attaches this plan to a file of a scan, with the rows to skip if a table has deleted some.
-    pub(crate) fn attach_to(self, mut file: PartitionedFile) -> PartitionedFile {
+    pub fn attach_to(self, mut file: PartitionedFile) -> PartitionedFile {
         if let Some(access) = self.layout.parquet().and_then(|footer| footer.access_plan()) {
             file = file.with_extension(access);
         }
@@ -99,7 +99,7 @@ impl FilePlan {
     }
 
     /// The number of bytes to read.
-    pub(crate) fn len_bytes(&self) -> u64 {
+    pub fn len_bytes(&self) -> u64 {
         match (&self.split, self.row_group) {
             (Some(split), _) => split.splits.split_len_bytes(split.idx),
             (None, Some(group)) => group.len_bytes,
@@ -110,7 +110,7 @@ impl FilePlan {
 
 /// How many zones of a file were pruned.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct SkippedRanges {
+pub struct SkippedRanges {
     /// The number of pruned zones.
     pub count: usize,
     /// The number of zones in the file.
@@ -119,7 +119,7 @@ pub(crate) struct SkippedRanges {
 
 /// Reads CSV, JSON and Arrow files into the columns of a dataset.
 #[derive(Debug, Clone)]
-pub(crate) struct RowSource {
+pub struct RowSource {
     dataset: u64,
     table_schema: TableSchema,
     /// One for each column of the file schema.
@@ -139,7 +139,7 @@ pub(crate) struct RowSource {
 
 impl RowSource {
     /// Creates a source; `wanted` has one entry for each column of the table's file schema.
-    pub(crate) fn new(
+    pub fn new(
         dataset: u64,
         table_schema: TableSchema,
         wanted: Vec<Wanted>,
@@ -166,45 +166,45 @@ impl RowSource {
 
     /// Sets the cache from which decoded columns are taken.
     #[must_use]
-    pub(crate) fn with_column_cache(self, columns: Option<ColumnCache>) -> Self {
+    pub fn with_column_cache(self, columns: Option<ColumnCache>) -> Self {
         RowSource { columns, ..self }
     }
 
     /// Returns a copy that reports to other notes.
     #[must_use]
-    pub(crate) fn with_notes(&self, notes: Notes) -> Self {
+    pub fn with_notes(&self, notes: Notes) -> Self {
         RowSource { notes: notes.for_dataset(self.dataset), ..self.clone() }
     }
 
     /// The id of the dataset.
-    pub(crate) fn dataset(&self) -> u64 {
+    pub fn dataset(&self) -> u64 {
         self.dataset
     }
 
     /// What is read for each column of the file schema.
-    pub(crate) fn wanted(&self) -> &[Wanted] {
+    pub fn wanted(&self) -> &[Wanted] {
         &self.wanted
     }
 
     /// How invalid rows are handled.
-    pub(crate) fn on_error(&self) -> OnError {
+    pub fn on_error(&self) -> OnError {
         self.on_error
     }
 
     /// The maximum number of rejected rows, if there is one.
-    pub(crate) fn max_rejects(&self) -> Option<u64> {
+    pub fn max_rejects(&self) -> Option<u64> {
         self.rejects.row_count_max()
     }
 
     /// Returns a copy that may skip rows that fail this predicate.
     #[must_use]
-    pub(crate) fn with_predicate(&self, predicate: Option<Arc<dyn PhysicalExpr>>) -> Self {
+    pub fn with_predicate(&self, predicate: Option<Arc<dyn PhysicalExpr>>) -> Self {
         RowSource { predicate, ..self.clone() }
     }
 
     /// What the rows depend on besides the file and what [`FileSource`] exposes: the schema, the
     /// projection and the predicate.
-    pub(crate) fn reading_key(&self) -> String {
+    pub fn reading_key(&self) -> String {
         let RowSource {
             wanted,
             on_error,
@@ -343,7 +343,7 @@ impl FileSource for RowSource {
 }
 
 /// Composes the projection of a scan with a further one.
-pub(crate) fn merge_projections(
+pub fn merge_projections(
     table_schema: &TableSchema,
     projection: &SplitProjection,
     more: &ProjectionExprs,
@@ -353,7 +353,7 @@ pub(crate) fn merge_projections(
 }
 
 /// Visits the predicate and the projection of a scan.
-pub(crate) fn visit_exprs(
+pub fn visit_exprs(
     predicate: Option<&Arc<dyn PhysicalExpr>>,
     projection: &SplitProjection,
     visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,

@@ -5,22 +5,24 @@
 //! Invariant: a format sees one file and knows nothing of datasets, partitions or sessions. It
 //! reports what it found in a [`FileLayout`], and a [`ReadRequest`] tells it what to produce.
 
-pub(crate) mod archive;
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
+pub mod archive;
 pub(crate) mod arrow_ipc;
-pub(crate) mod column_cache;
-pub(crate) mod compression;
-pub(crate) mod convert;
+pub mod column_cache;
+pub mod compression;
+pub mod convert;
 pub mod csv;
 mod declared_schema;
 mod detect;
-pub(crate) mod excel;
+pub mod excel;
 mod file_format;
-pub(crate) mod file_source;
-pub(crate) mod json;
-pub(crate) mod parquet;
+pub mod file_source;
+pub mod json;
+pub mod parquet;
 mod prefetch;
-pub(crate) mod source_file;
-pub(crate) mod text;
+pub mod source_file;
+pub mod text;
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,7 +30,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::physical_expr::PhysicalExpr;
+pub use detect::database_error;
+pub use detect::{inspect, read_content_head};
+pub use file_format::FilePart;
+pub(crate) use file_format::{Capabilities, Detection, FileFormat};
 use serde::{Deserialize, Serialize};
+use swath_common::error::Result;
+use swath_common::notes::{FileNote, Notes};
 use text::type_inference::Evidence;
 
 use self::compression::Compression;
@@ -38,12 +46,6 @@ use self::csv::dialect::CsvOptions;
 use self::csv::reject::Rejects;
 use self::json::JsonLayout;
 use self::parquet::ParquetLayout;
-use crate::common::error::Result;
-use crate::common::notes::{FileNote, Notes};
-#[cfg(feature = "shell")]
-pub(crate) use detect::database_error;
-pub(crate) use detect::{inspect, read_content_head};
-pub(crate) use file_format::{Capabilities, Detection, FileFormat, FilePart};
 
 /// The format in which a file is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -62,7 +64,7 @@ pub enum InputFormat {
 
 /// All input formats, each with its table function and its implementation, in the order of the
 /// function names. A new format needs a module, a variant of [`InputFormat`] and a line here.
-pub(crate) const FORMATS: [(InputFormat, &str, &dyn FileFormat); 5] = [
+pub const FORMATS: [(InputFormat, &str, &dyn FileFormat); 5] = [
     (InputFormat::Arrow, "read_arrow", &arrow_ipc::ArrowFormat),
     (InputFormat::Csv, "read_csv", &csv::CsvFormat),
     (InputFormat::Json, "read_json", &json::JsonFormat),
@@ -72,12 +74,12 @@ pub(crate) const FORMATS: [(InputFormat, &str, &dyn FileFormat); 5] = [
 
 impl InputFormat {
     /// All registered formats.
-    pub(crate) fn all() -> impl Iterator<Item = Self> {
+    pub fn all() -> impl Iterator<Item = Self> {
         FORMATS.iter().map(|(format, ..)| *format)
     }
 
     /// The format that a table function such as `read_csv` reads. `name` is in lower case.
-    pub(crate) fn for_function(name: &str) -> Option<Self> {
+    pub fn for_function(name: &str) -> Option<Self> {
         let found = FORMATS.iter().find(|(_, function, reader)| {
             *function == name || reader.function_aliases().contains(&name)
         });
@@ -85,18 +87,18 @@ impl InputFormat {
     }
 
     /// Whether some format has this extension, given in lower case and without the dot.
-    pub(crate) fn is_known_extension(extension: &str) -> bool {
+    pub fn is_known_extension(extension: &str) -> bool {
         Self::all().any(|format| format.reader().extensions().contains(&extension))
     }
 
     /// The implementation of the format.
-    pub(crate) fn reader(self) -> &'static dyn FileFormat {
+    pub fn reader(self) -> &'static dyn FileFormat {
         let found = FORMATS.iter().find(|(format, ..)| *format == self);
         found.expect("every variant has a line in FORMATS").2
     }
 
     /// What the format can do.
-    pub(crate) fn capabilities(self) -> Capabilities {
+    pub fn capabilities(self) -> Capabilities {
         self.reader().capabilities()
     }
 }
@@ -161,7 +163,7 @@ pub enum FormatDetails {
 
 impl FileLayout {
     /// The dialect and the start of the data, if this is a CSV file.
-    pub(crate) fn csv(&self) -> Option<&CsvLayout> {
+    pub fn csv(&self) -> Option<&CsvLayout> {
         match &self.details {
             FormatDetails::Csv(csv) => Some(csv),
             _ => None,
@@ -169,7 +171,7 @@ impl FileLayout {
     }
 
     /// The shapes and checkpoints, if this is a JSON file.
-    pub(crate) fn json(&self) -> Option<&JsonLayout> {
+    pub fn json(&self) -> Option<&JsonLayout> {
         match &self.details {
             FormatDetails::Json(json) => Some(json),
             _ => None,
@@ -177,12 +179,12 @@ impl FileLayout {
     }
 
     /// What scans have confirmed, if the layout is provisional.
-    pub(crate) fn confirmation(&self) -> Option<&Arc<json::Confirmation>> {
+    pub fn confirmation(&self) -> Option<&Arc<json::Confirmation>> {
         self.json()?.confirmation.as_ref()
     }
 
     /// The footer, if this is a Parquet file.
-    pub(crate) fn parquet(&self) -> Option<&ParquetLayout> {
+    pub fn parquet(&self) -> Option<&ParquetLayout> {
         match &self.details {
             FormatDetails::Parquet(parquet) => Some(parquet),
             _ => None,
@@ -191,7 +193,7 @@ impl FileLayout {
 
     /// How the file is read, for the keys of cached results. Options can make the same bytes yield
     /// other rows.
-    pub(crate) fn reading_key(&self) -> String {
+    pub fn reading_key(&self) -> String {
         match &self.details {
             FormatDetails::Csv(csv) => format!("{csv:?}"),
             FormatDetails::Excel(sheet) => format!("{sheet:?}"),
@@ -207,7 +209,7 @@ impl FileLayout {
     }
 
     /// The type that a column has if this file is read alone.
-    pub(crate) fn column_type(&self, idx: usize) -> DataType {
+    pub fn column_type(&self, idx: usize) -> DataType {
         let shape = self.json().and_then(|json| json.members.get(idx)).map(|key| &key.shape);
         match (&self.columns[idx].found, shape) {
             (_, Some(shape)) if shape.is_nested() => shape.data_type(),
@@ -223,7 +225,7 @@ impl FileLayout {
     }
 
     /// The position in the file of a column of the dataset.
-    pub(crate) fn position_of_column(&self, spec: &ColumnSpec) -> Option<usize> {
+    pub fn position_of_column(&self, spec: &ColumnSpec) -> Option<usize> {
         match &spec.source_name {
             Some(name) => self.columns.iter().position(|column| column.name == *name),
             None => self.position_of(&spec.name),
@@ -291,7 +293,7 @@ fn iterate_batches(
 
 /// The read options that the user specified, for all formats.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct FormatOptions {
+pub struct FormatOptions {
     /// The format that a function such as `read_csv` names. Otherwise it is detected.
     pub format: Option<InputFormat>,
     /// Options of CSV.

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
 use parking_lot::Mutex;
+use swath_storage::object_store::{Lease, Object};
 
 use super::csv::zone_map::RANGE_LEN_BYTES;
 use super::file_source::FilePlan;
-use crate::storage::object_store::{Lease, Object};
 
 /// A split up to this length is leased whole, because its quotes are scanned before it is parsed.
 const WHOLE_SPLIT_LEN_MAX_BYTES: u64 = 3 * RANGE_LEN_BYTES;

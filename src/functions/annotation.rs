@@ -10,18 +10,18 @@ use datafusion::logical_expr::{
 };
 
 /// The name of the function.
-pub(crate) const NAME: &str = "swath_annotated";
+pub const NAME: &str = "swath_annotated";
 /// The value is a volatile call. Calls with the same id are copies of one written call.
-pub(crate) const CALL_SITE: &str = "call site";
+pub const CALL_SITE: &str = "call site";
 
 /// The value has the logical type that a fourth argument names.
-pub(crate) const TYPE: &str = "type";
+pub const TYPE: &str = "type";
 
 /// The value was guessed from the text in a fourth argument, which a comparison with a string uses.
-pub(crate) const GUESS: &str = "guess";
+pub const GUESS: &str = "guess";
 
 /// The id and all arguments of an annotation of the given kind.
-pub(crate) fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {
+pub fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {
     let Expr::ScalarFunction(call) = expr else { return None };
     match &call.args[..] {
         [_, Expr::Literal(found, _), Expr::Literal(ScalarValue::Int64(Some(id)), _), ..]
@@ -34,7 +34,7 @@ pub(crate) fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])>
 }
 
 /// The function, which returns its first argument.
-pub(crate) fn function() -> ScalarUDF {
+pub fn function() -> ScalarUDF {
     let signature = Signature::variadic_any(Volatility::Immutable);
     ScalarUDF::new_from_impl(Annotated { signature })
 }

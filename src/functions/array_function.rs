@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-use crate::functions::bounds::Bounds;
+use crate::bounds::Bounds;
 
 type Kernel = dyn Fn(&[ArrayRef], &Bounds) -> Result<ArrayRef> + Send + Sync;
 

@@ -1,12 +1,11 @@
 //! Error messages that several functions share.
 
 use datafusion::arrow::datatypes::DataType;
-
-use crate::common::error::{Detail, Error, ErrorCode};
+use swath_common::error::{Detail, Error, ErrorCode};
 
 /// The error for an argument of the wrong type; `expected` reads like "a list".
-pub(crate) fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> Error {
-    let given = crate::common::sql_type::sql_type_name(given);
+pub fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> Error {
+    let given = swath_common::sql_type::sql_type_name(given);
     let error = Error::sql(format!("`{function}` requires {expected}, got {given}"))
         .with_code(ErrorCode::DatatypeMismatch);
     match given.as_str() {

@@ -30,6 +30,9 @@
 //! 3. Test it in `testdata/slt/`, and run `SWATH_UPDATE_DOCS=1 cargo test --lib` to regenerate
 //!    `docs/functions.md`.
 
+#![forbid(unsafe_code)]
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
 /// Implements methods by delegating to `self.inner`.
 macro_rules! as_inner {
     ($(fn $method:ident(&self $(, $arg:ident: $type:ty)*) -> $result:ty;)*) => {
@@ -37,43 +40,42 @@ macro_rules! as_inner {
     };
 }
 
-pub(crate) mod aggregate;
-pub(crate) mod annotation;
+pub mod aggregate;
+pub mod annotation;
 mod array_function;
-pub(crate) mod bounds;
-pub(crate) mod cast;
-pub(crate) mod closure;
-pub(crate) mod comparison;
+pub mod bounds;
+pub mod cast;
+#[warn(missing_docs, reason = "`swath` re-exports from it")]
+pub mod closure;
+pub mod comparison;
 pub(crate) mod conditional;
-pub(crate) mod datetime;
-pub(crate) mod errors;
-pub(crate) mod json;
-pub(crate) mod list;
-pub(crate) mod math;
-pub(crate) mod operators;
+pub mod datetime;
+pub mod errors;
+pub mod json;
+pub mod list;
+pub mod math;
+pub mod operators;
 mod polymorphic_function;
-pub(crate) mod registry;
-pub(crate) mod single_row_check;
-pub(crate) mod string;
-pub(crate) mod struct_map;
-pub(crate) mod table;
+pub mod registry;
+pub mod single_row_check;
+pub mod string;
+pub mod struct_map;
+pub mod table;
 pub(crate) mod utility;
-pub(crate) mod window;
+pub mod window;
 
 use std::sync::{Arc, LazyLock};
 
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::DFSchema;
-use datafusion::logical_expr::{Expr, ScalarUDF};
-use datafusion::prelude::SessionContext;
-
-use crate::values::canonical_nan;
 use aggregate::{
     compensated_sum, distribution, min_max, mode_histogram, percentile, quantile_cont,
     quantile_disc, quantiles, statistical, string_agg, sum, top_count,
 };
 use array_function::array_udf;
 use cast::{from_string, json_uuid, lossless, nested_to_string};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::DFSchema;
+use datafusion::logical_expr::{Expr, ScalarUDF};
+use datafusion::prelude::SessionContext;
 use datetime::to_timestamp;
 use json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use json::{contains, strict};
@@ -83,13 +85,14 @@ use operators::{cast_to_bigint_if, is_integer_decimal};
 use registry::{Property, has_property};
 use string::{format, regexp, slice};
 use struct_map::lookup;
+use swath_common::values::canonical_nan;
 use window::sliding_aggregate;
 
 /// Holds the values of every integer type.
 const ANY_INTEGER: DataType = DataType::Decimal128(20, 0);
 
 /// Adds our UDFs to a context, replacing DataFusion's functions of the same names.
-pub(crate) fn register(context: &mut SessionContext) {
+pub fn register(context: &mut SessionContext) {
     // It only fails for a registry that takes no functions.
     let _ = datafusion_functions_json::register_all(context);
     strict::register(context);
@@ -188,7 +191,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
 });
 
 /// Converts the arguments of a scalar call in the ways that a signature cannot express.
-pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) {
+pub fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) {
     if has_property(name, Property::Series) {
         range::widen_date_bounds(args, schema);
     } else if has_property(name, Property::TakesRegex)
@@ -207,12 +210,12 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
 }
 
 /// Looks up an internal function that optimizer rules insert into plans. SQL cannot call it.
-pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
+pub fn internal_function(name: &str) -> Option<ScalarUDF> {
     match name {
         nested_to_string::DISPLAY => Some(nested_to_string::display_function()),
         datetime::ADD_ZONED_INTERVAL => Some(datetime::add_zoned_interval()),
         datetime::AT_ROW_ZONE => Some(datetime::at_row_zone()),
-        crate::common::units::STRUCT_FIELD => Some(struct_map::field::function()),
+        swath_common::units::STRUCT_FIELD => Some(struct_map::field::function()),
         lookup::NAME => Some(lookup::function()),
         datetime::CLAMP_TO_NANOS => Some(datetime::clamp_to_nanos()),
         shift_right::NAME => Some(shift_right::function()),

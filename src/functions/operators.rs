@@ -27,6 +27,7 @@ use datafusion::logical_expr::{
     ScalarUDFImpl, Signature, TryCast, Volatility, binary_expr, cast, lit,
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
+use swath_common::error::{Error, ErrorCode};
 
 use super::array_udf;
 use super::cast::from_string;
@@ -34,13 +35,12 @@ use super::comparison::keys::KeyFunction;
 use super::errors::wrong_argument_type;
 use super::list::set_ops;
 use super::math::decimal_product;
-use crate::common::error::{Error, ErrorCode};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
 /// Plans the operators that DataFusion lacks or defines differently.
 #[derive(Debug)]
-pub(crate) struct OperatorPlanner;
+pub struct OperatorPlanner;
 
 impl ExprPlanner for OperatorPlanner {
     fn plan_binary_op(
@@ -248,7 +248,7 @@ fn plan_integer_division(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr>
 }
 
 /// Whether an operator compares two values and gives a boolean.
-pub(crate) fn compares(op: &BinaryOperator) -> bool {
+pub fn compares(op: &BinaryOperator) -> bool {
     matches!(
         op,
         BinaryOperator::Eq
@@ -319,7 +319,7 @@ fn is_multiple_of(interval: &Expr, unit: TimeUnit, schema: &DFSchema) -> bool {
     }
 }
 
-pub(crate) const NANOS_PER_DAY: i64 = 86_400_000_000_000;
+pub const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 
 /// The type of HUGEINT, and of `row_number() OVER () - 1`.
 pub(super) fn is_integer_decimal(data_type: &DataType) -> bool {
@@ -359,7 +359,7 @@ fn as_interval(span: Expr, given: &DataType) -> Expr {
 }
 
 /// Converts a duration to an interval of days and a time. A cast would express all of it in hours.
-pub(crate) fn duration_to_interval() -> ScalarUDF {
+pub fn duration_to_interval() -> ScalarUDF {
     array_udf(
         DURATION_TO_INTERVAL,
         vec![DataType::Duration(TimeUnit::Nanosecond)],
@@ -380,7 +380,7 @@ pub(crate) fn duration_to_interval() -> ScalarUDF {
 const DURATION_TO_INTERVAL: &str = "swath_days_and_rest";
 
 /// The seconds of an interval: a year has 365.25 days and a month 30, as in PostgreSQL and DuckDB.
-pub(crate) fn seconds_of_interval() -> ScalarUDF {
+pub fn seconds_of_interval() -> ScalarUDF {
     array_udf(SECONDS, vec![INTERVAL], DataType::Float64, |arrays| {
         let seconds: Float64Array =
             arrays[0].as_primitive::<IntervalMonthDayNanoType>().unary(|given| {
@@ -397,7 +397,7 @@ pub(crate) fn seconds_of_interval() -> ScalarUDF {
 const SECONDS: &str = "swath_seconds_of_interval";
 
 /// The seconds field of an interval with its fraction, in microseconds.
-pub(crate) fn microseconds_of_minute() -> ScalarUDF {
+pub fn microseconds_of_minute() -> ScalarUDF {
     array_udf(MICROSECONDS, vec![INTERVAL], DataType::Int64, |arrays| {
         let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
         let micros: Int64Array = intervals.unary(|given| given.nanoseconds / 1_000 % 60_000_000);

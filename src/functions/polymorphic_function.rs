@@ -15,10 +15,10 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
     Volatility,
 };
+use swath_common::nested_types::trim_elements;
 
 use super::bounds::Bounds;
 use super::errors::wrong_argument_type;
-use crate::common::nested_types::trim_elements;
 
 /// Checks the argument types of the named function, and returns its result type.
 type Resolver = fn(&str, &[DataType]) -> Result<DataType>;

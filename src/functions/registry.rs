@@ -39,7 +39,7 @@ static CATEGORIES: [(&str, &[Entry]); 13] = [
 
 /// Something that is true of a function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Property {
+pub enum Property {
     /// An aggregate whose state does not depend on the order of its input, so that partial states
     /// can be merged in any order and cached.
     OrderInsensitive,
@@ -110,7 +110,7 @@ pub(crate) enum Property {
 
 /// The role of a parameter in a function that is generic over the type of the items of lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Parameter {
+pub enum Parameter {
     List,
     Item,
     Other,
@@ -213,18 +213,18 @@ pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
 }
 
 /// Whether a built-in function or macro has this lower-case name or alias.
-pub(crate) fn is_built_in(name: &str) -> bool {
+pub fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
 }
 
 /// Whether the function with this lower-case name or alias has a property.
-pub(crate) fn has_property(name: &str, property: Property) -> bool {
+pub fn has_property(name: &str, property: Property) -> bool {
     find_entry(written_name(name)).is_some_and(|entry| entry.properties.contains(&property))
 }
 
 /// The name of the function that a general, filtered or keyed function implements. Any other name
 /// is unchanged.
-pub(crate) fn written_name(name: &str) -> &str {
+pub fn written_name(name: &str) -> &str {
     let prefixes =
         [window::general::PREFIX, window::filtered::PREFIX, super::comparison::keyed::PREFIX];
     let rest = prefixes.iter().find_map(|prefix| name.strip_prefix(*prefix));
@@ -233,37 +233,37 @@ pub(crate) fn written_name(name: &str) -> &str {
 }
 
 /// The roles of the arguments of a generic function, without end. Nothing for another function.
-pub(crate) fn generic_parameters(name: &str) -> impl Iterator<Item = Parameter> {
+pub fn generic_parameters(name: &str) -> impl Iterator<Item = Parameter> {
     let parameters = find_entry(name).map_or(&[][..], |entry| entry.generic);
     parameters.iter().chain(parameters.last().into_iter().cycle()).copied()
 }
 
 /// Whether results of this scalar function may be stored in the aggregate cache: it is built in, so
 /// it means the same in another process. The caller checks its volatility.
-pub(crate) fn is_cacheable(name: &str) -> bool {
+pub fn is_cacheable(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some_and(Entry::is_listed)
 }
 
 /// The unparsed definitions of the built-in macros, such as `mod(a, b) AS a % b`.
-pub(crate) fn macro_definitions() -> impl Iterator<Item = &'static str> {
+pub fn macro_definitions() -> impl Iterator<Item = &'static str> {
     entries().flat_map(|entry| entry.macros).copied()
 }
 
 /// A function as `.functions` and the manual describe it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FunctionDoc {
-    pub(crate) name: String,
+pub struct FunctionDoc {
+    pub name: String,
     /// The heading that it appears under, such as "String".
     pub(crate) category: &'static str,
     /// Such as `round(x [, decimals])`; alternative forms are joined with " or ".
-    pub(crate) syntax: String,
-    pub(crate) description: String,
+    pub syntax: String,
+    pub description: String,
     /// A complete SELECT statement; empty for a UDF that the program registered.
-    pub(crate) example: String,
+    pub example: String,
 }
 
 /// Describes every built-in function and every UDF of a session, once per name, sorted by name.
-pub(crate) fn describe(state: &SessionState) -> Vec<FunctionDoc> {
+pub fn describe(state: &SessionState) -> Vec<FunctionDoc> {
     let mut docs = BTreeMap::new();
     for (category, entries) in CATEGORIES {
         for entry in entries.iter().filter(|entry| entry.is_listed()) {
@@ -325,9 +325,9 @@ mod tests {
 
     use datafusion::arrow::datatypes::DataType;
     use datafusion::prelude::SessionContext;
+    use swath_testing::generated_docs::{check_section, table};
 
     use super::*;
-    use crate::common::generated_docs::{check_section, table};
 
     fn macro_name(definition: &str) -> &str {
         definition.split_once('(').expect("a macro has a parameter list").0
@@ -355,7 +355,7 @@ mod tests {
     #[test]
     fn aliases_and_registered_udfs_are_described() {
         let context = SessionContext::new();
-        let udf = crate::functions::array_udf("mine", vec![], DataType::Int64, |_| unreachable!());
+        let udf = crate::array_udf("mine", vec![], DataType::Int64, |_| unreachable!());
         context.register_udf(udf);
         let docs = describe(&context.state());
         let syntax = |name| docs.iter().find(|doc| doc.name == name).map(|doc| doc.syntax.as_str());

@@ -7,14 +7,13 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-
-use crate::common::error::{Error, ErrorCode};
+use swath_common::error::{Error, ErrorCode};
 
 /// The internal name of the function.
 pub(crate) const ONLY_VALUE: &str = "swath_only_value";
 
 /// The function.
-pub(crate) fn function() -> ScalarUDF {
+pub fn function() -> ScalarUDF {
     ScalarUDF::new_from_impl(OnlyValue { signature: Signature::any(2, Volatility::Immutable) })
 }
 

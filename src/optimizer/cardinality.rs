@@ -17,8 +17,7 @@ use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Distinct, Expr, FetchType, JoinType, LogicalPlan, Operator, Projection,
     SkipType, TableScan, Union,
 };
-
-use crate::values::canonical_nan;
+use swath_common::values::canonical_nan;
 
 /// The selectivity of an equality with a value, if the column has no statistics.
 const EQUALITY_SELECTIVITY: f64 = 0.1;

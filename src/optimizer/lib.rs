@@ -15,24 +15,23 @@
 //! [`PlanTarget::Plain`] omits them so that tests can compare. Our own operators ([`passes`]) are
 //! also only for speed, and are applied after all rules.
 
+#![forbid(unsafe_code)]
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
 use std::sync::Arc;
 
-#[cfg(feature = "cluster")]
+use analyzer::{
+    checked_arithmetic, checked_casts, clamp_timestamps, comparison_keys, decorrelate,
+    interval_extract, range_frames, string_casts, time_zones, volatile_calls,
+};
 use datafusion::common::Result;
-#[cfg(feature = "cluster")]
 use datafusion::common::config::ConfigOptions;
 use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::optimizer::{AnalyzerRule, Optimizer, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
-#[cfg(feature = "cluster")]
 use datafusion::physical_plan::ExecutionPlan;
-
-use analyzer::{
-    checked_arithmetic, checked_casts, clamp_timestamps, comparison_keys, decorrelate,
-    interval_extract, range_frames, string_casts, time_zones, volatile_calls,
-};
 use logical::{
     case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
     list_limit_pushdown, outer_to_inner, postpone_left_join, recursive_nullability,
@@ -50,16 +49,16 @@ use workarounds::{
 
 pub(crate) mod analyzer;
 pub(crate) mod cardinality;
-pub(crate) mod logical;
-pub(crate) mod passes;
-pub(crate) mod physical;
+pub mod logical;
+pub mod passes;
+pub mod physical;
 mod rule;
 mod shortcuts;
 mod size_checks;
-pub(crate) mod synthetic_scan;
-pub(crate) mod trace;
+pub mod synthetic_scan;
+pub mod trace;
 mod tree;
-pub(crate) mod workarounds;
+pub mod workarounds;
 
 use rule::{ExprRule, OperatorRule};
 use tree::replace_operators;
@@ -67,7 +66,7 @@ use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 
 /// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are
 /// DataFusion's.
-pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
+pub fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     vec![
         Arc::new(volatile_calls::VolatileCalls),
         Arc::new(ResolveGroupingFunction::new()),
@@ -94,7 +93,7 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
 
 /// Where a plan will run, which decides the rules that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PlanTarget {
+pub enum PlanTarget {
     /// In this process.
     Local,
     /// In this process, without the rules that are only for speed.
@@ -104,7 +103,7 @@ pub(crate) enum PlanTarget {
 }
 
 /// The logical optimizer rules: DataFusion's, some of them guarded, and ours.
-pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send + Sync>> {
+pub fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send + Sync>> {
     let mut rules = Optimizer::new().rules;
     for rule in &mut rules {
         let rewrite = match rule.name() {
@@ -164,7 +163,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
 }
 
 /// The physical optimizer rules: DataFusion's and ours.
-pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
+pub fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
     let mut rules: Vec<_> =
         PhysicalOptimizer::new().rules.into_iter().map(disabled_rules::guard_rule).collect();
     for rule in rules.iter_mut().filter(|rule| rule.name().starts_with("FilterPushdown")) {
@@ -214,10 +213,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
 ///
 /// # Errors
 /// When a plan cannot be rebuilt.
-#[cfg(feature = "cluster")]
-pub(crate) fn apply_executor_rules(
-    mut plan: Arc<dyn ExecutionPlan>,
-) -> Result<Arc<dyn ExecutionPlan>> {
+pub fn apply_executor_rules(mut plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let rules: [&dyn PhysicalOptimizerRule; 5] = [
         &nan_pruning::RULE,
         &parquet_filter_pushdown::RULE,
@@ -251,7 +247,9 @@ mod tests {
             include_str!("logical/mod.rs"),
             include_str!("physical/mod.rs"),
         ] {
-            let modules = source.lines().filter_map(|line| line.strip_prefix("pub(crate) mod "));
+            let modules = source
+                .lines()
+                .filter_map(|line| Some(line.strip_prefix("pub")?.split_once(" mod ")?.1));
             for rule in modules.filter_map(|rule| rule.strip_suffix(';')) {
                 assert!(source.contains(&format!("//! | `{rule}` ")), "{rule} is not in the table");
             }

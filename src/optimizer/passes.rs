@@ -16,6 +16,12 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_common::notes::Notes;
+use swath_exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
+use swath_exec::ordered_coalesce::preserve_order_where_observable;
+use swath_exec::shared_subplan::SharedTable;
+use swath_exec::{external_sort, hash_aggregate, hash_join, loop_join};
+use swath_plan::inspect::any_node;
 
 use super::analyzer::comparison_keys;
 use super::logical::{
@@ -30,12 +36,6 @@ use super::workarounds::{
     window_string_view,
 };
 use super::{PlanTarget, cardinality, size_checks, trace};
-use crate::common::notes::Notes;
-use crate::exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
-use crate::exec::ordered_coalesce::preserve_order_where_observable;
-use crate::exec::shared_subplan::SharedTable;
-use crate::exec::{external_sort, hash_aggregate, hash_join, loop_join};
-use crate::plan::inspect::any_node;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
@@ -90,25 +90,25 @@ enum Goal {
 }
 
 /// The aggregate cache as one statement uses it.
-pub(crate) struct CacheUse {
-    pub(crate) cache: AggregateCache,
+pub struct CacheUse {
+    pub cache: AggregateCache,
     /// The [`aggregate_cache::environment_key`] of the session.
-    pub(crate) environment: String,
-    pub(crate) notes: Notes,
-    pub(crate) reads_files: aggregate_cache::ReadsFiles,
+    pub environment: String,
+    pub notes: Notes,
+    pub reads_files: aggregate_cache::ReadsFiles,
     /// Set by the passes: why the plan of a materialized view is not incremental.
-    pub(crate) obstacle: Mutex<Option<String>>,
+    pub obstacle: Mutex<Option<String>>,
 }
 
 /// Runs the passes for one statement.
-pub(crate) struct Passes {
-    pub(crate) target: PlanTarget,
-    pub(crate) cache: Option<CacheUse>,
+pub struct Passes {
+    pub target: PlanTarget,
+    pub cache: Option<CacheUse>,
 }
 
 impl Passes {
     /// Sets the options of DataFusion that the passes rely on.
-    pub(crate) fn configure(&self, state: &mut SessionState) {
+    pub fn configure(&self, state: &mut SessionState) {
         let options = state.config_mut().options_mut();
         // A new default catalog would replace the one that all states share.
         options.catalog.create_default_catalog_and_schema = false;
@@ -122,12 +122,12 @@ impl Passes {
     }
 
     /// Runs the analyzer and the logical rules on a bound plan.
-    pub(crate) fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
+    pub fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
         state.optimize(&self.prune_columns(bound)?)
     }
 
     /// Like [`Passes::optimize`], without the logical rules.
-    pub(crate) fn analyze(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
+    pub fn analyze(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
         let plan = self.prune_columns(bound)?;
         state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})
     }
@@ -140,7 +140,7 @@ impl Passes {
     }
 
     /// `shared_count` numbers the shared subplans of the statement.
-    pub(crate) async fn plan(
+    pub async fn plan(
         &self,
         state: SessionState,
         logical: LogicalPlan,
@@ -224,7 +224,7 @@ impl Passes {
             physical = state.query_planner().create_physical_plan(&logical, &state).await;
         }
         let mut physical = physical?;
-        if let Some(CacheUse { cache, environment, notes, obstacle }) = &self.cache {
+        if let Some(CacheUse { cache, environment, notes, obstacle, .. }) = &self.cache {
             let passes: OperatorPasses = |plan| use_custom_operators(plan, PlanTarget::Local);
             let passes = (self.target == PlanTarget::Local).then_some(passes);
             physical = aggregate_cache::reuse(physical, cache, environment, notes, passes)?;
@@ -310,7 +310,7 @@ fn use_loop_joins(plan: Plan) -> Result<Plan> {
 }
 
 /// The same state with another number of tasks.
-pub(crate) fn with_partitions(mut state: SessionState, count: usize) -> SessionState {
+pub fn with_partitions(mut state: SessionState, count: usize) -> SessionState {
     let options = state.config_mut().options_mut();
     options.execution.target_partitions = count;
     // A new default catalog would replace the one that all states share.

@@ -7,10 +7,10 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_plan::builders::WIDE_COLUMN_COUNT;
+use swath_plan::inspect::{any_expr, any_node};
 
 use super::workarounds::{in_list_simplify, shifted_sum_names, spanning_join_keys};
-use crate::plan::builders::WIDE_COLUMN_COUNT;
-use crate::plan::inspect::{any_expr, any_node};
 
 /// The rule builds a schema and a simplifier even for a node that has nothing but columns.
 pub(super) fn simplify_expressions(

@@ -9,13 +9,12 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
-
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::functions::bounds::estimates::amplifies;
-use crate::functions::bounds::size::{Views, scalar_bytes};
-use crate::functions::bounds::size_check::add_size_check;
-use crate::functions::registry::{Property, has_property};
-use crate::plan::inspect::{any_expr, any_node};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_functions::bounds::estimates::amplifies;
+use swath_functions::bounds::size::{Views, scalar_bytes};
+use swath_functions::bounds::size_check::add_size_check;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::inspect::{any_expr, any_node};
 
 const LARGE_BYTES: usize = 1 << 10;
 

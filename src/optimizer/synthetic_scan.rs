@@ -10,14 +10,13 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::{Column, DFSchema, Result, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
-
-use crate::common::units::HIDDEN;
-use crate::exec::shared_subplan::column_name;
+use swath_common::units::HIDDEN;
+use swath_exec::shared_subplan::column_name;
 
 /// The identity of a synthetic scan. Each rewrite has one variant and numbers its sources within
 /// the statement, so a statement gets the same names in every run.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum ScanId {
+pub enum ScanId {
     /// A long VALUES list.
     Values(usize),
     /// A CTE that is computed once.

@@ -17,9 +17,9 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use swath_common::notes::{NoteKind, Notes};
 
 use super::tree::Plan;
-use crate::common::notes::{NoteKind, Notes};
 
 #[derive(Default)]
 struct Trace {
@@ -35,7 +35,7 @@ tokio::task_local! {
 }
 
 /// Runs `planning`, which must stay on this thread, and adds its trace to the notes, if any.
-pub(crate) fn collect<T>(notes: Option<Notes>, planning: impl FnOnce() -> T) -> T {
+pub fn collect<T>(notes: Option<Notes>, planning: impl FnOnce() -> T) -> T {
     let Some(notes) = notes else { return planning() };
     let (planned, trace) =
         TRACE.sync_scope(RefCell::default(), || (planning(), TRACE.with(RefCell::take)));
@@ -58,7 +58,7 @@ fn update(change: impl FnOnce(&mut Trace)) {
 }
 
 /// Discards the trace of a plan that is not used.
-pub(crate) fn clear() {
+pub fn clear() {
     update(|trace| *trace = Trace::default());
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn record_rule(name: &str) {
 }
 
 /// Records the operators of a finished plan.
-pub(crate) fn record_operators(plan: &Plan) {
+pub fn record_operators(plan: &Plan) {
     update(|trace| {
         let mut pending = vec![plan];
         while let Some(operator) = pending.pop() {
@@ -109,7 +109,7 @@ pub(crate) fn physical(
 }
 
 /// The same state, with an observer before the first rule of each list and after every rule.
-pub(crate) fn observe(state: SessionState) -> SessionState {
+pub fn observe(state: SessionState) -> SessionState {
     if !is_on() {
         return state;
     }

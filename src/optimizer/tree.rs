@@ -10,9 +10,8 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
-
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::plan::inspect::{any_expr, schema_within};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_plan::inspect::{any_expr, schema_within};
 
 pub(super) type Plan = Arc<dyn ExecutionPlan>;
 

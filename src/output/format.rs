@@ -13,6 +13,9 @@ use parquet::arrow::ArrowSchemaConverter;
 use parquet::basic::Compression as ParquetCompression;
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::string_view::compact;
+use swath_common::values::display::{has_empty_string, is_finite};
 
 use super::encode::csv::CsvWriter;
 use super::encode::html::HtmlWriter;
@@ -24,9 +27,6 @@ use super::encode::parquet_lookahead;
 use super::encode::parquet_types::has_duration;
 use super::terminal::line::LineWriter;
 use super::terminal::table::{TableOptions, TableStyle, TableWriter};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::string_view::compact;
-use crate::values::display::{has_empty_string, is_finite};
 
 /// A format that results can be written in. It parses from the names that `--format` takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl std::str::FromStr for OutputFormat {
 
 /// The options of an output file. `None` selects the default of the format.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct FileOptions {
+pub struct FileOptions {
     /// The codec for Parquet pages, or for a whole text file.
     pub compression: Option<Compression>,
     /// The most rows in a Parquet row group.
@@ -111,7 +111,7 @@ pub(crate) struct FileOptions {
 
 /// A compression codec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Compression {
+pub enum Compression {
     /// No compression.
     None,
     /// Snappy, in Parquet only.
@@ -128,10 +128,10 @@ pub(crate) enum Compression {
 
 impl Compression {
     /// The names to choose from.
-    pub(crate) const NAMES: [&str; 6] = ["none", "snappy", "lz4", "brotli", "gzip", "zstd"];
+    pub const NAMES: [&str; 6] = ["none", "snappy", "lz4", "brotli", "gzip", "zstd"];
 
     /// Parses the name of a codec.
-    pub(crate) fn parse(name: &str) -> Option<Self> {
+    pub fn parse(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
             "none" | "uncompressed" => Compression::None,
             "snappy" => Compression::Snappy,
@@ -156,7 +156,7 @@ impl Compression {
 }
 
 /// Writes batches in one format.
-pub(crate) trait RowWriter: Send {
+pub trait RowWriter: Send {
     /// Writes the rows of a batch.
     ///
     /// # Errors
@@ -172,7 +172,8 @@ pub(crate) trait RowWriter: Send {
 
 impl OutputFormat {
     /// All formats with their names.
-    pub(crate) const ALL: [(&'static str, OutputFormat); 14] = [
+    #[doc(hidden)]
+    pub const ALL: [(&'static str, OutputFormat); 14] = [
         ("table", OutputFormat::Table),
         ("box", OutputFormat::Box),
         ("csv", OutputFormat::Csv),
@@ -193,7 +194,8 @@ impl OutputFormat {
     ///
     /// # Errors
     /// When the name is unknown.
-    pub(crate) fn parse(name: &str) -> Result<Self> {
+    #[doc(hidden)]
+    pub fn parse(name: &str) -> Result<Self> {
         let lower = name.to_lowercase();
         let found = Self::ALL.into_iter().find(|(known, _)| *known == lower);
         found.map(|(_, format)| format).ok_or_else(|| {
@@ -204,19 +206,21 @@ impl OutputFormat {
     }
 
     /// The name of the format.
-    pub(crate) fn name(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
         Self::ALL.iter().find(|(_, format)| *format == self).map_or("table", |(name, _)| name)
     }
 
     /// The extensions of compressed files that cannot be written.
-    pub(crate) const UNSUPPORTED_COMPRESSIONS: [&'static str; 5] =
-        ["bz2", "xz", "lz4", "br", "zip"];
+    #[doc(hidden)]
+    pub const UNSUPPORTED_COMPRESSIONS: [&'static str; 5] = ["bz2", "xz", "lz4", "br", "zip"];
 
     /// Infers the format from a file extension, which may be followed by `.gz` or `.zst`.
     ///
     /// # Errors
     /// When the extension is unknown.
-    pub(crate) fn from_path(path: &Path) -> Result<Self> {
+    #[doc(hidden)]
+    pub fn from_path(path: &Path) -> Result<Self> {
         let name = path.file_name().map(|name| name.to_string_lossy().to_lowercase());
         let name = name.unwrap_or_default();
         let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
@@ -256,22 +260,26 @@ impl OutputFormat {
     }
 
     /// Whether the format is binary, and so unsuitable for a terminal.
-    pub(crate) fn is_binary(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_binary(self) -> bool {
         matches!(self, OutputFormat::Arrow | OutputFormat::Parquet | OutputFormat::Xlsx)
     }
 
     /// Whether the column names can be omitted.
-    pub(crate) fn has_optional_header(self) -> bool {
+    #[doc(hidden)]
+    pub fn has_optional_header(self) -> bool {
         matches!(self, Self::Csv | Self::Tsv | Self::Table | Self::Box | Self::List | Self::Xlsx)
     }
 
     /// Whether NULL is written as a string that the user can choose.
-    pub(crate) fn has_null_text(self) -> bool {
+    #[doc(hidden)]
+    pub fn has_null_text(self) -> bool {
         !self.is_binary() && !matches!(self, Self::Json | Self::Jsonl | Self::Insert)
     }
 
     /// Whether it is read by programs, and not by people.
-    pub(crate) fn is_data(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_data(self) -> bool {
         !matches!(
             self,
             OutputFormat::Table
@@ -283,7 +291,8 @@ impl OutputFormat {
     }
 
     /// Describes the information that is lost when a batch is written in this format, if any.
-    pub(crate) fn describe_loss(self, batch: &RecordBatch) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn describe_loss(self, batch: &RecordBatch) -> Option<&'static str> {
         let is_json = matches!(self, OutputFormat::Json | OutputFormat::Jsonl);
         if is_json && !is_finite(batch) {
             return Some("NaN and infinity were written as null in JSON");
@@ -311,12 +320,14 @@ impl OutputFormat {
     }
 
     /// Whether a file can hold only one result, so that no other can be appended.
-    pub(crate) fn is_single_result(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_single_result(self) -> bool {
         self.is_binary() || self == OutputFormat::Json
     }
 
     /// The file extension, including that of the compression.
-    pub(crate) fn extension(self, options: &FileOptions) -> String {
+    #[doc(hidden)]
+    pub fn extension(self, options: &FileOptions) -> String {
         let plain = match self {
             OutputFormat::Table | OutputFormat::Box | OutputFormat::Line | OutputFormat::List => {
                 "txt"
@@ -355,7 +366,8 @@ impl OutputFormat {
     ///
     /// # Errors
     /// When the header cannot be written, or the schema has types that the format lacks.
-    pub(crate) fn file_writer<'a>(
+    #[doc(hidden)]
+    pub fn file_writer<'a>(
         self,
         out: Box<dyn Write + Send + 'a>,
         schema: &SchemaRef,
@@ -392,7 +404,8 @@ impl OutputFormat {
     ///
     /// # Errors
     /// When the header cannot be written, or the schema has types that the format lacks.
-    pub(crate) fn writer<'a>(
+    #[doc(hidden)]
+    pub fn writer<'a>(
         self,
         out: Box<dyn Write + Send + 'a>,
         schema: &SchemaRef,

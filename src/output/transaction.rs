@@ -2,42 +2,43 @@
 
 use std::path::Path;
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+use swath_common::platform::paths::path_text;
+#[cfg(feature = "delta")]
+use swath_storage::delta::pending::SavedLogs;
+use swath_storage::sandbox::Sandbox;
+
 use super::commit::{DirectoryChanges, PendingDirectories, PreparedDirectory};
 #[cfg(feature = "delta")]
 use super::delta::pending::{PendingTables, PreparedTable};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::common::platform::paths::path_text;
-#[cfg(feature = "delta")]
-use crate::storage::delta::pending::SavedLogs;
-use crate::storage::sandbox::Sandbox;
 
 /// The uncommitted writes of a transaction. Dropping it undoes them.
 #[derive(Debug, Default)]
-pub(crate) struct PendingWrites {
-    pub(crate) directories: PendingDirectories,
+pub struct PendingWrites {
+    pub directories: PendingDirectories,
     #[cfg(feature = "delta")]
-    pub(crate) tables: PendingTables,
+    pub tables: PendingTables,
 }
 
 /// The writes up to a savepoint.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SavedWrites {
+pub struct SavedWrites {
     directories: DirectoryChanges,
     #[cfg(feature = "delta")]
     tables: SavedLogs,
 }
 
 /// The commit of one location, which had no conflict when it was prepared.
-pub(crate) enum PreparedWrite {
+pub enum PreparedWrite {
     Directory(Box<PreparedDirectory>),
     #[cfg(feature = "delta")]
     Table(Box<PreparedTable>),
 }
 
 impl PendingWrites {
-    pub(crate) fn save(&self) -> SavedWrites {
+    pub fn save(&self) -> SavedWrites {
         SavedWrites {
             directories: self.directories.changes(),
             #[cfg(feature = "delta")]
@@ -45,26 +46,26 @@ impl PendingWrites {
         }
     }
 
-    pub(crate) fn restore(&self, saved: SavedWrites) {
+    pub fn restore(&self, saved: SavedWrites) {
         self.directories.restore(saved.directories);
         #[cfg(feature = "delta")]
         self.tables.restore(&saved.tables);
     }
 
     /// Whether a canonical path is a changed directory, or overlaps with one.
-    pub(crate) fn has_changed_directory(&self, path: &Path) -> bool {
+    pub fn has_changed_directory(&self, path: &Path) -> bool {
         self.directories.changes().find_overlap(path).is_some()
     }
 
     /// Ends the transaction without its writes. Statements that still run fail.
-    pub(crate) fn roll_back(&self) {
+    pub fn roll_back(&self) {
         self.directories.end();
         #[cfg(feature = "delta")]
         self.tables.roll_back();
     }
 
     /// Ends the transaction, and checks all its locations for conflicts.
-    pub(crate) fn prepare(
+    pub fn prepare(
         &self,
         sandbox: &Sandbox,
         commit_point: &CommitPoint,
@@ -82,7 +83,7 @@ impl PendingWrites {
 
 impl PreparedWrite {
     /// Its location, for messages.
-    pub(crate) fn shown(&self) -> String {
+    pub fn shown(&self) -> String {
         match self {
             PreparedWrite::Directory(directory) => path_text(directory.path()),
             #[cfg(feature = "delta")]
@@ -91,7 +92,7 @@ impl PreparedWrite {
     }
 
     /// The directory, if any commit to it since the transaction first read it is a conflict.
-    pub(crate) fn exclusive_directory(&self) -> Option<&Path> {
+    pub fn exclusive_directory(&self) -> Option<&Path> {
         match self {
             PreparedWrite::Directory(directory) if directory.is_exclusive() => {
                 Some(directory.path())
@@ -101,7 +102,7 @@ impl PreparedWrite {
     }
 
     #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
-    pub(crate) fn commit(self, notes: &Notes) -> Result<()> {
+    pub fn commit(self, notes: &Notes) -> Result<()> {
         match self {
             PreparedWrite::Directory(directory) => directory.commit(),
             #[cfg(feature = "delta")]

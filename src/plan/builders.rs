@@ -11,38 +11,37 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Operator, Projection,
     Window, binary_expr, lit,
 };
-
-use crate::common::traverse::Traverse;
-use crate::common::units::HIDDEN;
+use swath_common::traverse::Traverse;
+use swath_common::units::HIDDEN;
 
 /// From this many columns on, searching a schema for each of them dominates planning.
-pub(crate) const WIDE_COLUMN_COUNT: usize = 500;
+pub const WIDE_COLUMN_COUNT: usize = 500;
 
 /// `count(*)`
-pub(crate) fn count_star() -> Expr {
+pub fn count_star() -> Expr {
     count(lit(1_i64))
 }
 
-pub(crate) fn same(one: Expr, other: Expr) -> Expr {
+pub fn same(one: Expr, other: Expr) -> Expr {
     binary_expr(one, Operator::IsNotDistinctFrom, other)
 }
 
-pub(crate) fn column(name: &str) -> Expr {
+pub fn column(name: &str) -> Expr {
     Expr::Column(Column::new_unqualified(name))
 }
 
-pub(crate) fn columns_of(schema: &DFSchema) -> Vec<Expr> {
+pub fn columns_of(schema: &DFSchema) -> Vec<Expr> {
     schema.columns().into_iter().map(Expr::Column).collect()
 }
 
 /// An outer reference to a column.
-pub(crate) fn outer(column: &Column, schema: &DFSchema) -> Result<Expr> {
+pub fn outer(column: &Column, schema: &DFSchema) -> Result<Expr> {
     let field = schema.field_from_column(column)?;
     Ok(Expr::OuterReferenceColumn(Arc::clone(field), column.clone()))
 }
 
 /// Replaces the columns of `rows` in an expression by outer references, for use in a subquery.
-pub(crate) fn to_outer_refs(expr: Expr, rows: &DFSchema) -> Result<Expr> {
+pub fn to_outer_refs(expr: Expr, rows: &DFSchema) -> Result<Expr> {
     expr.transform_up(|part| match &part {
         Expr::Column(source) if rows.has_column(source) => {
             outer(source, rows).map(Transformed::yes)
@@ -52,7 +51,7 @@ pub(crate) fn to_outer_refs(expr: Expr, rows: &DFSchema) -> Result<Expr> {
     .data()
 }
 
-pub(crate) fn projected(rows: LogicalPlan, items: Vec<Expr>) -> Result<LogicalPlan> {
+pub fn projected(rows: LogicalPlan, items: Vec<Expr>) -> Result<LogicalPlan> {
     let projection = match wide_schema(&items, rows.schema())? {
         Some(schema) => Projection::try_new_with_schema(items, Arc::new(rows), Arc::new(schema)),
         None => Projection::try_new(items, Arc::new(rows)),
@@ -79,14 +78,14 @@ fn wide_schema(items: &[Expr], input: &DFSchema) -> Result<Option<DFSchema>> {
     DFSchema::new_with_metadata(fields.collect::<Result<_>>()?, input.metadata().clone()).map(Some)
 }
 
-pub(crate) fn filter(rows: LogicalPlan, conditions: Vec<Expr>) -> Result<LogicalPlan> {
+pub fn filter(rows: LogicalPlan, conditions: Vec<Expr>) -> Result<LogicalPlan> {
     match conjunction(conditions) {
         Some(condition) => Filter::try_new(condition, Arc::new(rows)).map(LogicalPlan::Filter),
         None => Ok(rows),
     }
 }
 
-pub(crate) fn joined(
+pub fn joined(
     left: LogicalPlan,
     right: LogicalPlan,
     join_type: JoinType,
@@ -101,7 +100,7 @@ pub(crate) fn joined(
 }
 
 /// Adds a column to the input of a node, and returns a reference to it.
-pub(crate) fn add_column(input: &mut Arc<LogicalPlan>, value: Expr) -> Result<Expr> {
+pub fn add_column(input: &mut Arc<LogicalPlan>, value: Expr) -> Result<Expr> {
     let mut name = format!("{HIDDEN}key{}", input.schema().fields().len());
     while input.schema().has_column_with_unqualified_name(&name) {
         name.insert_str(0, HIDDEN);

@@ -11,15 +11,15 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{LogicalPlan, SubqueryAlias};
+use swath_common::traverse::TraverseSubqueries;
 
 use super::expr_properties::is_volatile_call;
 use super::inspect::{any_expr, any_node};
 use super::work_table::WorkTable;
-use crate::common::traverse::TraverseSubqueries;
 
 /// Why a CTE is computed once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Sharing {
+pub enum Sharing {
     /// Two evaluations could return different rows: it is volatile, sampled or limited.
     Required,
     /// It is declared `AS MATERIALIZED`.
@@ -40,20 +40,20 @@ impl Sharing {
 
 /// What all copies of a marked plan have in common.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Marker {
-    pub(crate) id: usize,
-    pub(crate) sharing: Sharing,
+pub struct Marker {
+    pub id: usize,
+    pub sharing: Sharing,
 }
 
 impl Marker {
     /// Marks a plan.
-    pub(crate) fn mark(self, plan: LogicalPlan) -> Result<LogicalPlan> {
+    pub fn mark(self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let name = TableReference::bare(format!("{}{}", self.sharing.prefix(), self.id));
         SubqueryAlias::try_new(Arc::new(plan), name).map(LogicalPlan::SubqueryAlias)
     }
 
     /// The marker that a node is, if it is one.
-    pub(crate) fn from_plan(node: &LogicalPlan) -> Option<Self> {
+    pub fn from_plan(node: &LogicalPlan) -> Option<Self> {
         let LogicalPlan::SubqueryAlias(subquery) = node else { return None };
         [Sharing::Required, Sharing::Requested, Sharing::Optional].into_iter().find_map(|sharing| {
             let id = subquery.alias.table().strip_prefix(sharing.prefix())?.parse().ok()?;
@@ -63,17 +63,17 @@ impl Marker {
 }
 
 /// Whether a node of a bound plan does more than scan, filter and project.
-pub(crate) fn is_expensive(node: &LogicalPlan) -> bool {
+pub fn is_expensive(node: &LogicalPlan) -> bool {
     use LogicalPlan::{Aggregate, Distinct, Join, Subquery, Window};
     matches!(node, Aggregate(_) | Distinct(_) | Join(_) | Subquery(_) | Window(_))
 }
 
-pub(crate) fn is_volatile(plan: &LogicalPlan) -> bool {
+pub fn is_volatile(plan: &LogicalPlan) -> bool {
     any_node(plan, |node| any_expr(node, |expr| Ok(is_volatile_call(expr)))).unwrap_or_default()
 }
 
 /// Whether a plan is volatile or limited, other than through the marked plans in it.
-pub(crate) fn may_vary(plan: &LogicalPlan) -> bool {
+pub fn may_vary(plan: &LogicalPlan) -> bool {
     let mut varies = false;
     // The closure does not fail.
     let _ = plan.apply_deep(|node| {
@@ -88,7 +88,7 @@ pub(crate) fn may_vary(plan: &LogicalPlan) -> bool {
 }
 
 /// Whether a plan reads the previous iteration of a recursion around it.
-pub(crate) fn reads_work_table(plan: &LogicalPlan) -> bool {
+pub fn reads_work_table(plan: &LogicalPlan) -> bool {
     let mut inner_recursions = HashSet::new();
     let found = any_node(plan, |node| {
         if let LogicalPlan::RecursiveQuery(recursion) = node {

@@ -20,14 +20,14 @@ use datafusion::common::{
     get_required_group_by_exprs_indices,
 };
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
+use swath_common::traverse::TraverseSubqueries;
+use swath_common::units::HIDDEN;
 
 use super::builders::{column, columns_of, projected};
 use super::inspect::any_node;
-use crate::common::traverse::TraverseSubqueries;
-use crate::common::units::HIDDEN;
 
 /// Recomputes the dependencies of a plan if any of them may be wrong.
-pub(crate) fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+pub fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let is_unsound = |node: &LogicalPlan| {
         if let LogicalPlan::Unnest(unnest) = node {
             return Ok(!unnest.input.schema().functional_dependencies().is_empty());
@@ -44,7 +44,7 @@ pub(crate) fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     }
 }
 
-pub(crate) fn with_own_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+pub fn with_own_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     plan.transform_up_deep(|node| {
         Ok(Transformed::yes(match node.recompute_schema()? {
             LogicalPlan::Aggregate(aggregate) => correct_aggregate(aggregate)?,

@@ -13,20 +13,20 @@ use datafusion::logical_expr::execution_props::ExecutionProps;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, Volatility};
 use datafusion::physical_expr::create_physical_expr;
+use swath_common::traverse::{Traverse, contains_subquery};
+use swath_functions::math::checked_arithmetic;
+use swath_functions::registry::{Property, has_property};
 
 use super::inspect::compares;
-use crate::common::traverse::{Traverse, contains_subquery};
-use crate::functions::math::checked_arithmetic;
-use crate::functions::registry::{Property, has_property};
 
 /// Whether this node of an expression may give another value each time that it is evaluated.
-pub(crate) fn is_volatile_call(expr: &Expr) -> bool {
+pub fn is_volatile_call(expr: &Expr) -> bool {
     expr.is_volatile_node()
         && !matches!(expr, Expr::ScalarFunction(call) if has_property(call.name(), Property::ScanMetadata))
 }
 
 /// The number of nodes of an expression.
-pub(crate) fn node_count(expr: &Expr) -> usize {
+pub fn node_count(expr: &Expr) -> usize {
     let mut count = 0;
     // The closure does not fail.
     let _ = expr.apply(|_| {
@@ -38,7 +38,7 @@ pub(crate) fn node_count(expr: &Expr) -> usize {
 
 /// Like [`node_count`] after the optimizer has written `coalesce` as a CASE, which repeats
 /// operands.
-pub(crate) fn expanded_node_count(expr: &Expr) -> usize {
+pub fn expanded_node_count(expr: &Expr) -> usize {
     let mut count = 0_usize;
     // The closure does not fail.
     let _ = expr.apply(|node| {
@@ -60,13 +60,13 @@ fn coalesce_arguments(expr: &Expr) -> Option<&[Expr]> {
 
 /// Whether an expression may raise an error for some row. If not, it is also deterministic, and can
 /// be evaluated for rows that the statement would not have evaluated it for.
-pub(crate) fn can_fail(expr: &Expr, schema: &DFSchema) -> bool {
+pub fn can_fail(expr: &Expr, schema: &DFSchema) -> bool {
     expr.exists(|node| Ok(!is_total(node, schema)?)).unwrap_or(true)
 }
 
 /// Whether an expression may fail for ordinary values, as a cast from a string does, so that a
 /// statement may rely on a filter to keep them away. An overflow does not count.
-pub(crate) fn may_need_guard(expr: &Expr, schema: &DFSchema) -> bool {
+pub fn may_need_guard(expr: &Expr, schema: &DFSchema) -> bool {
     let is_number =
         |operand: &Expr| operand.get_type(schema).is_ok_and(|data_type| data_type.is_numeric());
     let is_harmless = |node: &Expr| match node {
@@ -131,7 +131,7 @@ fn widens(from: &DataType, to: &DataType) -> bool {
 }
 
 /// Whether a condition is never true in a row in which `column` is NULL.
-pub(crate) fn rejects_null(condition: &Expr, column: &Column, schema: &DFSchema) -> bool {
+pub fn rejects_null(condition: &Expr, column: &Column, schema: &DFSchema) -> bool {
     let rejects = |part: &Expr| rejects_null(part, column, schema);
     match condition {
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::And, right }) => {
@@ -148,7 +148,7 @@ pub(crate) fn rejects_null(condition: &Expr, column: &Column, schema: &DFSchema)
 }
 
 /// Whether an expression is NULL in every row in which `column` is.
-pub(crate) fn propagates_null(expr: &Expr, column: &Column, schema: &DFSchema) -> bool {
+pub fn propagates_null(expr: &Expr, column: &Column, schema: &DFSchema) -> bool {
     let propagates = |part: &Expr| propagates_null(part, column, schema);
     match expr {
         Expr::Column(other) => other == column,

@@ -7,19 +7,19 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, DFSchemaRef, Result};
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
 
 use super::cte_marker::Marker;
-use crate::common::traverse::{Traverse, TraverseSubqueries};
 
 /// Whether an operator is a comparison.
-pub(crate) fn compares(op: Operator) -> bool {
+pub fn compares(op: Operator) -> bool {
     use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
     matches!(op, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
 }
 
 /// Whether any node of a plan or of its subqueries matches. The references to a CTE share the nodes
 /// of its plan, which are visited only once.
-pub(crate) fn any_node(
+pub fn any_node(
     plan: &LogicalPlan,
     mut is_it: impl FnMut(&LogicalPlan) -> Result<bool>,
 ) -> Result<bool> {
@@ -41,10 +41,7 @@ pub(crate) fn any_node(
 }
 
 /// Whether any expression or subexpression of one plan node matches.
-pub(crate) fn any_expr(
-    node: &LogicalPlan,
-    mut is_it: impl FnMut(&Expr) -> Result<bool>,
-) -> Result<bool> {
+pub fn any_expr(node: &LogicalPlan, mut is_it: impl FnMut(&Expr) -> Result<bool>) -> Result<bool> {
     let mut is_found = false;
     node.apply_expressions(|expr| {
         is_found = is_found || expr.exists(&mut is_it)?;
@@ -54,7 +51,7 @@ pub(crate) fn any_expr(
 }
 
 /// The columns that the expressions of a plan node can refer to.
-pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
+pub fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
     Ok(match (plan, &plan.inputs()[..]) {
         (_, [input]) => Arc::clone(input.schema()),
         // Building a schema hashes every column, and a node without expressions needs none.

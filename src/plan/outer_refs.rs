@@ -7,13 +7,13 @@ use datafusion::common::{Column, Result, TableReference};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::logical_plan::Subquery;
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use swath_common::traverse::Traverse;
 
 use super::cte_marker::Marker;
 use super::inspect::schema_within;
-use crate::common::traverse::Traverse;
 
 /// A LATERAL subquery in a FROM clause, and its alias.
-pub(crate) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&TableReference>)> {
+pub fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&TableReference>)> {
     match table {
         LogicalPlan::Subquery(lateral) => Some((&lateral.subquery, None)),
         LogicalPlan::SubqueryAlias(named) => match named.input.as_ref() {
@@ -25,7 +25,7 @@ pub(crate) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&T
 }
 
 /// The outer columns that a plan refers to.
-pub(crate) fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
+pub fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
     if Marker::from_plan(plan).is_some() {
         return Ok(Vec::new());
     }
@@ -65,7 +65,7 @@ pub(crate) fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
     Ok(found)
 }
 
-pub(crate) fn subquery_of(expr: &Expr) -> Option<&Subquery> {
+pub fn subquery_of(expr: &Expr) -> Option<&Subquery> {
     match expr {
         Expr::Exists(exists) => Some(&exists.subquery),
         Expr::InSubquery(within) => Some(&within.subquery),
@@ -74,7 +74,7 @@ pub(crate) fn subquery_of(expr: &Expr) -> Option<&Subquery> {
     }
 }
 
-pub(crate) fn with_subquery(expr: Expr, plan: LogicalPlan) -> Expr {
+pub fn with_subquery(expr: Expr, plan: LogicalPlan) -> Expr {
     let subquery = subquery_from(plan);
     match expr {
         Expr::Exists(Exists { negated, .. }) => Expr::Exists(Exists { subquery, negated }),
@@ -85,7 +85,7 @@ pub(crate) fn with_subquery(expr: Expr, plan: LogicalPlan) -> Expr {
     }
 }
 
-pub(crate) fn subquery_from(plan: LogicalPlan) -> Subquery {
+pub fn subquery_from(plan: LogicalPlan) -> Subquery {
     let outer_ref_columns = plan.all_out_ref_exprs();
     Subquery { subquery: Arc::new(plan), outer_ref_columns, spans: Default::default() }
 }

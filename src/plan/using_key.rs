@@ -1,12 +1,11 @@
 //! The columns of a recursive CTE with `USING KEY`.
 
 use datafusion::arrow::datatypes::SchemaRef;
-
-use crate::common::units::HIDDEN;
+use swath_common::units::HIDDEN;
 
 /// The role of a column in `USING KEY`. Any other column keeps its latest value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ColumnRole {
+pub enum ColumnRole {
     Key,
     Min,
     Max,
@@ -14,11 +13,11 @@ pub(crate) enum ColumnRole {
 
 impl ColumnRole {
     /// DataFusion's plan nodes have no place for the clause, so the column names carry it.
-    pub(crate) fn column_name(self, name: &str) -> String {
+    pub fn column_name(self, name: &str) -> String {
         format!("{HIDDEN}{self:?}:{name}")
     }
 
-    pub(crate) fn from_column_name(name: &str) -> Option<Self> {
+    pub fn from_column_name(name: &str) -> Option<Self> {
         if !name.starts_with(HIDDEN) {
             return None;
         }
@@ -29,7 +28,7 @@ impl ColumnRole {
 }
 
 /// Whether the recursion with this schema has `USING KEY`.
-pub(crate) fn has_key(schema: &SchemaRef) -> bool {
+pub fn has_key(schema: &SchemaRef) -> bool {
     schema
         .fields()
         .iter()

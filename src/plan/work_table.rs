@@ -18,16 +18,16 @@ use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType, SchedulingType};
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use swath_common::error::Error;
+use swath_common::forward_scan;
 
 use super::using_key::has_key;
-use crate::common::error::Error;
-use crate::common::forward_scan::forward_scan;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// The iterations whose rows a scan returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Iterations {
+pub enum Iterations {
     Previous,
     /// `recurring.name`
     All,
@@ -35,14 +35,14 @@ pub(crate) enum Iterations {
 
 /// The work table of the innermost enclosing recursion with this name.
 #[derive(Debug)]
-pub(crate) struct WorkTable {
+pub struct WorkTable {
     cte_name: Arc<str>,
     schema: SchemaRef,
     iterations: Iterations,
 }
 
 impl WorkTable {
-    pub(crate) fn new(cte_name: &str, schema: SchemaRef, iterations: Iterations) -> Self {
+    pub fn new(cte_name: &str, schema: SchemaRef, iterations: Iterations) -> Self {
         WorkTable { cte_name: cte_name.into(), schema, iterations }
     }
 }
@@ -85,20 +85,20 @@ impl WorkTable {
 
 /// A scan of a work table. It can be executed repeatedly, as the step of a nested recursion is.
 #[derive(Debug, Clone)]
-pub(crate) struct WorkTableScanExec {
+pub struct WorkTableScanExec {
     cte_name: Arc<str>,
-    pub(crate) iterations: Iterations,
+    pub iterations: Iterations,
     projection: Option<Vec<usize>>,
     rows: Option<Arc<[RecordBatch]>>,
     properties: Arc<PlanProperties>,
 }
 
 impl WorkTableScanExec {
-    pub(crate) fn cte_name(&self) -> &str {
+    pub fn cte_name(&self) -> &str {
         &self.cte_name
     }
 
-    pub(crate) fn with_rows(&self, rows: Arc<[RecordBatch]>) -> Plan {
+    pub fn with_rows(&self, rows: Arc<[RecordBatch]>) -> Plan {
         Arc::new(WorkTableScanExec { rows: Some(rows), ..self.clone() })
     }
 }

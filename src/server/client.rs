@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 
+use swath_engine::{Effect, Engine, Session, SessionOptions, Statement, TransactionStatus};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -17,7 +18,6 @@ use super::queue::Queue;
 use super::throttle::Throttle;
 use super::tls::Tls;
 use super::{Access, Limits, ServerBuilder, Users};
-use crate::{Effect, Engine, Session, SessionOptions, Statement, TransactionStatus};
 
 /// Parsing a longer text takes enough time and memory to count as a running statement.
 const LONG_TEXT_BYTES: usize = 32 << 10;

@@ -1,6 +1,6 @@
 //! Errors as clients receive them, with the SQLSTATE values of PostgreSQL.
 
-use crate::{Error, ErrorCode, Place};
+use swath_engine::{Error, ErrorCode, Place};
 
 pub(super) type Result<T, E = ClientError> = std::result::Result<T, E>;
 

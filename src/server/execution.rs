@@ -12,6 +12,9 @@ use std::time::Duration;
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::{DataType, UInt64Type};
+use swath_engine::{
+    AnswerStream, Description, Error, ErrorKind, Handle, Note, Params, Session, Statement,
+};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -21,9 +24,6 @@ use super::activity::Status;
 use super::client::{Client, Shared};
 use super::error::{ClientError, Result, sqlstate};
 use super::queue::Slot;
-use crate::{
-    AnswerStream, Description, Error, ErrorKind, Handle, Note, Params, Session, Statement,
-};
 
 /// How long a statement may wait for its client in total before it loses its slot.
 const CLIENT_WAIT_MAX: Duration = Duration::from_secs(1);

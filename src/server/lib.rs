@@ -1,10 +1,12 @@
 //! A server for the PostgreSQL wire protocol and Arrow Flight SQL.
 //!
 //! Each connection has a session of its own. Which files, stores and cluster the sessions can reach
-//! is decided by the [`Engine`], so build it with [`crate::EngineBuilder::roots`].
+//! is decided by the [`Engine`], so build it with [`roots`](swath_engine::EngineBuilder::roots).
 //!
 //! ```
+//! # mod swath { pub use {swath_engine::*, swath_server as server}; }
 //! # fn main() -> swath::Result<()> {
+//! # std::env::set_current_dir("../..").expect("the repository");
 //! use swath::server::{Access, Server, Users};
 //!
 //! let engine = swath::Engine::builder().roots(&["testdata".into()])?.thread_pools(8).build()?;
@@ -16,8 +18,8 @@
 //! # Ok(())
 //! # }
 //! ```
-//!
-//! This module uses only the public API of the crate.
+
+#![forbid(unsafe_code)]
 
 mod activity;
 mod client;
@@ -27,7 +29,7 @@ mod flight;
 mod limits;
 mod listener;
 mod log;
-pub(crate) mod postgres;
+mod postgres;
 mod queue;
 mod tables;
 mod throttle;
@@ -38,14 +40,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use swath_engine::{Engine, Error, ErrorKind, Result};
 use tokio::runtime::Runtime;
 
 use self::client::Shared;
 pub use self::limits::Limits;
 use self::log::Log;
+#[cfg(any(test, fuzzing))]
+pub use self::postgres::fuzzing::check_postgres;
 use self::tls::Tls;
 pub use self::users::{Access, Users};
-use crate::{Engine, Error, ErrorKind, Result};
 
 /// The default port. PostgreSQL itself uses 5432.
 pub const DEFAULT_PORT: u16 = 5433;

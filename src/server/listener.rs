@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use swath_engine::{Error, Result};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -12,7 +13,6 @@ use tokio::task::JoinHandle;
 
 use super::client::Shared;
 use super::limits::PENDING_LOGINS_MAX;
-use crate::{Error, Result};
 
 /// The pause after a failed accept, which usually means that no file descriptor is left.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);

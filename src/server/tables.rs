@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::{DataType, Field};
+use swath_engine::Session;
 
 use super::error::Result;
 use super::execution::Execution;
-use crate::Session;
 
 #[derive(Debug, Default)]
 pub(super) struct Table {

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
+use swath_engine::{Error, Result};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-
-use crate::{Error, Result};
 
 #[derive(Debug)]
 pub(super) struct Tls {

@@ -10,8 +10,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::{digest, hmac, pbkdf2};
-
-use crate::{Error, Place, Result};
+use swath_engine::{Error, Place, Result};
 
 const PREFIX: &str = "SCRAM-SHA-256$";
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("it is not zero");

@@ -23,13 +23,13 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::units::format_count;
 
 use super::parser::dialect::{IN_VALUE, NOT_IN_VALUE, is_glob, is_null_test};
 use super::statement::Statement;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::units::format_count;
-use crate::sql::ast::inspect::is_subquery;
-use crate::sql::ast::visit::walk;
+use crate::ast::inspect::is_subquery;
+use crate::ast::visit::walk;
 
 /// Expressions nested deeper than this are rejected before they can exhaust the stack.
 pub(crate) const DEPTH_MAX: usize = 200;
@@ -54,7 +54,7 @@ fn words_max(planning_limit: Option<Duration>) -> usize {
 ///
 /// # Errors
 /// When there are too many tokens between two semicolons. A quoted string counts as one.
-pub(crate) fn check_len(sql: &str, planning_limit: Option<Duration>) -> Result<()> {
+pub fn check_len(sql: &str, planning_limit: Option<Duration>) -> Result<()> {
     /// The weight of a token relative to a separator, which creates no syntax node.
     const WORD_WEIGHT: usize = 4;
     let words_max = words_max(planning_limit);
@@ -222,7 +222,7 @@ impl Retries {
 /// # Errors
 /// When CTEs that use another one twice, or expressions that repeat an operand such as `coalesce`
 /// and BETWEEN, or subqueries in expressions, are nested about twenty levels deep.
-pub(crate) fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> Result<()> {
+pub fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> Result<()> {
     let mut copies = ExpandedSize { open: vec![0], ..ExpandedSize::default() };
     if walk(statement, &mut copies).is_break() {
         let message = format!(

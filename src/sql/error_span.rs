@@ -11,17 +11,17 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::{CastKind, DataType as SqlType, Expr, Spanned};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
 
 use super::parser::dialect::SwathDialect;
 use super::statement::Statement;
-use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::sql::ast::visit::visit_expressions;
+use crate::ast::visit::visit_expressions;
 
 /// Adds its position in `text` to an error, if that can be determined. `index` is the number of the
 /// failed statement in the text.
-pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
+pub fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
     let may_have_position =
         matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
     // A data error with a position already points at the source of its value.
@@ -64,7 +64,7 @@ pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
 
 /// The explicit casts of a statement, among which a failed cast is looked up.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct StatementCasts {
+pub struct StatementCasts {
     text: Arc<str>,
     casts: Vec<StatementCast>,
 }
@@ -80,7 +80,7 @@ struct StatementCast {
 
 impl StatementCasts {
     /// Collects the casts of a statement whose views are inlined. `text` is its SQL text.
-    pub(crate) fn collect(
+    pub fn collect(
         statement: &Statement,
         text: &Arc<str>,
         parse_type: impl Fn(&str) -> Result<DataType>,
@@ -109,7 +109,7 @@ impl StatementCasts {
     }
 
     /// Adds the position of the failed cast to an error, unless several casts may have caused it.
-    pub(crate) fn locate(&self, error: Error) -> Error {
+    pub fn locate(&self, error: Error) -> Error {
         const SHOWN_LEN_MAX: usize = 40;
         if error.kind() != ErrorKind::Data || error.place().is_some() {
             return error;
@@ -184,7 +184,7 @@ fn is_named(token: &Token, name: &str) -> bool {
 /// Converts lines and columns, both counted from 1, to byte offsets. Positions must be requested in
 /// ascending order.
 #[derive(Debug)]
-pub(crate) struct Offsets<'a> {
+pub struct Offsets<'a> {
     text: &'a str,
     at: usize,
     line: u64,
@@ -193,12 +193,12 @@ pub(crate) struct Offsets<'a> {
 
 impl<'a> Offsets<'a> {
     /// Starts at the beginning of `text`.
-    pub(crate) fn new(text: &'a str) -> Self {
+    pub fn new(text: &'a str) -> Self {
         Offsets { text, at: 0, line: 1, column: 1 }
     }
 
     /// The offset of a position, or the length of the text if the position is past its end.
-    pub(crate) fn advance_to(&mut self, wanted: Location) -> usize {
+    pub fn advance_to(&mut self, wanted: Location) -> usize {
         for c in self.text[self.at..].chars() {
             if (self.line, self.column) >= (wanted.line, wanted.column) {
                 break;

@@ -6,15 +6,19 @@
 //!        -> binder (names and types) -> optimizer
 //! ```
 
-pub(crate) mod ast;
-pub(crate) mod binder;
-pub(crate) mod complexity_limits;
-pub(crate) mod desugar;
-pub(crate) mod error_span;
-pub(crate) mod locations;
-pub(crate) mod macros;
-pub(crate) mod params;
-pub(crate) mod parser;
-pub(crate) mod statement;
-pub(crate) mod types;
-pub(crate) mod unsupported;
+#![forbid(unsafe_code)]
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
+pub mod ast;
+pub mod binder;
+pub mod complexity_limits;
+pub mod desugar;
+pub mod error_span;
+pub mod locations;
+pub mod macros;
+#[warn(missing_docs, reason = "`swath` re-exports from it")]
+pub mod params;
+pub mod parser;
+pub mod statement;
+pub mod types;
+pub mod unsupported;

@@ -18,22 +18,22 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArguments, GroupByExpr, Join, JoinConstraint, JoinOperator, ObjectName, OrderByKind,
     Query, Select, SetExpr, TableAlias, TableFactor, Value, Visitor,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_functions::operators;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::inspect::schema_within;
 
 use super::binder::CUBE_KEYS_MAX;
 use super::desugar::to_char::unknown_pattern;
 use super::statement::Statement;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::functions::operators;
-use crate::functions::registry::{Property, has_property};
-use crate::plan::inspect::schema_within;
-use crate::sql::ast::visit::{result, visit_relations, walk};
+use crate::ast::visit::{result, visit_relations, walk};
 
 /// Checks the queries and expressions of a statement.
 ///
 /// # Errors
 /// When one has a clause that would be ignored.
-pub(crate) fn check(statement: &Statement) -> Result<()> {
+pub fn check(statement: &Statement) -> Result<()> {
     result(walk(statement, &mut UnsupportedClauses))
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn check(statement: &Statement) -> Result<()> {
 ///
 /// # Errors
 /// When there is such a comparison, sort key or call.
-pub(crate) fn check_plan(plan: &LogicalPlan) -> Result<()> {
+pub fn check_plan(plan: &LogicalPlan) -> Result<()> {
     let checked = plan.apply_deep(|node| {
         let schema = schema_within(node)?;
         let mut error = None;

@@ -2,18 +2,19 @@
 
 use std::path::Path;
 
+use swath_common::error::{Error, ErrorCode, Result};
+
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
-use crate::common::error::{Error, ErrorCode, Result};
 
 /// Whether a name or path has the extension of a ZIP archive, in any case.
-pub(crate) fn is_archive_name(name: &str) -> bool {
+pub fn is_archive_name(name: &str) -> bool {
     name.rsplit_once('.').is_some_and(|(_, extension)| extension.eq_ignore_ascii_case("zip"))
 }
 
 /// The prefixes of a path or URL that are named like an archive, shortest first. They include the
 /// whole path, but not the name of a bucket or host.
-pub(crate) fn archive_prefixes(path: &str) -> impl Iterator<Item = &str> {
+pub fn archive_prefixes(path: &str) -> impl Iterator<Item = &str> {
     let start = object_store::bucket_and_key(path).map_or(0, |(bucket, _)| bucket.len());
     let ends = path.match_indices(std::path::is_separator).map(|(end, _)| end).chain([path.len()]);
     ends.filter(move |end| *end > start).map(|end| &path[..end]).filter(|up| is_archive_name(up))

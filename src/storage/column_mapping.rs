@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 /// What identifies a column or a struct field in data files.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum StoredAs {
+pub enum StoredAs {
     Name(String),
     FieldId(i64),
     NameInAnyCase(String),
@@ -24,7 +24,7 @@ pub(crate) enum StoredAs {
 
 /// A column or a struct field.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct MappedField {
+pub struct MappedField {
     /// The name in the table.
     pub name: String,
     pub stored_as: StoredAs,
@@ -36,7 +36,7 @@ pub(crate) struct MappedField {
 /// A field with one value, as an Arrow IPC stream in Base64, which the metadata of a field can
 /// hold.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct FieldDefault(pub String);
+pub struct FieldDefault(pub String);
 
 impl FieldDefault {
     #[cfg(feature = "iceberg")]
@@ -52,7 +52,7 @@ impl FieldDefault {
     }
 
     /// A batch of one row and one column.
-    pub(crate) fn decode(encoded: &str) -> Option<RecordBatch> {
+    pub fn decode(encoded: &str) -> Option<RecordBatch> {
         let bytes = STANDARD.decode(encoded).ok()?;
         // Any file can have such metadata, and Arrow panics on a type that it does not know.
         let decoded = catch_unwind(|| StreamDecoder::new().decode(&mut Buffer::from(bytes)));
@@ -62,7 +62,7 @@ impl FieldDefault {
 
 /// The mapping of the fields within a type. That of a table is a `Struct`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum ColumnMapping {
+pub enum ColumnMapping {
     Scalar,
     Struct(Vec<MappedField>),
     List(Box<ColumnMapping>),
@@ -74,7 +74,7 @@ pub(crate) enum ColumnMapping {
 
 impl ColumnMapping {
     /// Whether a struct field at any depth has a default.
-    pub(crate) fn has_defaults(&self) -> bool {
+    pub fn has_defaults(&self) -> bool {
         match self {
             Self::Struct(fields) => {
                 fields.iter().any(|field| field.default.is_some() || field.mapping.has_defaults())

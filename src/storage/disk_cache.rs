@@ -23,8 +23,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use parking_lot::{Mutex, MutexGuard};
-
-use crate::common::platform::files::create_private_directory;
+use swath_common::platform::files::create_private_directory;
 
 /// The size of the directory is checked each time that this many files have been written.
 const WRITES_PER_SIZE_CHECK: u64 = 64;
@@ -348,7 +347,7 @@ fn is_pack(path: &Path) -> bool {
 }
 
 /// The 128-bit hash of a key.
-pub(crate) fn hash(key: &str) -> u128 {
+pub fn hash(key: &str) -> u128 {
     let half = |seed: u64| {
         let mut hasher = DefaultHasher::new();
         (seed, key).hash(&mut hasher);

@@ -5,13 +5,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use swath_common::error::{Error, Result};
 
 use super::object_store::Objects;
 use super::sandbox::Sandbox;
-use crate::common::error::{Error, Result};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum FileLocation {
+pub enum FileLocation {
     Local(PathBuf),
     /// A URL whose key is not percent-encoded.
     Object(String),

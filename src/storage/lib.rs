@@ -1,16 +1,19 @@
 //! Storage: object stores, the file system sandbox, the disk cache and table formats.
 
-pub(crate) mod archive;
-pub(crate) mod catalog;
-pub(crate) mod column_mapping;
+#![forbid(unsafe_code)]
+#![expect(missing_docs, reason = "most exports are for the other crates of swath")]
+
+pub mod archive;
+pub mod catalog;
+pub mod column_mapping;
 #[cfg(feature = "delta")]
-pub(crate) mod delta;
-pub(crate) mod disk_cache;
+pub mod delta;
+pub mod disk_cache;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
-pub(crate) mod file_location;
+pub mod file_location;
 #[cfg(feature = "iceberg")]
-pub(crate) mod iceberg;
-pub(crate) mod load_record;
-pub(crate) mod object_store;
-pub(crate) mod sandbox;
-pub(crate) mod table_format;
+pub mod iceberg;
+pub mod load_record;
+pub mod object_store;
+pub mod sandbox;
+pub mod table_format;

@@ -14,20 +14,19 @@ use std::fmt::Display;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::{Buf, BufMut};
+use swath_common::error::{Error, ErrorCode, Result};
 use twox_hash::XxHash64;
-
-use crate::common::error::{Error, ErrorCode, Result};
 
 const FILES_PREFIX: &str = "2~";
 const COLUMNS_PREFIX: &str = "2c~";
 
 /// The hash from which all fields of an entry are derived. Shorter fields keep its low bits.
-pub(crate) fn hash(bytes: impl AsRef<[u8]>) -> u64 {
+pub fn hash(bytes: impl AsRef<[u8]>) -> u64 {
     XxHash64::oneshot(0, bytes.as_ref())
 }
 
 /// The [`FileEntry::stamp`] of a file. `version` is its modification time, ETag or checksum.
-pub(crate) fn hash_stamp(len: u64, version: impl Display) -> u64 {
+pub fn hash_stamp(len: u64, version: impl Display) -> u64 {
     hash(format!("{len} {version}"))
 }
 
@@ -37,55 +36,55 @@ pub(crate) fn is_version_1(part: &str) -> bool {
 
 /// One version of a loaded file, or of a sheet of it. All fields are hashes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct FileEntry {
+pub struct FileEntry {
     /// Its absolute path or its URL.
-    pub(crate) address: u64,
+    pub address: u64,
     /// Its path relative to the target, which stays the same when both are moved.
-    pub(crate) relative: u64,
+    pub relative: u64,
     /// Its size and time, which prove it unchanged without reading it.
-    pub(crate) stamp: u64,
+    pub stamp: u64,
     /// Its decompressed bytes, its partition keys and the name of its sheet.
-    pub(crate) content: u64,
+    pub content: u64,
     /// The key by which a file that swath writes to replace it refers to it.
-    pub(crate) origin: u64,
+    pub origin: u64,
     /// Its path below the directory of the source, without the extensions of formats.
-    pub(crate) place: u32,
+    pub place: u32,
     /// That directory, relative to the target.
-    pub(crate) source: u32,
+    pub source: u32,
     /// The options `sheet` and `range` as they were written.
-    pub(crate) sheet_options: u32,
+    pub sheet_options: u32,
     /// The parent of the directory of the source.
-    pub(crate) source_parent: u16,
+    pub source_parent: u16,
     /// Its own directory, relative to the target.
-    pub(crate) directory: u16,
+    pub directory: u16,
     /// The name of the sheet that was read.
-    pub(crate) sheet: u16,
-    pub(crate) range: u16,
+    pub sheet: u16,
+    pub range: u16,
 }
 
 impl FileEntry {
     /// Whether the sources are two directories side by side, such as those of two days. Equal names
     /// in those do not suggest the same file.
-    pub(crate) fn has_sibling_source(&self, other: &FileEntry) -> bool {
+    pub fn has_sibling_source(&self, other: &FileEntry) -> bool {
         self.source != other.source && self.source_parent == other.source_parent
     }
 }
 
 /// A file in version 1 of the record, which has no fingerprint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct AddressEntry {
-    pub(crate) address: u64,
+pub struct AddressEntry {
+    pub address: u64,
     second_address_hash: u64,
-    pub(crate) stamp: u64,
+    pub stamp: u64,
 }
 
 /// How a load found the values of a column of its source to be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ColumnEntry {
+pub struct ColumnEntry {
     /// The hash of its lower-case name.
-    pub(crate) name: u32,
-    pub(crate) flags: u32,
-    pub(crate) currency: u32,
+    pub name: u32,
+    pub flags: u32,
+    pub currency: u32,
 }
 
 /// A kind of entry, with a fixed length.
@@ -177,16 +176,16 @@ fn decode<E: Entry>(text: &str, entries: &mut Vec<E>) -> Option<()> {
 
 /// The entries of some parts.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LoadRecord {
-    pub(crate) files: Vec<FileEntry>,
-    pub(crate) addresses: Vec<AddressEntry>,
-    pub(crate) columns: Vec<ColumnEntry>,
+pub struct LoadRecord {
+    pub files: Vec<FileEntry>,
+    pub addresses: Vec<AddressEntry>,
+    pub columns: Vec<ColumnEntry>,
 }
 
 impl LoadRecord {
     /// # Errors
     /// When a part is malformed. Ignoring it would load its files again.
-    pub(crate) fn decode<'a>(parts: impl IntoIterator<Item = &'a String>) -> Result<Self> {
+    pub fn decode<'a>(parts: impl IntoIterator<Item = &'a String>) -> Result<Self> {
         let mut record = LoadRecord::default();
         for part in parts {
             let decoded = match (part.strip_prefix(FILES_PREFIX), part.strip_prefix(COLUMNS_PREFIX))
@@ -203,7 +202,7 @@ impl LoadRecord {
         Ok(record)
     }
 
-    pub(crate) fn extend(&mut self, other: &LoadRecord) {
+    pub fn extend(&mut self, other: &LoadRecord) {
         self.files.extend(&other.files);
         self.addresses.extend(&other.addresses);
         self.columns.extend(&other.columns);
@@ -211,7 +210,7 @@ impl LoadRecord {
 
     /// Parts with at most so many bytes before Base64. A record without entries has one empty part,
     /// which distinguishes it from no record.
-    pub(crate) fn encode(&self, len_max_bytes: usize) -> Vec<String> {
+    pub fn encode(&self, len_max_bytes: usize) -> Vec<String> {
         let mut parts = encode(FILES_PREFIX, &self.files, len_max_bytes);
         parts.extend(encode("", &self.addresses, len_max_bytes));
         parts.extend(encode(COLUMNS_PREFIX, &self.columns, len_max_bytes));
@@ -230,10 +229,10 @@ impl LoadRecord {
 
 /// What one commit does to the record.
 #[derive(Debug)]
-pub(crate) struct Load {
+pub struct Load {
     /// The parts of the record when the files were chosen. `None` if `added` replaces the record.
-    pub(crate) base: Option<HashSet<String>>,
-    pub(crate) added: LoadRecord,
+    pub base: Option<HashSet<String>>,
+    pub added: LoadRecord,
 }
 
 impl Load {
@@ -242,11 +241,7 @@ impl Load {
     /// # Errors
     /// A transient one if another writer has loaded one of the files in the meantime, or has made
     /// the first load, which may have chosen other column types.
-    pub(crate) fn new_parts(
-        &self,
-        latest: &HashSet<String>,
-        len_max_bytes: usize,
-    ) -> Result<Vec<String>> {
+    pub fn new_parts(&self, latest: &HashSet<String>, len_max_bytes: usize) -> Result<Vec<String>> {
         if let Some(base) = &self.base {
             let meanwhile: HashSet<u64> =
                 LoadRecord::decode(latest.difference(base))?.identities().collect();
@@ -260,7 +255,7 @@ impl Load {
     }
 }
 
-pub(crate) fn concurrent_load() -> Error {
+pub fn concurrent_load() -> Error {
     Error::data("another writer loaded files into the table at the same time")
         .with_code(ErrorCode::SerializationFailure)
         .hint("nothing was written; run the statement again")

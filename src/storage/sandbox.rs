@@ -14,10 +14,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::files::{sync_directory, sync_file};
-use crate::common::platform::paths::{canonicalize, has_drive, is_share_or_device};
-use crate::common::platform::root::{PINS_DIRECTORIES, Pinned, RootDirectory, no_follow};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::files::{sync_directory, sync_file};
+use swath_common::platform::paths::{canonicalize, has_drive, is_share_or_device};
+use swath_common::platform::root::{PINS_DIRECTORIES, Pinned, RootDirectory, no_follow};
 
 /// The directories that statements may access. The default allows everything.
 ///
@@ -81,7 +81,7 @@ impl Sandbox {
     }
 
     /// [`Sandbox::new`] without the local files and directories whose names start with a period.
-    pub(crate) fn without_hidden(directories: &[PathBuf]) -> Result<Self> {
+    pub fn without_hidden(directories: &[PathBuf]) -> Result<Self> {
         Sandbox::from_directories(
             directories,
             Allowed { excludes_hidden: true, ..Allowed::default() },
@@ -102,13 +102,13 @@ impl Sandbox {
     }
 
     /// The sandbox for the `--allow-dir` flags. Without any, it allows everything.
-    pub(crate) fn from_flags(directories: &[PathBuf]) -> Result<Self> {
+    pub fn from_flags(directories: &[PathBuf]) -> Result<Self> {
         if directories.is_empty() { Ok(Sandbox::default()) } else { Sandbox::new(directories) }
     }
 
     /// The allowed directories as absolute paths or URLs, which mean the same to a process with
     /// another working directory.
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
         self.0.iter().flat_map(|allowed| {
             let directories = allowed.directories.iter().map(|root| root.path.as_path());
             directories.chain(allowed.urls.iter().map(Path::new))
@@ -121,12 +121,12 @@ impl Sandbox {
     }
 
     /// Whether hidden files and directories are excluded.
-    pub(crate) fn excludes_hidden(&self) -> bool {
+    pub fn excludes_hidden(&self) -> bool {
         self.0.as_ref().is_some_and(|allowed| allowed.excludes_hidden)
     }
 
     /// Whether statements must not learn that a directory has an entry of this name.
-    pub(crate) fn conceals(&self, name: impl AsRef<OsStr>) -> bool {
+    pub fn conceals(&self, name: impl AsRef<OsStr>) -> bool {
         self.0.as_ref().is_some_and(|allowed| allowed.excludes(name.as_ref(), Origin::Statement))
     }
 
@@ -149,16 +149,12 @@ impl Sandbox {
                 .is_some_and(|below| below.is_empty() || below.starts_with('/'))
         };
         let is_allowed = !may_escape(url) && allowed.urls.iter().any(is_under);
-        if is_allowed {
-            Ok(())
-        } else {
-            Err(self.access_error(&crate::storage::object_store::shown(url)))
-        }
+        if is_allowed { Ok(()) } else { Err(self.access_error(&crate::object_store::shown(url))) }
     }
 
     /// Rejects a path or a URL outside the sandbox.
-    pub(crate) fn check_target(&self, target: &Path) -> Result<()> {
-        match target.to_str().filter(|text| crate::storage::object_store::is_url(text)) {
+    pub fn check_target(&self, target: &Path) -> Result<()> {
+        match target.to_str().filter(|text| crate::object_store::is_url(text)) {
             Some(url) => self.check_url(url),
             None => self.check(target),
         }
@@ -208,12 +204,12 @@ impl Sandbox {
     }
 
     /// Makes the names in a directory survive a power failure.
-    pub(crate) fn sync_directory(&self, path: &Path) -> io::Result<()> {
+    pub fn sync_directory(&self, path: &Path) -> io::Result<()> {
         if PINS_DIRECTORIES { sync_file(&self.open(path)?) } else { sync_directory(path) }
     }
 
     /// Opens or creates a file for writing. Fails as [`Sandbox::open`] does.
-    pub(crate) fn open_with(&self, path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+    pub fn open_with(&self, path: &Path, options: &mut OpenOptions) -> io::Result<File> {
         if self.is_confined() {
             return no_follow(options).open(self.pin(&resolve_links(path).ok_or_else(denied)?)?);
         }
@@ -222,7 +218,7 @@ impl Sandbox {
 
     /// Pins a path for a call that does not follow a link in the last component, such as a rename.
     /// Fails as [`Sandbox::open`] does.
-    pub(crate) fn pin(&self, path: &Path) -> io::Result<Pinned> {
+    pub fn pin(&self, path: &Path) -> io::Result<Pinned> {
         let Some(allowed) = &self.0 else { return Ok(Pinned::by_name(path.to_path_buf())) };
         let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
         // Joining a name such as `C:a` would replace the directory.
@@ -278,7 +274,7 @@ impl Root {
 
 /// Resolves the symbolic links in the part of a path that exists. `None` if the rest has `..`,
 /// whose target cannot be known.
-pub(crate) fn resolve_links(path: &Path) -> Option<PathBuf> {
+pub fn resolve_links(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let mut rest = Vec::new();
     for directory in path.ancestors() {
@@ -294,9 +290,10 @@ pub(crate) fn resolve_links(path: &Path) -> Option<PathBuf> {
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
-    use super::*;
     use std::fs;
     use std::os::unix::fs::symlink;
+
+    use super::*;
 
     #[test]
     fn outside_paths_are_rejected_however_they_are_named() {

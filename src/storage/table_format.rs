@@ -12,13 +12,14 @@ use std::fmt;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::parallel::map_in_parallel;
+use swath_common::platform::paths::path_text;
+
 use super::archive::check_outside_archive;
 use super::catalog::check_outside_catalog;
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::parallel::map_in_parallel;
-use crate::common::platform::paths::path_text;
 
 /// How many prefixes above an object are checked. Each costs one request per format.
 const PREFIXES_MAX: usize = 8;
@@ -33,17 +34,17 @@ const LINKS_MAX: usize = 40;
 
 /// A format in which a log lists the files of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum TableFormat {
+pub enum TableFormat {
     Delta,
     Iceberg,
     Hudi,
 }
 
 impl TableFormat {
-    pub(crate) const ALL: [Self; 3] = [Self::Delta, Self::Iceberg, Self::Hudi];
+    pub const ALL: [Self; 3] = [Self::Delta, Self::Iceberg, Self::Hudi];
 
     /// Those that this build reads. A table with two logs is read by the first.
-    pub(crate) const READABLE: &[Self] = &[
+    pub const READABLE: &[Self] = &[
         #[cfg(feature = "delta")]
         Self::Delta,
         #[cfg(feature = "iceberg")]
@@ -51,7 +52,7 @@ impl TableFormat {
     ];
 
     /// The name of the Cargo feature that reads it, and with `_scan` that of its table function.
-    pub(crate) fn short_name(self) -> &'static str {
+    pub fn short_name(self) -> &'static str {
         match self {
             Self::Delta => "delta",
             Self::Iceberg => "iceberg",
@@ -60,7 +61,7 @@ impl TableFormat {
     }
 
     /// The directory in the root of a table that holds its log.
-    pub(crate) fn log_directory(self) -> &'static str {
+    pub fn log_directory(self) -> &'static str {
         match self {
             Self::Delta => "_delta_log",
             Self::Iceberg => "metadata",
@@ -69,7 +70,7 @@ impl TableFormat {
     }
 
     /// The format of the table whose root is a local directory.
-    pub(crate) fn from_root(directory: &Path, sandbox: &Sandbox) -> Option<Self> {
+    pub fn from_root(directory: &Path, sandbox: &Sandbox) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.is_root(directory, sandbox))
     }
 
@@ -78,7 +79,7 @@ impl TableFormat {
     ///
     /// # Errors
     /// When an object store fails.
-    pub(crate) fn find_at(
+    pub fn find_at(
         location: &str,
         formats: &[Self],
         objects: &Objects,
@@ -97,7 +98,7 @@ impl TableFormat {
     }
 
     /// The format of the table whose log contains a file, and the start of the path up to the log.
-    pub(crate) fn from_log_file(path: &str) -> Option<(&str, Self)> {
+    pub fn from_log_file(path: &str) -> Option<(&str, Self)> {
         let mut rest = path;
         while let Some((directory, below)) = rest.split_once('/') {
             let is_log = |format: &Self| {
@@ -113,7 +114,7 @@ impl TableFormat {
     }
 
     /// Whether a path or a pattern is the log directory of this format or is in it.
-    pub(crate) fn is_in_log(self, path: &str) -> bool {
+    pub fn is_in_log(self, path: &str) -> bool {
         // Other directories may be named `metadata`, but the log of Iceberg has no subdirectories.
         let depth = if self == Self::Iceberg { 2 } else { usize::MAX };
         path.trim_end_matches('/').rsplit('/').take(depth).any(|name| name == self.log_directory())
@@ -143,7 +144,7 @@ impl fmt::Display for TableFormat {
 
 /// Whether a file is named like `v3.metadata.json`, `00003-<uuid>.metadata.json` or
 /// `<uuid>.metadata.json`. Other programs use the suffix too, as in `report.pdf.metadata.json`.
-pub(crate) fn is_iceberg_metadata(name: &str) -> bool {
+pub fn is_iceberg_metadata(name: &str) -> bool {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     let stem = name.split('.').next().unwrap_or_default();
     let version = stem.split('-').next().unwrap_or_default();
@@ -155,10 +156,10 @@ pub(crate) fn is_iceberg_metadata(name: &str) -> bool {
 
 /// A table that was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Table {
-    pub(crate) format: TableFormat,
+pub struct Table {
+    pub format: TableFormat,
     /// The path or URL of its root directory, as messages show it.
-    pub(crate) root: String,
+    pub root: String,
 }
 
 impl Table {
@@ -185,7 +186,7 @@ impl Table {
     ///
     /// # Errors
     /// As [`Table::enclosing_object`].
-    pub(crate) fn near_objects(urls: &[String], objects: &Objects) -> Result<Vec<Option<Self>>> {
+    pub fn near_objects(urls: &[String], objects: &Objects) -> Result<Vec<Option<Self>>> {
         let (mut seen, mut searches) = (BTreeSet::new(), Vec::new());
         for url in urls {
             let (bucket, key) = object_store::bucket_and_key(url)?;
@@ -278,7 +279,7 @@ fn parents(key: &str) -> impl Iterator<Item = &str> + Clone {
 
 /// A search for the tables above local paths, which checks each directory once.
 #[derive(Debug, Default)]
-pub(crate) struct LocalSearch {
+pub struct LocalSearch {
     written: HashSet<PathBuf>,
     resolved: HashSet<PathBuf>,
 }
@@ -286,7 +287,7 @@ pub(crate) struct LocalSearch {
 impl LocalSearch {
     /// Finds the table that a path is in or is the root of, unless an earlier call found it. The
     /// path need not exist.
-    pub(crate) fn enclosing(&mut self, path: &Path, sandbox: &Sandbox) -> Option<Table> {
+    pub fn enclosing(&mut self, path: &Path, sandbox: &Sandbox) -> Option<Table> {
         // A partition may be a link to another disk, so the directory that holds a link counts as
         // well as the one that it leads to.
         let path = std::path::absolute(path).ok()?;
@@ -310,11 +311,7 @@ impl LocalSearch {
 ///
 /// # Errors
 /// When the target is in one of those, or its object store fails.
-pub(crate) fn check_outside_table(
-    target: &Path,
-    objects: &Objects,
-    sandbox: &Sandbox,
-) -> Result<()> {
+pub fn check_outside_table(target: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<()> {
     let name = target.to_string_lossy();
     check_outside_archive(&name, objects, sandbox)?;
     let table = match object_store::is_url(&name) {
@@ -331,7 +328,7 @@ pub(crate) fn check_outside_table(
 ///
 /// # Errors
 /// When there is a table at any depth.
-pub(crate) fn check_no_table_below(directory: &Path, sandbox: &Sandbox) -> Result<()> {
+pub fn check_no_table_below(directory: &Path, sandbox: &Sandbox) -> Result<()> {
     let table = Table::below(directory, sandbox);
     table.map_or(Ok(()), |table| Err(protected_target(directory, "it contains", &table)))
 }
@@ -339,10 +336,10 @@ pub(crate) fn check_no_table_below(directory: &Path, sandbox: &Sandbox) -> Resul
 /// The error for a version that a table does not have.
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub(crate) fn time_travel_error(table: &str, message: String) -> Error {
-    let quoted = crate::common::units::quote_literal(table);
+    let quoted = swath_common::units::quote_literal(table);
     Error::sql(message)
         .with_code(ErrorCode::InvalidParameterValue)
-        .at(crate::common::error::Place::file(table))
+        .at(swath_common::error::Place::file(table))
         .hint(format!("to list the versions: FROM history({quoted})"))
 }
 
@@ -387,8 +384,9 @@ fn resolve(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::in_memory;
+
     use super::*;
-    use crate::storage::object_store::in_memory;
 
     #[test]
     fn an_iceberg_table_is_found_when_manifests_fill_the_first_page() {

@@ -7,8 +7,7 @@ use rand::{Rng, SeedableRng};
 
 /// Runs a fuzz target on valid inputs, and on `per_round` mutations of them in each round.
 /// `SWATH_FUZZ_ROUNDS` sets the number of rounds and replaces the fixed seed.
-#[cfg(test)]
-pub(crate) fn check_mutations(target: fn(&[u8]), inputs: &[impl AsRef<[u8]>], per_round: usize) {
+pub fn check_mutations(target: fn(&[u8]), inputs: &[impl AsRef<[u8]>], per_round: usize) {
     const FAILURES_MAX: usize = 20;
     let inputs: Vec<&[u8]> = inputs.iter().map(|input| input.as_ref()).collect();
     let (rounds, seed): (usize, u64) = match std::env::var("SWATH_FUZZ_ROUNDS") {

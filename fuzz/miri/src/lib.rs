@@ -2,12 +2,26 @@
 #![cfg(test)]
 #![allow(dead_code)]
 
+// The files come from three crates, and this one stands for all of them.
+extern crate self as swath_common;
+extern crate self as swath_testing;
+
 pub(crate) mod stubs;
+
+use common::{cpu, values};
+use formats::csv;
+use {stubs as hash_index, stubs as mutations};
 
 #[path = "../../../src/common"]
 mod common {
     pub(crate) mod cpu;
-    pub(crate) use crate::{stubs as hash_index, stubs as mutations};
+
+    pub(crate) mod values {
+        pub(crate) mod parse {
+            pub(crate) mod digits;
+            pub(crate) use crate::stubs::{DUMP_NULL, EXACT_MAX};
+        }
+    }
 }
 
 #[path = "../../../src/formats"]
@@ -34,14 +48,6 @@ mod formats {
                 pub(crate) use crate::stubs as sample;
             }
         }
-    }
-}
-
-#[path = "../../../src/values"]
-mod values {
-    pub(crate) mod parse {
-        pub(crate) mod digits;
-        pub(crate) use crate::stubs::{DUMP_NULL, EXACT_MAX};
     }
 }
 

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use serde_json::{Value, json};
+use swath_engine::AnswerStream;
+use swath_output::{OutputFormat, RowWriter, TableOptions, with_unique_names};
 
 use super::terminal_writer::TerminalWriter;
-use crate::engine::AnswerStream;
-use crate::output::{OutputFormat, RowWriter, TableOptions, with_unique_names};
 
 /// Rows are encoded in slices of this size, so that few are encoded after the limit is reached.
 const SLICE_ROWS: usize = 64;

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::fmt::Write;
 
-use crate::common::units::{format_bytes, format_count, format_counted};
-use crate::exec::stage_graph::{Stage, StageGraph};
-use crate::explain::stages::{show_exchange, show_measured};
-use crate::output::escape;
+use swath_common::units::{format_bytes, format_count, format_counted};
+use swath_exec::explain::stages::{show_exchange, show_measured};
+use swath_exec::stage_graph::{Stage, StageGraph};
+use swath_output::escape;
 
 const STYLE: &str = "
 body { font: 15px/1.45 system-ui, sans-serif; margin: 2rem; color: #1c2330; background: #f7f8fa; }
@@ -107,8 +107,9 @@ fn write_stage(page: &mut String, stage: &Stage, slowest: f64) {
 
 #[cfg(test)]
 mod tests {
+    use swath_exec::stage_graph::Exchange;
+
     use super::*;
-    use crate::exec::stage_graph::Exchange;
 
     #[test]
     fn inputs_come_first_and_text_is_escaped() {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
+use swath_engine::Handle;
 
 use super::platform::signals::StopSignals;
 use super::platform::terminal::Mode;
-use crate::engine::Handle;
 
 /// Forwards signals to the running statement.
 #[derive(Debug, Clone, Default)]

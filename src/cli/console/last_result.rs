@@ -6,11 +6,10 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{MemTable, TableProvider};
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::format_bytes;
-use crate::engine::{AnswerStream, Session};
-use crate::output::with_unique_names;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::units::format_bytes;
+use swath_engine::{AnswerStream, Session};
+use swath_output::with_unique_names;
 
 /// A larger result is not retained.
 const LEN_MAX_BYTES: usize = 64 << 20;

@@ -22,6 +22,15 @@ mod watch;
 
 use std::io::Write;
 
+pub(crate) use last_result::LastResult;
+pub(crate) use progress::ProgressForm;
+pub(crate) use run_statement::{
+    Destination, Failure, StatementRunner, open_output, show_rows, show_text,
+};
+use swath_common::error::Result;
+use swath_engine::Params;
+use swath_output::{OutputFormat, TableOptions};
+
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::open_transaction::OpenTransaction;
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
@@ -30,15 +39,6 @@ pub(crate) use self::pipe::{Pipe, external_command};
 pub(crate) use self::platform::signals::StopSignals;
 pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
-pub(crate) use last_result::LastResult;
-pub(crate) use progress::ProgressForm;
-pub(crate) use run_statement::{
-    Destination, Failure, StatementRunner, open_output, show_rows, show_text,
-};
-
-use crate::common::error::Result;
-use crate::engine::Params;
-use crate::output::{OutputFormat, TableOptions};
 
 /// The output settings, from the flags and the terminal.
 #[derive(Debug, Clone)]

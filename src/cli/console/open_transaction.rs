@@ -1,7 +1,8 @@
 //! The end of a script or a shell whose transaction was not committed.
 
+use swath_engine::{Session, TransactionStatus};
+
 use super::Report;
-use crate::engine::{Session, TransactionStatus};
 
 /// Rolls back the transaction of a session when it is dropped, with a warning if changes are lost.
 pub(crate) struct OpenTransaction<'a> {

@@ -3,9 +3,10 @@
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_storage::sandbox::Sandbox;
+
 use super::platform::process::shell_command;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::storage::sandbox::Sandbox;
 
 /// A running command. Dropping this waits for it to exit.
 #[derive(Debug)]

@@ -5,8 +5,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use swath_engine::Handle;
+
 use super::pager::terminal_width;
-use crate::engine::Handle;
 
 /// Statements that finish sooner show no progress.
 const INITIAL_DELAY: Duration = Duration::from_secs(1);

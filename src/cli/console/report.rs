@@ -7,15 +7,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use swath_common::error::Error;
+use swath_common::notes::{Note, NoteKind, Notes};
+use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use swath_common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 use super::agent;
 use super::pager::terminal_width;
 use super::progress::ProgressForm;
 use super::snippet::SourceSnippet;
-use crate::common::error::Error;
-use crate::common::notes::{Note, NoteKind, Notes};
-use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use crate::common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 /// Writes a line to stderr, and ignores errors such as a closed pipe.
 macro_rules! say {

@@ -8,6 +8,12 @@ use std::time::{Duration, Instant};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use swath_engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
+use swath_output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
+use swath_storage::sandbox::Sandbox;
 
 use super::agent::{self, Preview};
 use super::chart::{self, Chart, Request};
@@ -19,12 +25,6 @@ use super::pipe::Pipe;
 use super::progress::{Bar, ProgressForm};
 use super::report::{Report, summary_object};
 use super::terminal_writer::TerminalWriter;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
-use crate::output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
-use crate::storage::sandbox::Sandbox;
 
 /// The options for running one statement.
 pub(crate) struct StatementRunner<'a> {
@@ -397,7 +397,7 @@ impl StatementRunner<'_> {
                     false => self.table.without_limits(),
                 };
                 show_rows(schema, batches, OutputFormat::Table, &table, Some(screen))?;
-                let count = crate::common::units::format_counted(done.0, "row");
+                let count = swath_common::units::format_counted(done.0, "row");
                 println_bytes(count.as_bytes())?;
             }
             None => println_bytes(&text)?,

@@ -7,13 +7,12 @@ use std::ops::Range;
 use std::path::Path;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
-
-use crate::common::error::Place;
-use crate::common::secrets::mask_secrets;
-use crate::common::terminal::{escape_control, is_control};
-use crate::common::units::quote_literal;
-use crate::formats::compression::Compression;
-use crate::storage::object_store::is_url;
+use swath_common::error::Place;
+use swath_common::secrets::mask_secrets;
+use swath_common::terminal::{escape_control, is_control};
+use swath_common::units::quote_literal;
+use swath_formats::compression::Compression;
+use swath_storage::object_store::is_url;
 
 /// Lines that begin after this offset are not shown.
 const FILE_LEN_MAX_BYTES: u64 = 256 << 20;
@@ -151,8 +150,11 @@ mod tests {
         )
         .expect("shown");
         insta::assert_snapshot!(snippet.draw("column `nme` does not exist", false, None));
-        let place =
-            Place::File { path: "testdata/traps/zeros.csv".into(), line: Some(2), column: Some(1) };
+        let place = Place::File {
+            path: "../../testdata/traps/zeros.csv".into(),
+            line: Some(2),
+            column: Some(1),
+        };
         let snippet = SourceSnippet::from_place(Some(&place), None, "").expect("shown");
         insta::assert_snapshot!(snippet.draw("not a number", false, None));
         let place = Place::File { path: "no/such".into(), line: Some(2), column: Some(1) };

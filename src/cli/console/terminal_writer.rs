@@ -4,7 +4,7 @@
 
 use std::io::{self, Write};
 
-use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 
 pub(super) struct TerminalWriter<W> {
     out: W,

@@ -3,13 +3,14 @@
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::notes::{Note, NoteKind};
+use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use swath_engine::{Answer, Handle, Session};
+use swath_output::{OutputFormat, Table, TableOptions};
+
 use super::platform::terminal::wait_for_closed_stdout;
 use super::{Interrupt, Screen, Settings};
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::notes::{Note, NoteKind};
-use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use crate::engine::{Answer, Handle, Session};
-use crate::output::{OutputFormat, Table, TableOptions};
 
 /// The screen lines that rows cannot use: names, types, a rule, the marker of omitted rows, the row
 /// count, an empty line, the time and the cursor.

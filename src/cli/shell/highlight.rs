@@ -3,11 +3,11 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use swath_common::error::{Error, Result};
 use terminal_colorsaurus::{QueryOptions, ThemeMode, theme_mode};
 
 use super::command::is_command;
 use super::lexer::{Kind, tokenize};
-use crate::common::error::{Error, Result};
 
 /// Longer input is not highlighted, because each keystroke would lag.
 const TEXT_LEN_MAX_BYTES: usize = 64 * 1024;

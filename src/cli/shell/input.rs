@@ -9,13 +9,13 @@ use rustyline::highlight::{CmdKind, Highlighter};
 use rustyline::hint::{Hint, Hinter};
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{Context, Helper, Result};
+use swath_common::terminal::is_control;
 use unicode_width::UnicodeWidthStr;
 
 use super::command::{expand_bare_word, is_command};
 use super::complete::Completion;
 use super::highlight::Palette;
 use super::lexer::{Kind, is_complete_input, tokenize};
-use crate::common::terminal::is_control;
 use crate::console::Screen;
 
 /// The rustyline helper: input validation, completion and highlighting.

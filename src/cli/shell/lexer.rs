@@ -4,11 +4,11 @@
 use std::ops::Range;
 
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer, Whitespace, Word};
+use swath_sql::error_span::Offsets;
+use swath_sql::parser::dialect::SwathDialect;
+use swath_sql::parser::is_complete;
 
 use super::complete::is_keyword;
-use crate::sql::error_span::Offsets;
-use crate::sql::parser::dialect::SwathDialect;
-use crate::sql::parser::is_complete;
 
 /// The category of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -17,10 +17,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use lexer::Terminator;
 use rustyline::config::Configurer;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
 use rustyline::{CompletionType, Config, EditMode, Editor};
+use swath_common::error::{Error, ErrorKind, Place, Result};
+use swath_common::notes::Note;
+use swath_common::terminal::is_control;
+use swath_engine::{Engine, Session, Statement};
+use swath_output::{OutputFormat, TableOptions};
 
 use self::command::{CONTINUE, Outcome};
 use self::complete::Completion;
@@ -28,16 +34,10 @@ pub use self::complete::{KEYWORDS, completions};
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::EditorHelper;
-use crate::common::error::{Error, ErrorKind, Place, Result};
-use crate::common::notes::Note;
-use crate::common::terminal::is_control;
 use crate::console::{
     Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, Screen, Script, Settings,
     StatementRunner, is_dumb, print_line, terminal_width,
 };
-use crate::engine::{Engine, Session, Statement};
-use crate::output::{OutputFormat, TableOptions};
-use lexer::Terminator;
 
 const HISTORY_LEN_MAX: usize = 10_000;
 /// The screen lines that rows cannot use: the header, the row count, a summary and the prompt.
@@ -122,7 +122,7 @@ pub(crate) fn run(
                 if line.trim().is_empty() {
                     continue;
                 }
-                let _ = editor.add_history_entry(crate::common::secrets::mask_secrets(line.trim()));
+                let _ = editor.add_history_entry(swath_common::secrets::mask_secrets(line.trim()));
                 // Save it now: the terminal may be closed while the statement runs.
                 if let Some(Err(error)) = history.map(|path| editor.append_history(path)) {
                     history = None;

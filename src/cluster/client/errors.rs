@@ -4,10 +4,10 @@
 //! theirs only as strings, so those are matched by text. An error is marked transient if running
 //! the statement again may succeed.
 
+use swath_common::error::{Error, ErrorCode, ErrorKind};
 use tonic::Code;
 
 use super::Cluster;
-use crate::common::error::{Error, ErrorCode, ErrorKind};
 
 /// The hint for a server that accepts the TCP connection but then fails the handshake.
 const KEY_HINT: &str =

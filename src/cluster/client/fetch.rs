@@ -17,12 +17,12 @@ use datafusion::physical_plan::sorts::streaming_merge::StreamingMergeBuilder;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::errors::unexpected_reply;
 use super::{CLEANUP_TIMEOUT, Cluster};
-use crate::cluster::MESSAGE_LEN_MAX;
-use crate::cluster::compact::detach_buffers;
-use crate::common::error::{Error, ErrorCode, Result};
+use crate::MESSAGE_LEN_MAX;
+use crate::compact::detach_buffers;
 
 pub(super) type Rows = BoxStream<'static, Result<RecordBatch>>;
 

@@ -21,32 +21,32 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use futures::{Stream, StreamExt, TryStreamExt};
+use swath_common::error::{Error, Result};
+use swath_common::notes::{Notes, Record};
+use swath_exec::progress::RemoteProgress;
+use swath_exec::stage_graph::Measured;
 use tonic::Request;
 
 use super::Cluster;
 use super::errors::unexpected_reply;
 use super::fetch::{JobData, Rows, fetch_in_order, fetch_merged};
-use crate::cluster::distribute::{self, Subqueries};
-use crate::cluster::flight_actions::{ActionRequest, ActionResponse, JobSummary};
-use crate::cluster::{codec, scan_codec};
-use crate::common::error::{Error, Result};
-use crate::common::notes::{Notes, Record};
-use crate::exec::progress::RemoteProgress;
-use crate::exec::stage_graph::Measured;
+use crate::distribute::{self, Subqueries};
+use crate::flight_actions::{ActionRequest, ActionResponse, JobSummary};
+use crate::{codec, scan_codec};
 
 impl Cluster {
     /// Runs the scalar subqueries of a plan and then the plan itself, and returns its rows.
     ///
     /// # Errors
     /// When the statement or the cluster fails.
-    pub(in crate::cluster) async fn run(
+    pub(crate) async fn run(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         context: &TaskContext,
         notes: &Notes,
         progress: &RemoteProgress,
     ) -> Result<Rows> {
-        let settings = crate::cluster::job_settings(context.session_config(), &plan);
+        let settings = crate::job_settings(context.session_config(), &plan);
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();
             for link in links {

@@ -2,18 +2,19 @@
 
 use std::io::Write;
 
+use swath_common::error::{Error, Result};
+
 use super::Cluster;
 use super::errors::unexpected_reply;
-use crate::cluster::flight_actions::{ActionRequest, ActionResponse};
-use crate::cluster::job_queue::{JobRecord, Submission};
-use crate::common::error::{Error, Result};
+use crate::flight_actions::{ActionRequest, ActionResponse};
+use crate::job_queue::{JobRecord, Submission};
 
 impl Cluster {
     /// Adds a job to the scheduler's queue, and returns its ID.
     ///
     /// # Errors
     /// When the scheduler cannot be reached or has no job queue.
-    pub(crate) async fn submit_job(&self, submission: Submission) -> Result<u64> {
+    pub async fn submit_job(&self, submission: Submission) -> Result<u64> {
         match self.ask_scheduler(ActionRequest::Submit(submission)).await? {
             ActionResponse::Submitted(id) => Ok(id),
             _ => Err(unexpected_reply("a job ID")),
@@ -24,7 +25,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::submit_job`].
-    pub(crate) async fn jobs(&self) -> Result<Vec<JobRecord>> {
+    pub async fn jobs(&self) -> Result<Vec<JobRecord>> {
         match self.ask_scheduler(ActionRequest::Jobs).await? {
             ActionResponse::Jobs(jobs) => Ok(jobs),
             _ => Err(unexpected_reply("the list of jobs")),
@@ -35,7 +36,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::submit_job`], and when there is no such job.
-    pub(crate) async fn cancel_job(&self, id: u64) -> Result<()> {
+    pub async fn cancel_job(&self, id: u64) -> Result<()> {
         self.ask_scheduler(ActionRequest::Cancel(id)).await.map(drop)
     }
 
@@ -43,7 +44,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::cancel_job`], and when the file cannot be written.
-    pub(crate) async fn fetch_job(&self, id: u64, writer: &mut impl Write) -> Result<()> {
+    pub async fn fetch_job(&self, id: u64, writer: &mut impl Write) -> Result<()> {
         let mut offset = 0;
         loop {
             let ActionResponse::ResultChunk(chunk) =

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use ballista_core::serde::protobuf::scheduler_grpc_client::SchedulerGrpcClient;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
 use tonic::transport::Channel;
 
 use self::errors::unexpected_reply;
@@ -23,7 +24,6 @@ use super::codec::Codec;
 use super::flight_actions::{ActionRequest, ActionResponse, Member, connect, send_action};
 use super::tls::Key;
 use super::{MESSAGE_LEN_MAX, scan_codec};
-use crate::common::error::{Error, Result};
 
 /// The longest interval between two status requests.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
@@ -36,7 +36,7 @@ const OBJECT_SAMPLE_SIZE: usize = 32;
 
 /// A client's handle to a cluster. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     inner: Arc<Inner>,
     /// For `--verify-local`: the fraction of a statement's files that also runs locally.
     verify_fraction: Option<f64>,
@@ -78,7 +78,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the address is invalid.
-    pub(crate) fn new(address: &str) -> Result<Self> {
+    pub fn new(address: &str) -> Result<Self> {
         let bare = address.strip_prefix("df://").unwrap_or(address).trim_end_matches('/');
         let fail = || {
             Error::usage(format!("invalid cluster address '{address}'"))
@@ -99,14 +99,14 @@ impl Cluster {
 
     /// Sets the cluster key that the client presents.
     #[must_use]
-    pub(crate) fn with_key(self, key: Key) -> Self {
+    pub fn with_key(self, key: Key) -> Self {
         let inner = Arc::new(Inner::new(self.inner.address.clone(), key));
         Cluster { inner, ..self }
     }
 
     /// Sets the fraction of each statement's files that also runs locally, for comparison.
     #[must_use]
-    pub(crate) fn with_verify_fraction(self, fraction: f64) -> Self {
+    pub fn with_verify_fraction(self, fraction: f64) -> Self {
         Cluster { verify_fraction: Some(fraction), ..self }
     }
 
@@ -115,7 +115,7 @@ impl Cluster {
     }
 
     /// The scheduler's host and port.
-    pub(crate) fn address(&self) -> &str {
+    pub fn address(&self) -> &str {
         &self.inner.address
     }
 
@@ -123,7 +123,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the scheduler cannot be reached, or is not a swath scheduler.
-    pub(crate) async fn members(&self) -> Result<Vec<Member>> {
+    pub async fn members(&self) -> Result<Vec<Member>> {
         let started = Instant::now();
         loop {
             let found = self.fetch_executors().await;
@@ -171,7 +171,7 @@ impl Cluster {
         Err(match count {
             0 | 1 => error,
             _ => {
-                let others = crate::common::units::format_counted(count - 1, "other file");
+                let others = swath_common::units::format_counted(count - 1, "other file");
                 error.hint(format!("the same applies to {others}"))
             }
         })

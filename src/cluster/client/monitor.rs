@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use ballista_core::serde::protobuf::job_status::Status as JobStatus;
 use ballista_core::serde::protobuf::{GetJobStatusParams, PartitionLocation};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_exec::progress::RemoteProgress;
 
 use super::errors::job_error;
 use super::job::Job;
 use super::{Cluster, POLL_INTERVAL_MAX};
-use crate::cluster::flight_actions::{ActionRequest, ActionResponse, Activity, StageProgress};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::exec::progress::RemoteProgress;
+use crate::flight_actions::{ActionRequest, ActionResponse, Activity, StageProgress};
 
 /// The first interval between two status requests.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(4);

@@ -16,14 +16,13 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::platform::files::{sync_directory, sync_file};
+use swath_common::platform::rename::persist;
+use swath_common::secrets::mask_secrets;
 use tokio::sync::Notify;
 
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::platform::files::{sync_directory, sync_file};
-use crate::common::platform::rename::persist;
-use crate::common::secrets::mask_secrets;
-
-pub(crate) use self::record::{JobRecord, JobState, Submission};
+pub use self::record::{JobRecord, JobState, Submission};
 pub(super) use self::runner::JobEnvironment;
 
 /// The number of finished jobs that are retained. The oldest are deleted first.

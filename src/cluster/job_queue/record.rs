@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// What a client submits to the queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Submission {
+pub struct Submission {
     /// The statements.
     pub sql: String,
     /// The working directory, against which relative paths are resolved.
@@ -19,18 +19,22 @@ pub(crate) struct Submission {
 
 /// The state of a queued job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum JobState {
+pub enum JobState {
     /// Waiting to start, or to be retried.
     Queued,
+    /// Started by the scheduler.
     Running,
+    /// Ended without an error.
     Done,
+    /// Ended with an error, and will not be retried.
     Failed,
+    /// Stopped by a user.
     Cancelled,
 }
 
 impl JobState {
     /// The name shown to the user.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             JobState::Queued => "queued",
             JobState::Running => "running",
@@ -41,16 +45,19 @@ impl JobState {
     }
 
     /// Whether the state is final.
-    pub(crate) fn has_ended(self) -> bool {
+    pub fn has_ended(self) -> bool {
         !matches!(self, JobState::Queued | JobState::Running)
     }
 }
 
 /// A job as it is stored: one JSON file in the queue's directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct JobRecord {
+pub struct JobRecord {
+    /// The number by which users name the job.
     pub id: u64,
+    /// What the job runs.
     pub submission: Submission,
+    /// How far it has come.
     pub state: JobState,
     /// The number of times that it was started.
     pub attempt_count: u32,

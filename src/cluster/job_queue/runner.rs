@@ -4,15 +4,15 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_storage::object_store;
+use swath_storage::sandbox::Sandbox;
 use tokio::io::AsyncReadExt;
 
 use super::{JobQueue, JobRecord, JobState, Submission, now};
-use crate::cluster::client::Cluster;
-use crate::cluster::idempotence::is_idempotent;
-use crate::cluster::tls::Key;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::storage::object_store;
-use crate::storage::sandbox::Sandbox;
+use crate::client::Cluster;
+use crate::idempotence::is_idempotent;
+use crate::tls::Key;
 
 /// The number of attempts of an idempotent job that fails with a data or cluster error.
 const ATTEMPTS_MAX: u32 = 3;
@@ -31,19 +31,19 @@ const NOT_RETRIED_NOTE: &str = "\
 const STDERR_MAX_BYTES: u64 = 64 * 1024;
 
 /// The settings of the child processes that run jobs.
-pub(in crate::cluster) struct JobEnvironment {
+pub(crate) struct JobEnvironment {
     /// The address of the scheduler that owns the queue.
-    pub(in crate::cluster) scheduler: String,
+    pub(crate) scheduler: String,
     /// The directories that jobs may access.
-    pub(in crate::cluster) sandbox: Sandbox,
-    pub(in crate::cluster) key: Key,
+    pub(crate) sandbox: Sandbox,
+    pub(crate) key: Key,
     /// Whether the environment that jobs inherit may name a catalog.
-    pub(in crate::cluster) has_catalog: bool,
+    pub(crate) has_catalog: bool,
 }
 
 impl JobQueue {
     /// Runs queued jobs in the order of their IDs. Never returns.
-    pub(in crate::cluster) async fn run_queued(self: Arc<Self>, environment: JobEnvironment) {
+    pub(crate) async fn run_queued(self: Arc<Self>, environment: JobEnvironment) {
         loop {
             let changed = self.changed.notified();
             let next = {
@@ -139,7 +139,7 @@ impl JobQueue {
         let io_error = |error: std::io::Error| {
             Error::data(format!("cannot run the job: {error}")).with_code(ErrorCode::IoError)
         };
-        let program = crate::common::command_line::new_process().map_err(io_error)?;
+        let program = swath_common::command_line::new_process().map_err(io_error)?;
         let Submission { sql, directory, output } = &record.submission;
         if let Some(output) = output {
             let checked = match object_store::is_url(output) {

@@ -27,21 +27,20 @@ use datafusion::physical_plan::{DisplayFormatType, ExecutionPlan};
 use datafusion_datasource::projection::SplitProjection;
 use object_store::ObjectStore;
 use serde::{Deserialize, Serialize};
-
-use super::file_version::FileVersion;
-use crate::common::traverse::Traverse;
-use crate::formats::compression::Compression;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::OnError;
-use crate::formats::csv::split::{SplitBoundaries, Splits};
-use crate::formats::file_source::{FilePlan, RowSource, merge_projections, visit_exprs};
-use crate::formats::parquet::TableView;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, Found, InputFormat, Wanted};
-use crate::values::parse::{Conversion, DateOrder, Notation};
+use swath_common::traverse::Traverse;
+use swath_common::values::parse::{Conversion, DateOrder, Notation};
+use swath_formats::compression::Compression;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::reject::OnError;
+use swath_formats::csv::split::{SplitBoundaries, Splits};
+use swath_formats::file_source::{FilePlan, RowSource, merge_projections, visit_exprs};
+use swath_formats::parquet::TableView;
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FileLayout, Found, InputFormat, Wanted};
 
 pub(super) use self::open::{LayoutCache, open_scans};
 pub(super) use self::wire::{decode, encode};
+use super::file_version::FileVersion;
 
 /// What an executor needs to open a file.
 #[derive(Debug, Clone, Serialize, Deserialize)]

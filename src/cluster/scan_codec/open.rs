@@ -12,24 +12,24 @@ use datafusion::datasource::physical_plan::{
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_common::error::Error;
+use swath_common::notes::Notes;
+use swath_common::traverse::Traverse;
+use swath_dataset::provider::CaselessAdapterFactory;
+use swath_dataset::{REQUESTS_MAX, in_parallel};
+use swath_formats::csv::dialect::CsvOptions;
+use swath_formats::csv::split::{SplitBoundaries, Splits};
+use swath_formats::csv::{Depth, Split};
+use swath_formats::file_source::{FilePlan, MIXED_LABEL, RowSource};
+use swath_formats::parquet::{InFlight, ParquetReaderFactory};
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FileLayout, FormatOptions, InputFormat, Wanted, parquet};
 
 use super::{
     FileDescriptor, ScanDescriptor, ScanReader, SplitDescriptor, as_described_scan, map_file_groups,
 };
-use crate::cluster::distribute;
-use crate::cluster::executor_state::ExecutorState;
-use crate::common::error::Error;
-use crate::common::notes::Notes;
-use crate::common::traverse::Traverse;
-use crate::dataset::provider::CaselessAdapterFactory;
-use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::split::{SplitBoundaries, Splits};
-use crate::formats::csv::{Depth, Split};
-use crate::formats::file_source::{FilePlan, MIXED_LABEL, RowSource};
-use crate::formats::parquet::{InFlight, ParquetReaderFactory};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, FormatOptions, InputFormat, Wanted, parquet};
+use crate::distribute;
+use crate::executor_state::ExecutorState;
 
 /// The capacity of the layout cache. An evicted layout only costs inspecting the file again.
 const LAYOUT_CACHE_CAPACITY: usize = 10_000;
@@ -38,7 +38,7 @@ const LAYOUT_CACHE_CAPACITY: usize = 10_000;
 ///
 /// # Errors
 /// When a file is not the version that the client saw, or an operator is not allowed.
-pub(in crate::cluster) fn open_scans(
+pub(crate) fn open_scans(
     plan: Arc<dyn ExecutionPlan>,
     executor: &ExecutorState,
     notes: &Notes,
@@ -173,14 +173,14 @@ fn open_files(
 
 /// The layouts of the files that this executor has inspected, keyed by file version.
 #[derive(Debug, Default)]
-pub(in crate::cluster) struct LayoutCache(Mutex<HashMap<String, Arc<FileLayout>>>);
+pub(crate) struct LayoutCache(Mutex<HashMap<String, Arc<FileLayout>>>);
 
 impl LayoutCache {
     fn get_or_inspect(
         &self,
         file: &Arc<SourceFile>,
         descriptor: &FileDescriptor,
-    ) -> crate::Result<Arc<FileLayout>> {
+    ) -> swath_common::error::Result<Arc<FileLayout>> {
         if let Some(layout) = &descriptor.layout {
             return Ok(Arc::new(layout.clone()));
         }
@@ -209,7 +209,7 @@ impl LayoutCache {
 }
 
 impl ExecutorState {
-    fn open_file(&self, descriptor: &FileDescriptor) -> crate::Result<FilePlan> {
+    fn open_file(&self, descriptor: &FileDescriptor) -> swath_common::error::Result<FilePlan> {
         let file = Arc::new(descriptor.version.resolve(self)?);
         let mut layout = self.layouts.get_or_inspect(&file, descriptor)?;
         if let Some(view) = &descriptor.view {

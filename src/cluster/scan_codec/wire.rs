@@ -19,11 +19,11 @@ use datafusion_proto::physical_plan::{
 use datafusion_proto::protobuf;
 use prost::Message;
 use serde::{Deserialize, Serialize};
+use swath_formats::csv::split::SplitBoundaries;
 
 use super::{
     FileDescriptor, ScanDescriptor, ScanReader, SplitDescriptor, as_described_scan, map_file_groups,
 };
-use crate::formats::csv::split::SplitBoundaries;
 
 /// The serialized form of a described scan. Files and split points are stored once, however many
 /// splits refer to them.
@@ -49,7 +49,7 @@ struct EncodedSplit {
 }
 
 /// Serializes a node, or returns `None` if it is not a described scan.
-pub(in crate::cluster) fn encode(
+pub(crate) fn encode(
     node: &Arc<dyn ExecutionPlan>,
     codec: &dyn PhysicalExtensionCodec,
     converter: &dyn PhysicalProtoConverterExtension,
@@ -109,7 +109,7 @@ pub(in crate::cluster) fn encode(
 }
 
 /// The inverse of [`encode`].
-pub(in crate::cluster) fn decode(
+pub(crate) fn decode(
     bytes: &[u8],
     context: &TaskContext,
     codec: &dyn PhysicalExtensionCodec,

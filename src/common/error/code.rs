@@ -117,8 +117,9 @@ impl ErrorCode {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::generated_docs::{check_section, table};
+
     use super::*;
-    use crate::common::generated_docs::{check_section, table};
 
     #[test]
     fn the_manual_lists_the_codes() {

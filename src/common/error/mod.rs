@@ -116,7 +116,7 @@ pub struct TypeMismatch {
 
 /// A fact about an error that other code acts on, so that nothing has to parse the message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Detail {
+pub enum Detail {
     /// A name, keyword or operator of the statement that the error is about.
     Subject(String),
     /// The missing function was called in FROM.
@@ -146,9 +146,7 @@ pub(crate) enum Detail {
 }
 
 /// The delimiters of an error that is encoded as a token; see [`Error::to_token`].
-#[cfg(any(test, feature = "cluster"))]
 const TOKEN_BEGIN: &str = "swath-error<";
-#[cfg(any(test, feature = "cluster"))]
 const TOKEN_END: char = '>';
 
 /// What went wrong, where, and what to type next.
@@ -173,19 +171,22 @@ struct Inner {
 
 impl Error {
     /// A column name that matches columns of several tables.
-    pub(crate) fn ambiguous(name: &str) -> Self {
+    #[doc(hidden)]
+    pub fn ambiguous(name: &str) -> Self {
         Error::sql(format!("column `{name}` is ambiguous"))
             .with_code(ErrorCode::AmbiguousColumn)
             .hint(format!("qualify it with its table: t.{name}"))
     }
 
-    pub(crate) fn undefined_column(name: &str) -> Self {
+    #[doc(hidden)]
+    pub fn undefined_column(name: &str) -> Self {
         Error::sql(format!("column `{name}` does not exist"))
             .with_code(ErrorCode::UndefinedColumn)
             .subject(name)
     }
 
-    pub(crate) fn undefined_table(name: &str) -> Self {
+    #[doc(hidden)]
+    pub fn undefined_table(name: &str) -> Self {
         Error::sql(format!("table `{name}` does not exist"))
             .with_code(ErrorCode::UndefinedTable)
             .subject(name)
@@ -193,7 +194,8 @@ impl Error {
 
     /// UPDATE, DELETE or MERGE of a location, which is given as it is written between the quotes.
     /// `options` are those of a COPY that rewrites it.
-    pub(crate) fn location_as_target(location: &str, options: &str) -> Self {
+    #[doc(hidden)]
+    pub fn location_as_target(location: &str, options: &str) -> Self {
         let error = Self::sql(format!("cannot modify the file or directory {location} in place"))
             .with_code(ErrorCode::FeatureNotSupported);
         let copy = format!("COPY (SELECT * FROM '{location}' WHERE ...) TO");
@@ -204,7 +206,8 @@ impl Error {
     }
 
     /// A string that is not a valid value of a SQL type.
-    pub(crate) fn invalid_cast(value: &str, sql_type: &str) -> Self {
+    #[doc(hidden)]
+    pub fn invalid_cast(value: &str, sql_type: &str) -> Self {
         Error::data(format!("cannot cast '{value}' to {sql_type}"))
             .with_code(ErrorCode::InvalidTextRepresentation)
             .with_detail(Detail::CastTarget(sql_type.to_string()))
@@ -212,13 +215,15 @@ impl Error {
     }
 
     /// A valid timestamp that a TIMESTAMPTZ in nanoseconds cannot hold.
-    pub(crate) fn far_timestamp(what: &str) -> Self {
+    #[doc(hidden)]
+    pub fn far_timestamp(what: &str) -> Self {
         Error::data(format!("{what} is out of range for TIMESTAMPTZ (years 1677 to 2262)"))
             .with_code(ErrorCode::DatetimeOverflow)
             .with_detail(Detail::FarTimestamp)
     }
 
-    pub(crate) fn scalar_subquery_rows() -> Self {
+    #[doc(hidden)]
+    pub fn scalar_subquery_rows() -> Self {
         Error::data("scalar subquery returned more than one row")
             .with_code(ErrorCode::CardinalityViolation)
             .hint(
@@ -267,7 +272,8 @@ impl Error {
     }
 
     /// An I/O error while writing a file.
-    pub(crate) fn cannot_write(path: &Path, error: &std::io::Error) -> Self {
+    #[doc(hidden)]
+    pub fn cannot_write(path: &Path, error: &std::io::Error) -> Self {
         Self::from_wrapped(error).unwrap_or_else(|| {
             Self::data(format!("cannot write {}: {error}", path.display()))
                 .with_code(ErrorCode::for_io(error))
@@ -280,7 +286,8 @@ impl Error {
     }
 
     /// The error for SQL that swath does not support. The keywords in `feature` locate it.
-    pub(crate) fn unsupported(feature: impl AsRef<str>) -> Self {
+    #[doc(hidden)]
+    pub fn unsupported(feature: impl AsRef<str>) -> Self {
         let feature = feature.as_ref();
         let words = feature.split(|c: char| !c.is_alphanumeric() && c != '_');
         let is_keyword =
@@ -293,7 +300,8 @@ impl Error {
     }
 
     /// A bug in swath.
-    pub(crate) fn internal(message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn internal(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Internal, message)
     }
 
@@ -306,14 +314,16 @@ impl Error {
 
     /// Records a fact for other code to act on.
     #[must_use]
-    pub(crate) fn with_detail(mut self, detail: Detail) -> Self {
+    #[doc(hidden)]
+    pub fn with_detail(mut self, detail: Detail) -> Self {
         self.0.details.push(detail);
         self
     }
 
     /// Records a name, keyword or operator of the statement that the error is about.
     #[must_use]
-    pub(crate) fn subject(self, token: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn subject(self, token: impl Into<String>) -> Self {
         self.with_detail(Detail::Subject(token.into()))
     }
 
@@ -326,12 +336,14 @@ impl Error {
         }
     }
 
-    pub(crate) fn has_detail(&self, detail: &Detail) -> bool {
+    #[doc(hidden)]
+    pub fn has_detail(&self, detail: &Detail) -> bool {
         self.0.details.contains(detail)
     }
 
     /// The string that a cast or a check has rejected.
-    pub(crate) fn invalid_value(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn invalid_value(&self) -> Option<&str> {
         self.0.details.iter().find_map(|detail| match detail {
             Detail::InvalidValue(text) => Some(text.as_str()),
             _ => None,
@@ -339,7 +351,8 @@ impl Error {
     }
 
     /// See [`Detail::WiderType`].
-    pub(crate) fn wider_type(&self) -> Option<(&str, &str)> {
+    #[doc(hidden)]
+    pub fn wider_type(&self) -> Option<(&str, &str)> {
         self.0.details.iter().find_map(|detail| match detail {
             Detail::WiderType(column, sql_type) => Some((column.as_str(), sql_type.as_str())),
             _ => None,
@@ -347,7 +360,8 @@ impl Error {
     }
 
     /// The tokens recorded by [`Error::subject`].
-    pub(crate) fn subjects(&self) -> impl Iterator<Item = &str> {
+    #[doc(hidden)]
+    pub fn subjects(&self) -> impl Iterator<Item = &str> {
         self.0.details.iter().filter_map(|detail| match detail {
             Detail::Subject(token) => Some(token.as_str()),
             _ => None,
@@ -356,7 +370,8 @@ impl Error {
 
     /// Replaces the message and rewrites each hint.
     #[must_use]
-    pub(crate) fn reworded(mut self, message: String, hint: impl Fn(&str) -> String) -> Self {
+    #[doc(hidden)]
+    pub fn reworded(mut self, message: String, hint: impl Fn(&str) -> String) -> Self {
         self.0.message = message;
         self.0.hints.iter_mut().for_each(|text| *text = hint(text));
         self
@@ -371,7 +386,8 @@ impl Error {
 
     /// Removes the position.
     #[must_use]
-    pub(crate) fn without_place(mut self) -> Self {
+    #[doc(hidden)]
+    pub fn without_place(mut self) -> Self {
         self.0.place = None;
         self
     }
@@ -385,21 +401,24 @@ impl Error {
 
     /// Removes the hints, where a known cause calls for better ones.
     #[must_use]
-    pub(crate) fn without_hints(mut self) -> Self {
+    #[doc(hidden)]
+    pub fn without_hints(mut self) -> Self {
         self.0.hints.clear();
         self
     }
 
     /// Appends the cause to the message.
     #[must_use]
-    pub(crate) fn because(mut self, cause: &str) -> Self {
+    #[doc(hidden)]
+    pub fn because(mut self, cause: &str) -> Self {
         self.0.message = format!("{}: {cause}", self.0.message);
         self
     }
 
     /// Replaces the placeholder `x` in the hints by an expression.
     #[must_use]
-    pub(crate) fn about(mut self, value: &str) -> Self {
+    #[doc(hidden)]
+    pub fn about(mut self, value: &str) -> Self {
         static X: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\bx\b").ok());
         for hint in &mut self.0.hints {
             if let Some(x) = X.as_ref() {
@@ -418,31 +437,36 @@ impl Error {
 
     /// Marks the error as transient: the statement may succeed if it is retried.
     #[must_use]
-    pub(crate) fn transient(mut self) -> Self {
+    #[doc(hidden)]
+    pub fn transient(mut self) -> Self {
         self.0.is_transient = true;
         self
     }
 
     /// Marks the error as not retryable, and keeps its code.
     #[must_use]
-    pub(crate) fn permanent(mut self) -> Self {
+    #[doc(hidden)]
+    pub fn permanent(mut self) -> Self {
         let code = self.code();
         self.0.is_transient = false;
         self.with_code(code)
     }
 
     /// Whether files changed under a statement, so that it may succeed when it is run again.
-    pub(crate) fn is_transient(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_transient(&self) -> bool {
         self.0.is_transient
     }
 
     /// Whether another writer committed first. Other transient errors only default to this code.
-    pub(crate) fn is_conflict(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_conflict(&self) -> bool {
         self.0.code == Some(ErrorCode::SerializationFailure)
     }
 
     /// Whether the error may come from a decoder, which does not know the name of its file.
-    pub(crate) fn lacks_file_name(&self) -> bool {
+    #[doc(hidden)]
+    pub fn lacks_file_name(&self) -> bool {
         matches!(self.kind(), ErrorKind::Data | ErrorKind::Internal) && self.place().is_none()
     }
 
@@ -467,16 +491,16 @@ impl Error {
     }
 
     /// Encodes the whole error as one token that survives being embedded in other messages.
-    #[cfg(any(test, feature = "cluster"))]
-    pub(crate) fn to_token(&self) -> String {
+    #[doc(hidden)]
+    pub fn to_token(&self) -> String {
         let bytes = postcard::to_stdvec(self).unwrap_or_default();
         let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{TOKEN_BEGIN}{digits}{TOKEN_END}")
     }
 
     /// Decodes the first error that [`Error::to_token`] embedded in a string.
-    #[cfg(any(test, feature = "cluster"))]
-    pub(crate) fn from_token(text: &str) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn from_token(text: &str) -> Option<Self> {
         let (_, rest) = text.split_once(TOKEN_BEGIN)?;
         let (digits, _) = rest.split_once(TOKEN_END)?;
         let bytes = (0..digits.len() / 2)
@@ -486,7 +510,8 @@ impl Error {
     }
 
     /// The type mismatch, if widening a column would fix the error.
-    pub(crate) fn type_mismatch(&self) -> Option<&TypeMismatch> {
+    #[doc(hidden)]
+    pub fn type_mismatch(&self) -> Option<&TypeMismatch> {
         self.0.type_mismatch.as_ref()
     }
 }
@@ -525,10 +550,7 @@ impl From<Error> for std::io::Error {
 }
 
 /// The name that is most similar to a misspelled one, if any is similar enough.
-pub(crate) fn nearest<'a>(
-    wrong: &str,
-    names: impl IntoIterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn nearest<'a>(wrong: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     const SIMILARITY_MIN: f64 = 0.72;
     let lower = wrong.to_lowercase();
     let similarity = |name: &str| strsim::jaro_winkler(&name.to_lowercase(), &lower);

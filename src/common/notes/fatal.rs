@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use super::{NoteKind, NoteTag, Notes, ScopedNote};
-use crate::common::error::{Error, Result};
+use crate::error::{Error, Result};
 
 impl NoteKind {
     /// The kinds that can be warnings. The others only report what a statement did, or had no need
     /// to do.
-    pub(crate) const WARNINGS: [NoteKind; 15] = [
+    #[doc(hidden)]
+    pub const WARNINGS: [NoteKind; 15] = [
         NoteKind::Cast,
         NoteKind::DateOrder,
         NoteKind::Dialect,
@@ -29,13 +30,15 @@ impl NoteKind {
 }
 
 impl Notes {
-    pub(crate) fn set_fatal(&self, is_fatal: bool) {
+    #[doc(hidden)]
+    pub fn set_fatal(&self, is_fatal: bool) {
         self.shared.is_fatal.store(is_fatal, Ordering::Relaxed);
     }
 
     /// Keeps a kind of note from being fatal, because the user has asked for what it reports. A
     /// handle for one dataset allows only the notes about that dataset.
-    pub(crate) fn allow(&self, kind: NoteKind) {
+    #[doc(hidden)]
+    pub fn allow(&self, kind: NoteKind) {
         self.shared.allowed.lock().insert((kind, self.dataset));
     }
 
@@ -50,7 +53,8 @@ impl Notes {
     }
 
     /// Fails with all warnings, if warnings are fatal.
-    pub(crate) fn check_fatal(&self) -> Result<()> {
+    #[doc(hidden)]
+    pub fn check_fatal(&self) -> Result<()> {
         if !self.shared.is_fatal.load(Ordering::Relaxed) {
             return Ok(());
         }

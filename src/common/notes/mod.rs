@@ -18,9 +18,9 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-pub(crate) use self::relevance::ScopedNote;
+pub use self::relevance::ScopedNote;
 use self::relevance::{NoteList, Subject};
-pub(crate) use self::similar::RowsNote;
+pub use self::similar::RowsNote;
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -132,7 +132,7 @@ impl fmt::Display for Note {
 
 /// A fact about a note that other code acts on, so that nothing has to parse the message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum NoteTag {
+pub enum NoteTag {
     /// A column that looks numeric or temporal was read as VARCHAR.
     ReadAsString,
     /// Nothing is wrong with the files, so `check` does not report the note.
@@ -154,24 +154,24 @@ pub(crate) enum NoteTag {
 /// A note that inspecting a file produced. It is cached with the file's layout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileNote {
-    pub(crate) kind: NoteKind,
-    pub(crate) message: String,
-    pub(crate) tag: Option<NoteTag>,
+    pub kind: NoteKind,
+    pub message: String,
+    pub tag: Option<NoteTag>,
     /// The columns that the note is about; empty if it is about the whole file.
-    pub(crate) columns: Vec<String>,
+    pub columns: Vec<String>,
 }
 
 impl FileNote {
-    pub(crate) fn new(kind: NoteKind, message: String) -> Self {
+    pub fn new(kind: NoteKind, message: String) -> Self {
         FileNote { kind, message, tag: None, columns: Vec::new() }
     }
 
-    pub(crate) fn tagged(kind: NoteKind, tag: NoteTag, message: String) -> Self {
+    pub fn tagged(kind: NoteKind, tag: NoteTag, message: String) -> Self {
         FileNote { tag: Some(tag), ..FileNote::new(kind, message) }
     }
 
     /// Limits the note to statements that use one of these columns.
-    pub(crate) fn about<'a>(self, columns: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn about<'a>(self, columns: impl IntoIterator<Item = &'a str>) -> Self {
         FileNote { columns: columns.into_iter().map(str::to_lowercase).collect(), ..self }
     }
 }
@@ -220,7 +220,7 @@ struct Shared {
 }
 
 /// The notes and counts of a statement at one time.
-pub(crate) struct Checkpoint {
+pub struct Checkpoint {
     counts: [u64; 9],
     notes: NoteList,
     tallies: BTreeMap<(NoteKind, String), Tally>,
@@ -282,31 +282,36 @@ impl Quantity {
 
 impl Notes {
     /// A handle to the same notes, whose additions are about one dataset.
-    pub(crate) fn for_dataset(&self, dataset: u64) -> Self {
+    #[doc(hidden)]
+    pub fn for_dataset(&self, dataset: u64) -> Self {
         Notes { dataset: Some(dataset), ..self.clone() }
     }
 
     /// A handle to the same notes, whose additions are about one file of the dataset.
-    pub(crate) fn for_file(&self, name: &str) -> Self {
+    #[doc(hidden)]
+    pub fn for_file(&self, name: &str) -> Self {
         Notes { file: Some(name.into()), ..self.clone() }
     }
 
     /// Hides the notes of this handle's dataset that are only about other columns than these.
-    pub(crate) fn use_columns<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
+    #[doc(hidden)]
+    pub fn use_columns<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
         if let Some(dataset) = self.dataset {
             self.shared.notes.lock().use_columns(dataset, names);
         }
     }
 
     /// Hides the notes of this handle's dataset that are about files which no call has named.
-    pub(crate) fn use_files<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
+    #[doc(hidden)]
+    pub fn use_files<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
         if let Some(dataset) = self.dataset {
             self.shared.notes.lock().use_files(dataset, names);
         }
     }
 
     /// Whether some note is about particular columns.
-    pub(crate) fn has_column_notes(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_column_notes(&self) -> bool {
         self.shared.notes.lock().has_subject(|subject| !subject.columns.is_empty())
     }
 
@@ -316,18 +321,21 @@ impl Notes {
     }
 
     /// Adds a note once, with a tag by which [`Notes::tagged`] finds it.
-    pub(crate) fn add_tagged(&self, kind: NoteKind, tag: NoteTag, message: impl Into<String>) {
+    #[doc(hidden)]
+    pub fn add_tagged(&self, kind: NoteKind, tag: NoteTag, message: impl Into<String>) {
         self.add_file_note(&FileNote::tagged(kind, tag, message.into()));
     }
 
-    pub(crate) fn add_file_note(&self, note: &FileNote) {
+    #[doc(hidden)]
+    pub fn add_file_note(&self, note: &FileNote) {
         let FileNote { kind, message, tag, columns } = note.clone();
         let subject = Subject { dataset: self.dataset, file: self.file.clone(), columns };
         self.shared.notes.lock().add(Note { kind, message }, tag, subject);
     }
 
     /// The notes with this tag, in the order in which they were added.
-    pub(crate) fn tagged(&self, tag: &NoteTag) -> Vec<Note> {
+    #[doc(hidden)]
+    pub fn tagged(&self, tag: &NoteTag) -> Vec<Note> {
         let notes = self.shared.notes.lock().relevant().into_iter();
         notes.filter(|scoped| scoped.tags.contains(tag)).map(|scoped| scoped.note).collect()
     }
@@ -339,7 +347,8 @@ impl Notes {
     }
 
     /// Like [`Notes::tally`], but keeps the earliest position, whichever task reports first.
-    pub(crate) fn tally_in_order(
+    #[doc(hidden)]
+    pub fn tally_in_order(
         &self,
         kind: NoteKind,
         subject: &str,
@@ -363,7 +372,8 @@ impl Notes {
         tallies.insert(key, Tally { count, first: first(), order, file, datasets });
     }
 
-    pub(crate) fn checkpoint(&self) -> Checkpoint {
+    #[doc(hidden)]
+    pub fn checkpoint(&self) -> Checkpoint {
         Checkpoint {
             counts: self.counts().all().map(|count| count.load(Ordering::Relaxed)),
             notes: self.shared.notes.lock().clone(),
@@ -372,7 +382,8 @@ impl Notes {
     }
 
     /// Discards what was added and counted since a checkpoint.
-    pub(crate) fn restore(&self, checkpoint: &Checkpoint) {
+    #[doc(hidden)]
+    pub fn restore(&self, checkpoint: &Checkpoint) {
         for (count, value) in self.counts().all().into_iter().zip(checkpoint.counts) {
             count.store(value, Ordering::Relaxed);
         }
@@ -401,7 +412,8 @@ impl Notes {
     }
 
     /// Adds the counts of a nested statement, which has listed its own files.
-    pub(crate) fn absorb_statement_counts(&self, nested: &Notes) {
+    #[doc(hidden)]
+    pub fn absorb_statement_counts(&self, nested: &Notes) {
         self.absorb_counts(nested);
         let [total, nested] = [self, nested].map(Notes::counts).map(|it| {
             [&it.files_total, &it.files_reused, &it.partitions_total, &it.partitions_read]
@@ -442,17 +454,19 @@ impl Notes {
     }
 
     /// Whether two handles share the same notes.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn is_same(&self, other: &Notes) -> bool {
+    #[doc(hidden)]
+    pub fn is_same(&self, other: &Notes) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
     /// Records a description of what the statement did to tables or files.
-    pub(crate) fn set_outcome(&self, outcome: String) {
+    #[doc(hidden)]
+    pub fn set_outcome(&self, outcome: String) {
         *self.shared.outcome.lock() = Some(outcome);
     }
 
-    pub(crate) fn outcome(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn outcome(&self) -> Option<String> {
         self.shared.outcome.lock().clone()
     }
 
@@ -468,11 +482,12 @@ impl Notes {
 
     /// The notes of [`Notes::list`] before those of many files are merged, each with what it is
     /// about.
-    pub(crate) fn scoped(&self) -> Vec<ScopedNote> {
+    #[doc(hidden)]
+    pub fn scoped(&self) -> Vec<ScopedNote> {
         let mut list = self.shared.notes.lock().relevant();
         let tallies = self.shared.tallies.lock();
         list.extend(tallies.iter().map(|((kind, subject), tally)| {
-            let times = crate::common::units::format_counted(tally.count, "time");
+            let times = crate::units::format_counted(tally.count, "time");
             let message = format!("{subject} ({times}, first at {})", tally.first);
             let (note, file) = (Note { kind: *kind, message }, tally.file.clone());
             let datasets = tally.datasets.clone();

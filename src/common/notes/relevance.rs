@@ -19,13 +19,13 @@ pub(super) struct Subject {
 
 /// A note with what it is about.
 #[derive(Debug, Clone)]
-pub(crate) struct ScopedNote {
-    pub(crate) note: Note,
-    pub(crate) tags: Vec<NoteTag>,
+pub struct ScopedNote {
+    pub note: Note,
+    pub tags: Vec<NoteTag>,
     /// The file, if the note is about exactly one.
-    pub(crate) file: Option<Arc<str>>,
+    pub file: Option<Arc<str>>,
     /// Names in lower case; empty if the note is about whole rows or files.
-    pub(crate) columns: Vec<String>,
+    pub columns: Vec<String>,
     /// The datasets for which it arose; `None` stands for one that is not known.
     pub(super) datasets: BTreeSet<Option<u64>>,
 }

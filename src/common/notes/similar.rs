@@ -5,14 +5,14 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::{NoteTag, ScopedNote};
-use crate::common::units::format_counted;
+use crate::units::format_counted;
 
 /// Up to this many notes of a kind are all shown.
 const SHOWN_MAX: usize = 3;
 
 /// What a note says about some rows of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum RowsNote {
+pub enum RowsNote {
     SkippedTitle,
     SkippedUnits,
     SkippedTotal,

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::Path;
 
 /// Fills the buffer from an offset. On Windows, this moves the cursor of the file.
-pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+pub fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::Result<()> {
     #[cfg(unix)]
     {
         std::os::unix::fs::FileExt::read_exact_at(file, buffer, offset)
@@ -27,7 +27,7 @@ pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::
 
 /// Advises the system that a range will be read soon.
 #[cfg(target_os = "linux")]
-pub(crate) fn read_ahead(file: &File, range: &Range<u64>) {
+pub fn read_ahead(file: &File, range: &Range<u64>) {
     use rustix::fs::{Advice, fadvise};
     /// The kernel does not honor advice for a longer range in one call.
     const CHUNK_LEN_BYTES: usize = 1 << 20;
@@ -38,10 +38,10 @@ pub(crate) fn read_ahead(file: &File, range: &Range<u64>) {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn read_ahead(_file: &File, _range: &Range<u64>) {}
+pub fn read_ahead(_file: &File, _range: &Range<u64>) {}
 
 /// [`File::sync_all`]. On Windows, the file must be open for writing.
-pub(crate) fn sync_file(file: &File) -> io::Result<()> {
+pub fn sync_file(file: &File) -> io::Result<()> {
     // Network shares may lack `F_FULLFSYNC`.
     #[cfg(target_os = "macos")]
     {
@@ -57,19 +57,19 @@ pub(crate) fn sync_file(file: &File) -> io::Result<()> {
 }
 
 /// [`File::sync_data`], which is cheaper than [`sync_file`] only on Linux.
-pub(crate) fn sync_data(file: &File) -> io::Result<()> {
+pub fn sync_data(file: &File) -> io::Result<()> {
     if cfg!(target_os = "linux") { file.sync_data() } else { sync_file(file) }
 }
 
 /// Makes the names in a directory survive a power failure.
 #[cfg(unix)]
-pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
+pub fn sync_directory(path: &Path) -> io::Result<()> {
     sync_file(&File::open(path)?)
 }
 
 /// Best effort: Windows does not promise that a directory can be flushed.
 #[cfg(windows)]
-pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
+pub fn sync_directory(path: &Path) -> io::Result<()> {
     let _ = open_any(path, File::options().write(true)).and_then(|it| it.sync_all());
     Ok(())
 }
@@ -78,23 +78,24 @@ pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
 #[cfg(windows)]
 pub(super) fn open_any(path: &Path, options: &mut std::fs::OpenOptions) -> io::Result<File> {
     use std::os::windows::fs::OpenOptionsExt;
+
     use windows_sys::Win32::Storage::FileSystem::FILE_FLAG_BACKUP_SEMANTICS;
     options.custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path)
 }
 
 /// Makes a temporary file as accessible as any new file, before the umask is applied.
 #[cfg(unix)]
-pub(crate) fn default_permissions() -> Option<Permissions> {
+pub fn default_permissions() -> Option<Permissions> {
     Some(std::os::unix::fs::PermissionsExt::from_mode(0o666))
 }
 
 #[cfg(windows)]
-pub(crate) fn default_permissions() -> Option<Permissions> {
+pub fn default_permissions() -> Option<Permissions> {
     None
 }
 
 /// Creates directories for their owner only. On Windows, they inherit the access of their parent.
-pub(crate) fn create_private_directory(path: &Path) -> io::Result<()> {
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
@@ -102,8 +103,7 @@ pub(crate) fn create_private_directory(path: &Path) -> io::Result<()> {
 }
 
 /// The same for a file that must not exist.
-#[cfg(feature = "cluster")]
-pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
+pub fn create_private_file(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
@@ -111,18 +111,18 @@ pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
 }
 
 /// Whether a path means standard output, on every system.
-pub(crate) fn is_stdout(path: &Path) -> bool {
+pub fn is_stdout(path: &Path) -> bool {
     path == Path::new("/dev/stdout") || path == Path::new("/dev/fd/1")
 }
 
 /// Whether a path is that of a device which must be opened with [`open_device`].
-pub(crate) fn is_device(path: &Path) -> bool {
+pub fn is_device(path: &Path) -> bool {
     let is_null = || path == Path::new("/dev/null") || path.as_os_str().eq_ignore_ascii_case("nul");
     is_stdout(path) || cfg!(windows) && is_null()
 }
 
 /// Opens such a device. Output follows what stdout already has, even if that is a file.
-pub(crate) fn open_device(path: &Path) -> io::Result<File> {
+pub fn open_device(path: &Path) -> io::Result<File> {
     if !is_stdout(path) {
         return File::options().write(true).open(r"\\.\NUL");
     }
@@ -136,7 +136,7 @@ pub(crate) fn open_device(path: &Path) -> io::Result<File> {
 }
 
 /// The permissions that both grant. Only Unix has some to compare.
-pub(crate) fn common_permissions(
+pub fn common_permissions(
     one: std::fs::Permissions,
     other: std::fs::Permissions,
 ) -> std::fs::Permissions {

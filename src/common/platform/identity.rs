@@ -8,7 +8,7 @@ use std::time::SystemTime;
 
 /// A field is zero if the file system does not report it.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Inode {
+pub struct Inode {
     /// The numbers of the device and of the file.
     pub id: (u64, u64),
     /// Nanoseconds since 1970. Unlike the modification time, it is not restored by archivers.
@@ -17,11 +17,11 @@ pub(crate) struct Inode {
 
 #[cfg(unix)]
 impl Inode {
-    pub(crate) fn from_path(_path: &Path, metadata: &Metadata) -> Self {
+    pub fn from_path(_path: &Path, metadata: &Metadata) -> Self {
         Inode::from_metadata(metadata)
     }
 
-    pub(crate) fn from_file(_file: &File, metadata: &Metadata) -> Self {
+    pub fn from_file(_file: &File, metadata: &Metadata) -> Self {
         Inode::from_metadata(metadata)
     }
 
@@ -36,6 +36,7 @@ impl Inode {
 impl Inode {
     pub(crate) fn from_path(path: &Path, metadata: &Metadata) -> Self {
         use std::os::windows::fs::OpenOptionsExt;
+
         use windows_sys::Win32::Storage::FileSystem::FILE_READ_ATTRIBUTES;
         let file = super::files::open_any(path, File::options().access_mode(FILE_READ_ATTRIBUTES));
         file.map(|file| Inode::from_file(&file, metadata)).unwrap_or_default()
@@ -44,6 +45,7 @@ impl Inode {
     #[expect(unsafe_code, reason = "system calls")]
     pub(crate) fn from_file(file: &File, _metadata: &Metadata) -> Self {
         use std::os::windows::io::AsRawHandle;
+
         use windows_sys::Win32::Storage::FileSystem as win;
         /// Windows counts units of 100 ns since 1601.
         const TICKS_TO_1970: i128 = 116_444_736_000_000_000;
@@ -70,22 +72,22 @@ impl Inode {
 
 /// Whether two readings are of one file.
 #[cfg(unix)]
-pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+pub fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     Inode::from_metadata(one).id == Inode::from_metadata(other).id
 }
 
 /// Only an indication, so callers also compare the length and the modification time.
 #[cfg(windows)]
-pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+pub fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     one.created().ok() == other.created().ok()
 }
 
 /// Distinguishes a directory from one that replaces it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DirectoryId((u64, u64), Option<SystemTime>);
+pub struct DirectoryId((u64, u64), Option<SystemTime>);
 
 impl DirectoryId {
-    pub(crate) fn read(path: &Path) -> std::io::Result<Self> {
+    pub fn read(path: &Path) -> std::io::Result<Self> {
         let metadata = path.metadata()?;
         // Unix soon reuses the number of a deleted directory. That of NTFS includes a counter.
         let created = metadata.created().ok().filter(|_| cfg!(unix));

@@ -8,10 +8,10 @@ use std::io;
 use std::path::Path;
 
 /// Whether a directory can be opened and locked like a file.
-pub(crate) const OPENS_DIRECTORIES: bool = cfg!(unix);
+pub const OPENS_DIRECTORIES: bool = cfg!(unix);
 
 /// Opens what is locked for a directory: the directory itself, or else a file in it.
-pub(crate) fn open_directory_lock(path: &Path) -> io::Result<File> {
+pub fn open_directory_lock(path: &Path) -> io::Result<File> {
     match OPENS_DIRECTORIES {
         true => File::open(path),
         false => File::options().write(true).create(true).truncate(false).open(path.join(".lock")),
@@ -20,15 +20,16 @@ pub(crate) fn open_directory_lock(path: &Path) -> io::Result<File> {
 
 /// Takes an exclusive lock that does not keep others from reading the file.
 #[cfg(unix)]
-pub(crate) fn try_advisory_lock(file: &File) -> Result<(), TryLockError> {
+pub fn try_advisory_lock(file: &File) -> Result<(), TryLockError> {
     file.try_lock()
 }
 
 /// Locks one byte far beyond the end of any file.
 #[cfg(windows)]
 #[expect(unsafe_code, reason = "a system call")]
-pub(crate) fn try_advisory_lock(file: &File) -> Result<(), TryLockError> {
+pub fn try_advisory_lock(file: &File) -> Result<(), TryLockError> {
     use std::os::windows::io::AsRawHandle;
+
     use windows_sys::Win32::Foundation::ERROR_LOCK_VIOLATION;
     use windows_sys::Win32::Storage::FileSystem as win;
     use windows_sys::Win32::System::IO::{OVERLAPPED, OVERLAPPED_0, OVERLAPPED_0_0};

@@ -15,16 +15,16 @@ use super::identity::Inode;
 /// The device and inode numbers of the files that were open for writing at one moment.
 #[cfg(unix)]
 #[derive(Debug)]
-pub(crate) struct OpenFiles(HashSet<(u64, u64)>);
+pub struct OpenFiles(HashSet<(u64, u64)>);
 
 #[cfg(unix)]
 impl OpenFiles {
     /// Scans the descriptors of all visible processes, including this one.
-    pub(crate) fn scan() -> Self {
+    pub fn scan() -> Self {
         OpenFiles(find_written_files())
     }
 
-    pub(crate) fn contains(&self, _path: &Path, metadata: &Metadata) -> bool {
+    pub fn contains(&self, _path: &Path, metadata: &Metadata) -> bool {
         self.0.contains(&Inode::from_metadata(metadata).id)
     }
 }
@@ -93,7 +93,7 @@ fn find_written_files() -> HashSet<(u64, u64)> {
 
 #[cfg(windows)]
 #[derive(Debug)]
-pub(crate) struct OpenFiles;
+pub struct OpenFiles;
 
 #[cfg(windows)]
 impl OpenFiles {
@@ -104,6 +104,7 @@ impl OpenFiles {
     /// A file that has a writer cannot be opened in a mode that excludes writers.
     pub(crate) fn contains(&self, path: &Path, _metadata: &Metadata) -> bool {
         use std::os::windows::fs::OpenOptionsExt;
+
         use windows_sys::Win32::Foundation::ERROR_SHARING_VIOLATION;
         use windows_sys::Win32::Storage::FileSystem::{FILE_SHARE_DELETE, FILE_SHARE_READ};
         let shared = FILE_SHARE_READ | FILE_SHARE_DELETE;

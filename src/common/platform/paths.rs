@@ -11,25 +11,25 @@ use std::path::{Path, PathBuf};
 use super::windows_syntax as windows;
 
 /// Whether the platform's usual file system is case-insensitive.
-pub(crate) const FOLDS_NAMES: bool = cfg!(any(target_os = "macos", windows));
+pub const FOLDS_NAMES: bool = cfg!(any(target_os = "macos", windows));
 
 /// A local path with `/` as its only separator.
-pub(crate) fn with_slashes(path: &str) -> Cow<'_, str> {
+pub fn with_slashes(path: &str) -> Cow<'_, str> {
     if cfg!(windows) { windows::with_slashes(path).into() } else { path.into() }
 }
 
 /// The same for a [`Path`].
-pub(crate) fn path_text(path: &Path) -> String {
+pub fn path_text(path: &Path) -> String {
     with_slashes(&path.to_string_lossy()).into_owned()
 }
 
 /// The same for a path that is stored. One that is not UTF-8 stays as it is.
-pub(crate) fn portable_path(path: PathBuf) -> PathBuf {
+pub fn portable_path(path: PathBuf) -> PathBuf {
     if cfg!(windows) && path.to_str().is_some() { path_text(&path).into() } else { path }
 }
 
 /// [`std::fs::canonicalize`], with a result that can be compared with other absolute paths.
-pub(crate) fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
+pub fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
     let path = std::fs::canonicalize(path)?;
     if cfg!(windows)
         && let Some(text) = path.to_str()
@@ -40,7 +40,7 @@ pub(crate) fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
 }
 
 /// The shell command that creates a directory and its parents, for hints.
-pub(crate) fn mkdir_command(directory: &Path) -> String {
+pub fn mkdir_command(directory: &Path) -> String {
     let path = directory.to_string_lossy();
     if cfg!(windows) {
         // `cmd` creates missing parents only if the path has backslashes.
@@ -53,7 +53,7 @@ pub(crate) fn mkdir_command(directory: &Path) -> String {
 }
 
 /// Splits a path with slashes into its root, which is empty if it is relative, and the rest.
-pub(crate) fn split_root(path: &str) -> (&str, &str) {
+pub fn split_root(path: &str) -> (&str, &str) {
     path.split_at(if cfg!(windows) {
         windows::root_len(path)
     } else {
@@ -62,17 +62,17 @@ pub(crate) fn split_root(path: &str) -> (&str, &str) {
 }
 
 /// Whether a location starts with a drive, which `C://data` could make look like a URL scheme.
-pub(crate) fn has_drive(location: &str) -> bool {
+pub fn has_drive(location: &str) -> bool {
     cfg!(windows) && windows::has_drive(location)
 }
 
 /// Whether merely resolving a path may contact another machine or open a device.
-pub(crate) fn is_share_or_device(path: &Path) -> bool {
+pub fn is_share_or_device(path: &Path) -> bool {
     cfg!(windows) && windows::is_share_or_device(&path_text(path))
 }
 
 /// The path of a `file://` URL.
-pub(crate) fn from_file_url(url: &str) -> Option<String> {
+pub fn from_file_url(url: &str) -> Option<String> {
     let rest = url.strip_prefix("file://")?;
     let rest = rest.strip_prefix("localhost").unwrap_or(rest);
     let path = percent_encoding::percent_decode_str(rest).decode_utf8_lossy();
@@ -80,16 +80,16 @@ pub(crate) fn from_file_url(url: &str) -> Option<String> {
 }
 
 /// What follows a `~` that means the home directory: nothing, or a path from its separator on.
-pub(crate) fn strip_home(path: &str) -> Option<&str> {
+pub fn strip_home(path: &str) -> Option<&str> {
     path.strip_prefix('~').filter(|it| it.is_empty() || it.starts_with(std::path::is_separator))
 }
 
 /// Percent-encodes what this system forbids in a name whose `%` and `/` are already encoded.
-pub(crate) fn escape_name(name: String) -> String {
+pub fn escape_name(name: String) -> String {
     if cfg!(windows) { windows::escape_name(&name) } else { name }
 }
 
 /// Whether a path with this name would lead to another entry, because the system trims the name.
-pub(crate) fn is_trimmed(name: &str) -> bool {
+pub fn is_trimmed(name: &str) -> bool {
     cfg!(windows) && name.ends_with(windows::TRIMMED)
 }

@@ -9,11 +9,11 @@ use tempfile::NamedTempFile;
 
 /// Whether a directory can replace another. Windows has no call for that, and cannot move a
 /// directory aside while any file in it is open.
-pub(crate) const REPLACES_DIRECTORIES: bool = cfg!(unix);
+pub const REPLACES_DIRECTORIES: bool = cfg!(unix);
 
 /// [`fs::rename`]. On Windows, it waits about a second for programs that have the file open,
 /// because virus scanners and indexers briefly open every new file.
-pub(crate) fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
+pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     /// `ERROR_ACCESS_DENIED` and `ERROR_SHARING_VIOLATION`.
     const IN_USE: [Option<i32>; 2] = [Some(5), Some(32)];
     let (from, to, mut pause_ms) = (from.as_ref(), to.as_ref(), 1);
@@ -34,7 +34,7 @@ pub(crate) fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result
 }
 
 /// Gives a temporary file its final name, or deletes it.
-pub(crate) fn persist(file: NamedTempFile, to: &Path, may_replace: bool) -> io::Result<()> {
+pub fn persist(file: NamedTempFile, to: &Path, may_replace: bool) -> io::Result<()> {
     if !may_replace {
         file.persist_noclobber(to)?;
     } else if cfg!(windows) {
@@ -48,7 +48,7 @@ pub(crate) fn persist(file: NamedTempFile, to: &Path, may_replace: bool) -> io::
 }
 
 /// Swaps the names of two directories: atomically if the file system can, else in three steps.
-pub(crate) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
+pub fn exchange(one: &Path, other: &Path) -> io::Result<()> {
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     {
         use rustix::fs::{CWD, RenameFlags, renameat_with};

@@ -8,17 +8,17 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// Whether the sandbox holds while another program replaces a directory by a link.
-pub(crate) const PINS_DIRECTORIES: bool = cfg!(target_os = "linux");
+pub const PINS_DIRECTORIES: bool = cfg!(target_os = "linux");
 
 /// A path in a directory that was checked. It is valid for as long as this lives.
 #[derive(Debug)]
-pub(crate) struct Pinned {
+pub struct Pinned {
     path: PathBuf,
     _directory: Option<File>,
 }
 
 impl Pinned {
-    pub(crate) fn by_name(path: PathBuf) -> Self {
+    pub fn by_name(path: PathBuf) -> Self {
         Pinned { path, _directory: None }
     }
 }
@@ -32,16 +32,16 @@ impl AsRef<Path> for Pinned {
 /// An allowed directory. It is held open, so replacing it under the same name has no effect.
 #[cfg(target_os = "linux")]
 #[derive(Debug)]
-pub(crate) struct RootDirectory(File);
+pub struct RootDirectory(File);
 
 #[cfg(target_os = "linux")]
 impl RootDirectory {
-    pub(crate) fn new(path: &Path) -> io::Result<Self> {
+    pub fn new(path: &Path) -> io::Result<Self> {
         File::open(path).map(RootDirectory)
     }
 
     /// Opens a path one component at a time. A link created since it was resolved is an error.
-    pub(crate) fn open(&self, inner: &Path) -> io::Result<File> {
+    pub fn open(&self, inner: &Path) -> io::Result<File> {
         use rustix::fs::{Mode, OFlags, openat};
         let flags = OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let mut directory = None;
@@ -58,7 +58,7 @@ impl RootDirectory {
     }
 
     /// The path of `name` in the directory `inner`.
-    pub(crate) fn pin(&self, inner: &Path, name: &Path) -> io::Result<Pinned> {
+    pub fn pin(&self, inner: &Path, name: &Path) -> io::Result<Pinned> {
         use std::os::fd::AsRawFd;
         let directory = self.open(inner)?;
         let path = Path::new("/proc/self/fd").join(directory.as_raw_fd().to_string()).join(name);
@@ -68,7 +68,7 @@ impl RootDirectory {
 
 #[cfg(not(target_os = "linux"))]
 #[derive(Debug)]
-pub(crate) struct RootDirectory(PathBuf);
+pub struct RootDirectory(PathBuf);
 
 #[cfg(not(target_os = "linux"))]
 impl RootDirectory {
@@ -86,7 +86,7 @@ impl RootDirectory {
 }
 
 /// On Unix, makes opening fail if the last component is a link.
-pub(crate) fn no_follow(options: &mut OpenOptions) -> &mut OpenOptions {
+pub fn no_follow(options: &mut OpenOptions) -> &mut OpenOptions {
     #[cfg(unix)]
     {
         use std::os::unix::fs::OpenOptionsExt;

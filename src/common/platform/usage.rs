@@ -1,9 +1,9 @@
 //! Memory and CPU readings. Each is `None` if the system does not report it.
 
-pub(crate) use self::system::{cpu_time, resident_bytes};
+pub use self::system::{cpu_time, resident_bytes};
 
 /// The memory of the machine or of its control group.
-pub(crate) fn machine_bytes() -> Option<usize> {
+pub fn machine_bytes() -> Option<usize> {
     static BYTES: std::sync::OnceLock<Option<usize>> = std::sync::OnceLock::new();
     *BYTES.get_or_init(system::machine_bytes)
 }
@@ -21,7 +21,7 @@ mod system {
     }
 
     /// How much memory this process has written to and still holds.
-    pub(crate) fn resident_bytes() -> Option<usize> {
+    pub fn resident_bytes() -> Option<usize> {
         read_size("/proc/self/status", "RssAnon:")
     }
 
@@ -32,7 +32,7 @@ mod system {
     }
 
     /// The CPU time of this process, in steps of 10 ms.
-    pub(crate) fn cpu_time() -> Option<Duration> {
+    pub fn cpu_time() -> Option<Duration> {
         let stat = read_to_string("/proc/self/stat").ok()?;
         // After the name, which may hold anything, these are the twelfth and thirteenth fields.
         let fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11).take(2);

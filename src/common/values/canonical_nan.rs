@@ -21,11 +21,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
-use crate::common::cpu::with_best_instructions;
-use crate::common::nested_types::{element_of, trim_elements};
+use crate::cpu::with_best_instructions;
+use crate::nested_types::{element_of, trim_elements};
 
 /// The name of the function in plans.
-pub(crate) const NAME: &str = "swath_one_nan";
+pub const NAME: &str = "swath_one_nan";
 
 static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
     let signature = Signature::any(1, Volatility::Immutable);
@@ -33,23 +33,23 @@ static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
 });
 
 /// The function.
-pub(crate) fn function() -> Arc<ScalarUDF> {
+pub fn function() -> Arc<ScalarUDF> {
     Arc::clone(&FUNCTION)
 }
 
 /// Whether a type has NaN.
-pub(crate) fn has_nan(data_type: &DataType) -> bool {
+pub fn has_nan(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Float32 | DataType::Float64)
 }
 
 /// Wraps `expr` in a call of the function. `expr` has a type with NaN, and the field `field`.
-pub(crate) fn physical(expr: Arc<dyn PhysicalExpr>, field: FieldRef) -> Arc<dyn PhysicalExpr> {
+pub fn physical(expr: Arc<dyn PhysicalExpr>, field: FieldRef) -> Arc<dyn PhysicalExpr> {
     let options = Arc::new(ConfigOptions::default());
     Arc::new(ScalarFunctionExpr::new(NAME, function(), vec![expr], field, options))
 }
 
 /// The argument of an expression, if it is a call of the function.
-pub(crate) fn argument(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn PhysicalExpr>> {
+pub fn argument(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn PhysicalExpr>> {
     let call = expr.downcast_ref::<ScalarFunctionExpr>().filter(|call| call.name() == NAME)?;
     call.args().first()
 }
@@ -158,8 +158,9 @@ impl ScalarUDFImpl for NormalizeNan {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::arrow::array::{Array, Float32Array, Float64Array};
+
+    use super::*;
 
     #[test]
     fn all_patterns_of_nan_become_one_and_nothing_else_changes() {

@@ -21,7 +21,7 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::common::hash_utils::RandomState;
 use parking_lot::RwLock;
 
-use crate::common::string_view::array_from_valid_views;
+use crate::string_view::array_from_valid_views;
 
 /// Shorter arrays are looked up about as fast row by row.
 const ROWS_MIN: usize = 64;
@@ -44,11 +44,11 @@ fn shard(address: usize) -> &'static RwLock<BTreeMap<usize, Registered>> {
 
 /// For each row of an array, the index of its value in a dictionary.
 #[derive(Debug, Clone)]
-pub(crate) struct Codes {
+pub struct Codes {
     /// It may have NULLs, duplicates and values that no row has. Arrays that share a dictionary
     /// have the same `Arc`.
-    pub(crate) dictionary: ArrayRef,
-    pub(crate) rows: ScalarBuffer<u32>,
+    pub dictionary: ArrayRef,
+    pub rows: ScalarBuffer<u32>,
 }
 
 struct Registered {
@@ -77,7 +77,7 @@ impl Drop for Owner {
 
 impl Codes {
     /// The codes of an array, if it has some.
-    pub(crate) fn find(array: &dyn Array) -> Option<Codes> {
+    pub fn find(array: &dyn Array) -> Option<Codes> {
         let strings = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)?;
         let address = strings.views().as_ptr().addr();
         let entries = shard(address).read();
@@ -90,7 +90,7 @@ impl Codes {
     }
 
     /// Attaches the codes to `array`, which must have the values that they encode.
-    pub(crate) fn attach(self, array: ArrayRef) -> ArrayRef {
+    pub fn attach(self, array: ArrayRef) -> ArrayRef {
         let Some(strings) = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)
         else {
             return array;
@@ -108,7 +108,7 @@ impl Codes {
     }
 
     /// Like [`Codes::attach`]. The dictionary has string views.
-    pub(crate) fn attach_to_utf8(self, strings: &StringArray) -> StringArray {
+    pub fn attach_to_utf8(self, strings: &StringArray) -> StringArray {
         if strings.len() < ROWS_MIN || strings.values().is_empty() {
             return strings.clone();
         }
@@ -145,13 +145,13 @@ impl Codes {
     ///
     /// # Errors
     /// When the type of the dictionary cannot be gathered.
-    pub(crate) fn into_array(self) -> Result<ArrayRef, ArrowError> {
+    pub fn into_array(self) -> Result<ArrayRef, ArrowError> {
         let values = take(&self.dictionary, &UInt32Array::new(self.rows.clone(), None), None)?;
         Ok(self.attach(values))
     }
 
     /// Computes codes for strings that have at most `distinct_max` values.
-    pub(crate) fn compute(array: &ArrayRef, distinct_max: usize) -> Option<Codes> {
+    pub fn compute(array: &ArrayRef, distinct_max: usize) -> Option<Codes> {
         let strings = array.as_string_view_opt()?;
         let mut known: HashMap<Option<&str>, u32, RandomState> = HashMap::default();
         let (mut firsts, mut rows) = (Vec::new(), Vec::with_capacity(strings.len()));
@@ -174,7 +174,7 @@ impl Codes {
 ///
 /// # Errors
 /// Those of the cast.
-pub(crate) fn cast_to_views(array: &dyn Array) -> Result<ArrayRef, ArrowError> {
+pub fn cast_to_views(array: &dyn Array) -> Result<ArrayRef, ArrowError> {
     match array.as_string_opt::<i32>().and_then(Codes::find_utf8) {
         Some(codes) => codes.into_array(),
         None => cast(array, &DataType::Utf8View),
@@ -185,7 +185,7 @@ pub(crate) fn cast_to_views(array: &dyn Array) -> Result<ArrayRef, ArrowError> {
 ///
 /// # Errors
 /// Those of `take`.
-pub(crate) fn take_with_codes(
+pub fn take_with_codes(
     array: &ArrayRef,
     indices: &UInt32Array,
     finish: fn(ArrayRef) -> ArrayRef,
@@ -203,7 +203,7 @@ pub(crate) fn take_with_codes(
 ///
 /// # Errors
 /// Those of `take`.
-pub(crate) fn take_utf8_with_codes(
+pub fn take_utf8_with_codes(
     strings: &StringArray,
     indices: &UInt32Array,
 ) -> Result<ArrayRef, ArrowError> {

@@ -2,10 +2,10 @@
 //!
 //! Nothing here knows a file or a plan.
 
-pub(crate) mod canonical_nan;
-pub(crate) mod dictionary_codes;
-pub(crate) mod display;
-pub(crate) mod nested;
-pub(crate) mod parse;
-pub(crate) mod postgres;
-pub(crate) mod rounding;
+pub mod canonical_nan;
+pub mod dictionary_codes;
+pub mod display;
+pub mod nested;
+pub mod parse;
+pub mod postgres;
+pub mod rounding;

@@ -11,7 +11,7 @@ use super::parse::{self, Moment};
 const SECONDS_PER_DAY: i64 = 86_400;
 
 /// Whether a cast between these types can round a value.
-pub(crate) fn may_round(from: &DataType, to: &DataType) -> bool {
+pub fn may_round(from: &DataType, to: &DataType) -> bool {
     use DataType::{Date32, Float32, Float64, Timestamp};
     match (from, to) {
         _ if from == to => false,
@@ -26,7 +26,7 @@ pub(crate) fn may_round(from: &DataType, to: &DataType) -> bool {
 }
 
 /// Whether this is a DECIMAL with more digits than survive a conversion to or from DOUBLE.
-pub(crate) fn exceeds_double(data_type: &DataType) -> bool {
+pub fn exceeds_double(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Decimal128(precision, _) if u32::from(*precision) > f64::DIGITS)
 }
 
@@ -40,7 +40,7 @@ fn scale_of(data_type: &DataType) -> Option<i8> {
 
 /// A number as the unscaled value of an integer or DECIMAL type, and whether it was rounded. Ties
 /// go to the even integer, and away from zero in a DECIMAL. The range of the type is not checked.
-pub(crate) fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bool)> {
+pub fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bool)> {
     let (is_negative, unsigned) = match text {
         [sign @ (b'-' | b'+'), rest @ ..] => (*sign == b'-', rest),
         _ => (false, text),
@@ -73,12 +73,12 @@ pub(crate) fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i
 
 /// Whether REAL changes an integer, or turns a number into zero. Other fractions are rounded by any
 /// floating-point type.
-pub(crate) fn is_rounded_as_real(number: f64) -> bool {
+pub fn is_rounded_as_real(number: f64) -> bool {
     (number.fract() == 0.0 || number as f32 == 0.0) && f64::from(number as f32) != number
 }
 
 /// Whether a cast to a numeric type changes a number.
-pub(crate) fn rounds_number(text: &[u8], decimal: u8, to: &DataType) -> bool {
+pub fn rounds_number(text: &[u8], decimal: u8, to: &DataType) -> bool {
     if !to.is_floating() {
         return round_number(text, decimal, to).is_some_and(|(_, is_rounded)| is_rounded);
     }
@@ -88,7 +88,7 @@ pub(crate) fn rounds_number(text: &[u8], decimal: u8, to: &DataType) -> bool {
 }
 
 /// Whether a cast to a date or a timestamp drops a part of the time.
-pub(crate) fn rounds_moment(moment: Moment, to: &DataType) -> bool {
+pub fn rounds_moment(moment: Moment, to: &DataType) -> bool {
     match to {
         DataType::Timestamp(unit, _) => moment.in_unit(*unit).is_none(),
         _ => moment.in_unit(TimeUnit::Second).is_none_or(|it| it % SECONDS_PER_DAY != 0),

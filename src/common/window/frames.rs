@@ -9,28 +9,28 @@ use std::ops::Range;
 use datafusion::arrow::buffer::NullBuffer;
 
 /// The frames of consecutive positions from 0.
-pub(crate) struct Frames {
-    pub(crate) starts: Positions,
-    pub(crate) ends: Positions,
-    pub(crate) len: usize,
+pub struct Frames {
+    pub starts: Positions,
+    pub ends: Positions,
+    pub len: usize,
 }
 
 impl Frames {
     /// The start and the end of a frame.
     #[inline]
-    pub(crate) fn get(&self, at: usize) -> (usize, usize) {
+    pub fn get(&self, at: usize) -> (usize, usize) {
         let start = self.starts.get(at, self.len);
         (start, start.max(self.ends.get(at, self.len)))
     }
 
     #[inline]
-    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (usize, usize)> {
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (usize, usize)> {
         (0..self.len).map(|at| self.get(at))
     }
 }
 
 /// The position of a bound for each row.
-pub(crate) enum Positions {
+pub enum Positions {
     Listed(Vec<u32>),
     /// At this distance from the row, if all rows are one partition.
     Shifted(i64),
@@ -49,37 +49,37 @@ impl Positions {
 }
 
 /// The positions of a partition that is not empty.
-pub(crate) struct Partition<'a> {
-    pub(crate) start: u32,
-    pub(crate) end: u32,
+pub struct Partition<'a> {
+    pub start: u32,
+    pub end: u32,
     /// The first position of each peer group, then `end`.
-    pub(crate) peers: &'a [u32],
+    pub peers: &'a [u32],
 }
 
 impl Partition<'_> {
     #[inline]
-    pub(crate) fn peer_groups(&self) -> impl Iterator<Item = Range<u32>> {
+    pub fn peer_groups(&self) -> impl Iterator<Item = Range<u32>> {
         self.peers.windows(2).map(|pair| pair[0]..pair[1])
     }
 }
 
 /// Lists the starts or the ends of the frames, one partition after the other.
-pub(crate) struct BoundBuilder {
+pub struct BoundBuilder {
     is_end: bool,
     positions: Vec<u32>,
 }
 
 impl BoundBuilder {
-    pub(crate) fn new(is_end: bool, row_count: usize) -> Self {
+    pub fn new(is_end: bool, row_count: usize) -> Self {
         BoundBuilder { is_end, positions: Vec::with_capacity(row_count) }
     }
 
-    pub(crate) fn finish(self) -> Vec<u32> {
+    pub fn finish(self) -> Vec<u32> {
         self.positions
     }
 
     #[inline]
-    pub(crate) fn add_unbounded(&mut self, partition: &Partition<'_>) {
+    pub fn add_unbounded(&mut self, partition: &Partition<'_>) {
         let Partition { start, end, .. } = *partition;
         let position = if self.is_end { end } else { start };
         self.positions.extend(repeat_n(position, (end - start) as usize));
@@ -87,7 +87,7 @@ impl BoundBuilder {
 
     /// `offset` gives the number of rows from each position to its bound.
     #[inline]
-    pub(crate) fn add_rows(&mut self, partition: &Partition<'_>, offset: impl Fn(usize) -> i64) {
+    pub fn add_rows(&mut self, partition: &Partition<'_>, offset: impl Fn(usize) -> i64) {
         let (Partition { start, end, .. }, is_end) = (partition, self.is_end);
         self.positions.extend((*start..*end).map(|at| {
             let moved = i64::from(at) + distance(offset(at as usize), is_end);
@@ -97,7 +97,7 @@ impl BoundBuilder {
 
     /// `offset` gives the number of peer groups from each position to its bound.
     #[inline]
-    pub(crate) fn add_groups(&mut self, partition: &Partition<'_>, offset: impl Fn(usize) -> i64) {
+    pub fn add_groups(&mut self, partition: &Partition<'_>, offset: impl Fn(usize) -> i64) {
         let (peers, is_end) = (partition.peers, self.is_end);
         let last = peers.len() as i64 - 1;
         for (index, group) in partition.peer_groups().enumerate() {
@@ -111,7 +111,7 @@ impl BoundBuilder {
     /// `is_before(other, at)` tells whether the key at `other` precedes the bound of `at`. With a
     /// constant offset, peers share one search. The bound of a NULL key is that of its peers.
     #[inline]
-    pub(crate) fn add_range(
+    pub fn add_range(
         &mut self,
         partition: &Partition<'_>,
         nulls: Option<&NullBuffer>,

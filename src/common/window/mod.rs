@@ -1,4 +1,4 @@
 //! The algorithms that the window operator and the window functions share.
 
-pub(crate) mod frames;
-pub(crate) mod two_stacks;
+pub mod frames;
+pub mod two_stacks;

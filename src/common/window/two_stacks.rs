@@ -9,7 +9,7 @@ use std::ops::Range;
 /// The aggregate of a range of positions, in two parts that the caller combines. The default of
 /// `Newer` is the state of no rows.
 #[derive(Debug, Default)]
-pub(crate) struct TwoStacks<Older, Newer = Older> {
+pub struct TwoStacks<Older, Newer = Older> {
     /// `older[i]` covers the last `i + 1` positions before `split`.
     older: Vec<Older>,
     /// Covers `split..end`.
@@ -66,7 +66,7 @@ impl<Older, Newer: Default> TwoStacks<Older, Newer> {
 impl<S: Copy + Default> TwoStacks<S> {
     /// Moves to any frame and returns its [`Self::states`]. `add` adds a position to a state.
     #[inline(always)]
-    pub(crate) fn move_to(
+    pub fn move_to(
         &mut self,
         Range { start, end }: Range<usize>,
         add: impl Fn(&mut S, usize),
@@ -92,20 +92,20 @@ impl<S: Copy + Default> TwoStacks<S> {
 
 /// [`TwoStacks`] for an accumulator, which cannot look rows up and so keeps the newer ones.
 #[derive(Debug, Default)]
-pub(crate) struct SlidingQueue<Row, Older, Newer = Older> {
+pub struct SlidingQueue<Row, Older, Newer = Older> {
     stacks: TwoStacks<Older, Newer>,
     rows: Vec<Row>,
 }
 
 impl<Row, Older, Newer: Default> SlidingQueue<Row, Older, Newer> {
     /// The caller also adds the rows to the returned state.
-    pub(crate) fn push(&mut self, rows: impl IntoIterator<Item = Row>) -> &mut Newer {
+    pub fn push(&mut self, rows: impl IntoIterator<Item = Row>) -> &mut Newer {
         self.rows.extend(rows);
         self.stacks.extend_to(self.stacks.split + self.rows.len())
     }
 
     /// Removes the oldest rows. For `prepend`, see [`TwoStacks::shrink_to`].
-    pub(crate) fn pop<E>(
+    pub fn pop<E>(
         &mut self,
         count: usize,
         mut prepend: impl FnMut(&Row) -> Result<Older, E>,
@@ -119,12 +119,12 @@ impl<Row, Older, Newer: Default> SlidingQueue<Row, Older, Newer> {
         Ok(())
     }
 
-    pub(crate) fn states(&mut self) -> (Option<&Older>, &mut Newer) {
+    pub fn states(&mut self) -> (Option<&Older>, &mut Newer) {
         self.stacks.states()
     }
 
     /// The rows and states that take memory.
-    pub(crate) fn contents(&self) -> (&[Row], &[Older]) {
+    pub fn contents(&self) -> (&[Row], &[Older]) {
         (&self.rows, &self.stacks.older)
     }
 }

@@ -20,6 +20,14 @@ use datafusion::arrow::array::{RecordBatch, TimestampMillisecondArray};
 use datafusion::arrow::datatypes::Field;
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::logical_type::LogicalTypes;
+use swath_common::notes::Counts;
+use swath_common::time_zone::UTC;
+use swath_formats::parquet::{TableView, variant};
+use swath_storage::delta::{DataFile, DeltaLog, TableVersion};
+use swath_storage::file_location::FileLocation;
+use swath_storage::table_format::TableFormat;
 
 use super::data_files::{DataFileOpener, UntimedRunner, spell_column};
 use super::layout_cache::Layouts;
@@ -27,18 +35,10 @@ use super::options::AsOf;
 use super::table_functions::files::{numbers, strings};
 use super::table_log::{VersionedTable, parse_timestamp_ms};
 use super::{Dataset, DatasetFile, OpenRequest};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::logical_type::LogicalTypes;
-use crate::common::notes::Counts;
-use crate::common::time_zone::UTC;
-use crate::formats::parquet::{TableView, variant};
-use crate::storage::delta::{DataFile, DeltaLog, TableVersion};
-use crate::storage::file_location::FileLocation;
-use crate::storage::table_format::TableFormat;
 
 /// One version of a Delta Lake table. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct DeltaTable(Arc<Inner>);
+pub struct DeltaTable(Arc<Inner>);
 
 struct Inner {
     version: TableVersion,
@@ -102,7 +102,7 @@ impl VersionedTable for DeltaTable {
 
 impl DeltaTable {
     /// Reads the version that a request asks for. Blocks.
-    pub(crate) fn open(
+    pub fn open(
         log: &DeltaLog,
         request: &OpenRequest<'_>,
         zone: &Arc<str>,
@@ -142,7 +142,7 @@ impl DeltaTable {
         Ok(DeltaTable(Arc::new(Inner { version, files, statistics: OnceLock::new(), opener })))
     }
 
-    pub(crate) fn version(&self) -> &TableVersion {
+    pub fn version(&self) -> &TableVersion {
         &self.0.version
     }
 

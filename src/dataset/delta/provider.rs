@@ -10,15 +10,15 @@ use datafusion::datasource::TableType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::forward_scan;
+use swath_storage::delta::DataFile;
 
 use super::DeltaTable;
 use super::statistics::file_statistics;
-use crate::common::forward_scan::forward_scan;
-use crate::dataset::Dataset;
-use crate::dataset::data_files::open_for_limit;
-use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
-use crate::dataset::pruning::FilePruner;
-use crate::storage::delta::DataFile;
+use crate::Dataset;
+use crate::data_files::open_for_limit;
+use crate::provider::{DatasetTable, depends_only_on, matching_partitions};
+use crate::pruning::FilePruner;
 
 /// The estimated size of a value, for files without a row count.
 const VALUE_LEN_BYTES: u64 = 4;
@@ -32,11 +32,7 @@ impl DeltaTable {
     }
 
     /// The positions of the files that may have matching rows.
-    pub(in crate::dataset) fn prune(
-        &self,
-        state: &dyn Session,
-        filters: &[Expr],
-    ) -> Result<Vec<usize>> {
+    pub(crate) fn prune(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<usize>> {
         let table = self.0.as_ref();
         let (on_partitions, on_rows): (Vec<Expr>, Vec<Expr>) =
             filters.iter().cloned().partition(|filter| self.is_partition_filter(filter));
@@ -112,11 +108,11 @@ impl DeltaTable {
     }
 
     /// Runs [`Self::open_for_scan`] on a thread that may block.
-    pub(in crate::dataset) async fn open_untimed(
+    pub(crate) async fn open_untimed(
         &self,
         positions: Vec<usize>,
         limit: Option<usize>,
-    ) -> crate::Result<Dataset> {
+    ) -> swath_common::error::Result<Dataset> {
         let table = self.clone();
         let open = move || {
             table.open_for_scan(&positions, limit).map_err(|error| table.retry_if_latest(error))
@@ -125,7 +121,11 @@ impl DeltaTable {
     }
 
     /// Opens the files at `positions`, or only the first ones if these have `limit` rows.
-    fn open_for_scan(&self, positions: &[usize], limit: Option<usize>) -> crate::Result<Dataset> {
+    fn open_for_scan(
+        &self,
+        positions: &[usize],
+        limit: Option<usize>,
+    ) -> swath_common::error::Result<Dataset> {
         let row_counts =
             positions.iter().map(|idx| live_row_count(&self.0.files[*idx]).unwrap_or(1));
         let open = |count: usize| self.open_files(&positions[..count]).map(|dataset| [dataset]);

@@ -13,8 +13,7 @@ use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::scalar::ScalarValue;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-
-use crate::storage::delta::{DataFile, TableColumn};
+use swath_storage::delta::{DataFile, TableColumn};
 
 /// Some writers pass decimals through a double, which is exact up to this many digits.
 const EXACT_DECIMAL_DIGITS: u8 = 15;

@@ -12,12 +12,12 @@ use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::datatypes::{DataType, Field, Int64Type};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation};
 use roaring::RoaringTreemap;
+use swath_common::commit_point::interrupted;
+use swath_common::error::Result;
+use swath_storage::iceberg::{Content, ContentFile, Literal, invalid};
 
 use super::{IcebergTable, equality_deletes, footer_of};
-use crate::common::commit_point::interrupted;
-use crate::common::error::Result;
-use crate::dataset::DatasetFile;
-use crate::storage::iceberg::{Content, ContentFile, Literal, invalid};
+use crate::DatasetFile;
 
 /// A partition, with the ID of its spec.
 pub(super) type Partition<'a> = (i32, &'a [Option<Literal>]);
@@ -124,7 +124,7 @@ fn find_deleted_positions(
     for (idx, rows) in
         opener.read_each(&vectors, state.files.is_remote, |(idx, delete, range)| {
             if let Some(feature) = &delete.unsupported {
-                return Err(crate::storage::iceberg::unsupported(&state.name, feature));
+                return Err(swath_storage::iceberg::unsupported(&state.name, feature));
             }
             Ok((*idx, state.read_deletion_vector(delete, (*range).clone())?))
         })?

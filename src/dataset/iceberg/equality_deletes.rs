@@ -13,14 +13,14 @@ use datafusion::arrow::row::{RowConverter, Rows, SortField};
 use datafusion::error::DataFusionError;
 use parking_lot::Mutex;
 use roaring::RoaringTreemap;
+use swath_common::comparison_key::equality_key;
+use swath_common::error::Result;
+use swath_common::time_zone::UTC;
+use swath_storage::iceberg::{Content, ContentFile, Field, Transform, Type, invalid};
 
 use super::deletes::{DeleteBudget, Partition, partition_of};
 use super::{IcebergTable, Mappings, footer_of};
-use crate::common::comparison_key::equality_key;
-use crate::common::error::Result;
-use crate::common::time_zone::UTC;
-use crate::dataset::DatasetFile;
-use crate::storage::iceberg::{Content, ContentFile, Field, Transform, Type, invalid};
+use crate::DatasetFile;
 
 /// The memory of a hash table entry besides its key, with the slack of the table.
 const ENTRY_LEN_BYTES: usize = 64;

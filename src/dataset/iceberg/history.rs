@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch, TimestampMillisecondArray};
+use swath_common::error::{Error, Result};
+use swath_storage::iceberg::{Snapshot, TableState};
 
-use crate::common::error::{Error, Result};
-use crate::dataset::table_functions::files::{numbers, strings};
-use crate::storage::iceberg::{Snapshot, TableState};
+use crate::table_functions::files::{numbers, strings};
 
 /// The columns of a Delta Lake table, and then those that place a snapshot on its branch.
-pub(in crate::dataset) fn history_table(table: &TableState, zone: &str) -> Result<RecordBatch> {
+pub(crate) fn history_table(table: &TableState, zone: &str) -> Result<RecordBatch> {
     let mut all = Vec::from_iter(&table.metadata.snapshots);
     all.sort_by_key(|snapshot| (snapshot.sequence_number, snapshot.timestamp_ms));
     all.reverse();

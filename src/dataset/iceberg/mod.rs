@@ -23,6 +23,17 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{DataType, Field as ArrowField};
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
+use swath_common::error::{Error, Result};
+use swath_common::logical_type::{LogicalType, LogicalTypes};
+use swath_common::notes::{Counts, FileNote, NoteKind};
+use swath_common::units::unique_names;
+use swath_formats::parquet::{ParquetLayout, TableView, variant};
+use swath_storage::column_mapping::ColumnMapping;
+use swath_storage::iceberg::{
+    ContentFile, Field, Manifest, NameMapping, Snapshot, SnapshotChoice, TableFiles, TableSource,
+    TableState, Transform, invalid, map_columns, unsupported,
+};
+use swath_storage::table_format::TableFormat;
 
 use self::deletes::DeleteBudget;
 pub(super) use self::history::history_table;
@@ -31,17 +42,6 @@ use super::layout_cache::Layouts;
 use super::options::AsOf;
 use super::table_log::{VersionedTable, parse_timestamp_ms};
 use super::{Dataset, DatasetFile, OpenRequest};
-use crate::common::error::{Error, Result};
-use crate::common::logical_type::{LogicalType, LogicalTypes};
-use crate::common::notes::{Counts, FileNote, NoteKind};
-use crate::common::units::unique_names;
-use crate::formats::parquet::{ParquetLayout, TableView, variant};
-use crate::storage::column_mapping::ColumnMapping;
-use crate::storage::iceberg::{
-    ContentFile, Field, Manifest, NameMapping, Snapshot, SnapshotChoice, TableFiles, TableSource,
-    TableState, Transform, invalid, map_columns, unsupported,
-};
-use crate::storage::table_format::TableFormat;
 
 /// The estimated size of a value, for a snapshot that does not have the size of its files.
 const VALUE_LEN_BYTES: u64 = 4;

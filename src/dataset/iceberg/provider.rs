@@ -14,15 +14,15 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
+use swath_common::forward_scan;
+use swath_common::notes::Notes;
 
 use super::deletes::DeleteBudget;
 use super::pruning::{Leaf, Pruner};
 use super::{Files, IcebergTable};
-use crate::common::forward_scan::forward_scan;
-use crate::common::notes::Notes;
-use crate::dataset::data_files::open_for_limit;
-use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
-use crate::dataset::table_log::VersionedTable;
+use crate::data_files::open_for_limit;
+use crate::provider::{DatasetTable, depends_only_on, matching_partitions};
+use crate::table_log::VersionedTable;
 
 /// Bounds for choosing between plans are estimated from at most about this many manifests, and of
 /// their files.
@@ -66,7 +66,7 @@ impl IcebergTable {
             }
             let of_spec = files.iter().filter(|file| file.spec_id == spec_id);
             let values = of_spec.map(|file| self.find_constants(file, &columns));
-            let values = values.collect::<crate::Result<Vec<_>>>()?;
+            let values = values.collect::<swath_common::error::Result<Vec<_>>>()?;
             let fields = columns.iter().map(|idx| self.0.opener.schema.field(*idx).clone());
             // Its notes suggest partitions, of which it sees only some.
             let notes = Notes::default();

@@ -16,14 +16,14 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use datafusion::scalar::ScalarValue;
-
-use super::IcebergTable;
-use crate::common::traverse::Traverse;
-use crate::common::units::STRUCT_FIELD;
-use crate::dataset::pruning::FilePruner;
-use crate::storage::iceberg::{
+use swath_common::traverse::Traverse;
+use swath_common::units::STRUCT_FIELD;
+use swath_storage::iceberg::{
     ContentFile, Field, Literal, Manifest, PartitionField, Primitive, Transform, Type, find_bucket,
 };
+
+use super::IcebergTable;
+use crate::pruning::FilePruner;
 
 /// A primitive column or struct field.
 pub(super) struct Leaf {

@@ -7,15 +7,16 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorKind, Place, Result};
+use swath_common::notes::NoteKind;
+use swath_common::units::{format_bytes, format_count};
+use swath_formats::archive::{Directory, is_archive};
+use swath_formats::source_file::SourceFile;
+
 use super::pattern::{Step, match_path};
 use super::skip::SkipReason;
 use super::{Listing, Skipped};
-use crate::common::error::{Error, ErrorKind, Place, Result};
-use crate::common::notes::NoteKind;
-use crate::common::units::{format_bytes, format_count};
-use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::formats::archive::{Directory, is_archive};
-use crate::formats::source_file::SourceFile;
+use crate::{REQUESTS_MAX, in_parallel};
 
 const MEMBERS_MAX: usize = 200_000;
 /// How many levels of archives there may be, including the outermost.

@@ -3,8 +3,8 @@
 //! The number and total length of the expanded paths are limited, because they grow exponentially
 //! with the number of braces.
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::storage::object_store;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_storage::object_store;
 
 const BRACES_MAX: usize = 100_000;
 const WALKS_MAX: usize = 5000;

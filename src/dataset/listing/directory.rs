@@ -4,8 +4,8 @@ use std::fs::{self, DirEntry, FileType, Metadata};
 use std::io;
 use std::path::Path;
 
-use crate::common::platform::paths::is_trimmed;
-use crate::output::commit::{DirectoryChanges, STAGED_SUFFIX};
+use swath_common::platform::paths::is_trimmed;
+use swath_output::commit::{DirectoryChanges, STAGED_SUFFIX};
 
 /// An entry of a directory. It keeps the directory open.
 pub(super) struct Entry {

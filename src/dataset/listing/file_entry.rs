@@ -5,12 +5,12 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::formats::InputFormat;
-use crate::formats::compression::Compression;
-use crate::formats::excel::{ExcelOptions, SheetChoice};
-use crate::formats::source_file::SourceFile;
-use crate::output::commit::origin_key;
-use crate::storage::load_record::{FileEntry, hash, hash_stamp};
+use swath_formats::InputFormat;
+use swath_formats::compression::Compression;
+use swath_formats::excel::{ExcelOptions, SheetChoice};
+use swath_formats::source_file::SourceFile;
+use swath_output::commit::origin_key;
+use swath_storage::load_record::{FileEntry, hash, hash_stamp};
 
 /// Builds the entries of the files of one location.
 pub(super) struct EntryBuilder<'a> {

@@ -6,28 +6,29 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{NoteKind, NoteTag, Notes};
+use swath_common::platform::paths::{FOLDS_NAMES, canonicalize};
+use swath_formats::source_file::SourceFile;
+use swath_storage::load_record::FileEntry;
+use swath_storage::object_store::is_url;
+use swath_storage::sandbox::resolve_links;
+use swath_storage::table_format::TableFormat;
+
 use super::file_entry::EntryBuilder;
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, NoteTag, Notes};
-use crate::common::platform::paths::{FOLDS_NAMES, canonicalize};
-use crate::dataset::options::ReadOptions;
-use crate::dataset::snapshot::Snapshot;
-use crate::formats::source_file::SourceFile;
-use crate::storage::load_record::FileEntry;
-use crate::storage::object_store::is_url;
-use crate::storage::sandbox::resolve_links;
-use crate::storage::table_format::TableFormat;
+use crate::options::ReadOptions;
+use crate::snapshot::Snapshot;
 
 const LOGGED_TABLE: &str = "a table with a log, such as Delta Lake";
 
-pub(crate) struct LoadableFile {
-    pub(crate) file: Arc<SourceFile>,
+pub struct LoadableFile {
+    pub file: Arc<SourceFile>,
     /// Its canonical path or URL.
-    pub(crate) address: PathBuf,
+    pub address: PathBuf,
     /// It has no fingerprint until the file is read.
-    pub(crate) entry: FileEntry,
+    pub entry: FileEntry,
 }
 
 /// Lists the files in path order. There may be none. The load writes to the directories `target`
@@ -35,7 +36,7 @@ pub(crate) struct LoadableFile {
 ///
 /// # Errors
 /// When a location does not exist, is a stream or a table with a log, or includes an output.
-pub(crate) fn list_loadable(
+pub fn list_loadable(
     locations: &[String],
     options: &ReadOptions,
     (target, rejects): (Option<&Path>, &Path),
@@ -148,7 +149,7 @@ fn not_loadable(what: &str) -> Error {
 }
 
 /// The canonical form of a path or URL. `None` for a path that does not exist.
-pub(crate) fn canonical_address(path: &Path) -> Option<PathBuf> {
+pub fn canonical_address(path: &Path) -> Option<PathBuf> {
     let Some((scheme, rest)) = path.to_str().and_then(|url| url.split_once("://")) else {
         return canonicalize(path).ok();
     };

@@ -15,7 +15,7 @@ mod directory;
 mod file_entry;
 mod loadable;
 mod pattern;
-pub(crate) mod places;
+pub mod places;
 mod remote;
 mod remote_cache;
 mod remote_walk;
@@ -33,37 +33,38 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use globset::{GlobBuilder, GlobMatcher};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::NoteKind;
+use swath_common::parallel::{core_count, in_parallel};
+use swath_common::platform::paths::{
+    canonicalize, from_file_url, is_share_or_device, path_text, strip_home, with_slashes,
+};
+use swath_common::units::format_count;
+use swath_formats::source_file::{Identity, SourceFile, StreamSource};
+use swath_output::commit::{DirectoryChanges, JournalState, check_partition_spelling};
+use swath_storage::object_store::{self, Objects};
+use swath_storage::sandbox::Sandbox;
+use swath_storage::table_format::TableFormat;
 
 use self::archive::PendingArchive;
 use self::braces::expand_braces;
-pub(crate) use self::loadable::{LoadableFile, canonical_address, list_loadable};
+pub use self::loadable::{LoadableFile, canonical_address, list_loadable};
 use self::pattern::Named;
 pub(super) use self::remote::{Deferral, RemoteAccess};
 pub(super) use self::repeatable::FirstListings;
 use self::repeatable::Patterns;
-pub(crate) use self::skip::{SkipReason, is_hidden};
+pub(crate) use self::skip::SkipReason;
+pub use self::skip::is_hidden;
 use self::suggest::no_match_error;
-pub(crate) use self::suggest::with_nearest;
+pub use self::suggest::with_nearest;
 use self::walk::walk_pattern;
 use super::transaction::FileTransaction;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::NoteKind;
-use crate::common::parallel::{core_count, in_parallel};
-use crate::common::platform::paths::{
-    canonicalize, from_file_url, is_share_or_device, path_text, strip_home, with_slashes,
-};
-use crate::common::units::format_count;
-use crate::formats::source_file::{Identity, SourceFile, StreamSource};
-use crate::output::commit::{DirectoryChanges, JournalState, check_partition_spelling};
-use crate::storage::object_store::{self, Objects};
-use crate::storage::sandbox::Sandbox;
-use crate::storage::table_format::TableFormat;
 
 /// More files than this in one location are most likely a mistake.
 pub(crate) const FILES_MAX: usize = 2_000_000;
 
 /// The name of standard input as a table and as a file.
-pub(crate) const STDIN: &str = "stdin";
+pub const STDIN: &str = "stdin";
 
 /// The maximum number of attempts at a listing whose directories keep changing.
 const LISTINGS_MAX: usize = 100;
@@ -76,7 +77,7 @@ const DIRECTORIES_PER_PART: usize = 256;
 
 /// An entry that is not read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Skipped {
+pub struct Skipped {
     pub reason: SkipReason,
     /// The path, as the user would write it.
     pub name: String,
@@ -176,7 +177,7 @@ impl Listing {
     fn add(&mut self, file: Arc<SourceFile>) -> Result<()> {
         if self.file_count.fetch_add(1, Ordering::Relaxed) >= FILES_MAX {
             return Err(Error::new(
-                crate::common::error::ErrorKind::Limit,
+                swath_common::error::ErrorKind::Limit,
                 format!("the location contains more than {FILES_MAX} files"),
             ));
         }
@@ -268,7 +269,7 @@ impl DirectoryStates {
 
 /// Where locations are looked up.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct StorageContext {
+pub struct StorageContext {
     /// The directory that `~` expands to.
     pub home: Option<PathBuf>,
     /// The stream that `stdin` reads.
@@ -281,19 +282,19 @@ pub(crate) struct StorageContext {
     pub transaction: Option<Arc<FileTransaction>>,
     /// The Iceberg catalogs of the session.
     #[cfg(feature = "iceberg")]
-    pub attachments: crate::storage::iceberg::Attachments,
+    pub attachments: swath_storage::iceberg::Attachments,
 }
 
 impl StorageContext {
     /// The same context, with object stores that enforce the sandbox.
     #[must_use]
-    pub(crate) fn confined(self) -> Self {
+    pub fn confined(self) -> Self {
         StorageContext { objects: self.objects.within(&self.sandbox), ..self }
     }
 }
 
 /// Whether a location is one of the names of standard input.
-pub(crate) fn is_stdin(location: &str) -> bool {
+pub fn is_stdin(location: &str) -> bool {
     matches!(location, STDIN | "-" | "/dev/stdin")
 }
 
@@ -301,7 +302,7 @@ pub(crate) fn is_stdin(location: &str) -> bool {
 ///
 /// # Errors
 /// When a location matches nothing or cannot be read.
-pub(crate) fn list(locations: &[String], storage: &StorageContext) -> Result<Listing> {
+pub fn list(locations: &[String], storage: &StorageContext) -> Result<Listing> {
     list_with(locations, storage, &RemoteAccess::default())
 }
 
@@ -405,7 +406,7 @@ fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listi
 ///
 /// # Errors
 /// When it is a URL, or a path that the sandbox does not allow.
-pub(crate) fn resolve(text: &str, storage: &StorageContext) -> Result<String> {
+pub fn resolve(text: &str, storage: &StorageContext) -> Result<String> {
     if object_store::is_url(text) {
         return Err(Error::sql("a local path is required here")
             .with_code(ErrorCode::FeatureNotSupported)

@@ -4,10 +4,10 @@
 //! path gives the same result as walking directories would.
 
 use globset::GlobMatcher;
+use swath_common::error::{Error, Result};
 
 use super::Listing;
 use super::skip::{SkipReason, is_hidden, is_skipped_directory};
-use crate::common::error::{Error, Result};
 
 /// One component of a pattern.
 #[derive(Debug, Clone)]

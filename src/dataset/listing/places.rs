@@ -4,11 +4,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_formats::source_file::StreamSource;
+use swath_storage::object_store::Objects;
+use swath_storage::sandbox::Sandbox;
+
 use super::{Listing, StorageContext};
-use crate::common::error::Result;
-use crate::formats::source_file::StreamSource;
-use crate::storage::object_store::Objects;
-use crate::storage::sandbox::Sandbox;
 
 /// Where locations are looked up.
 #[derive(Debug, Clone, Default)]
@@ -30,7 +31,7 @@ impl Places {
         Places { objects: self.objects.within(&self.roots), ..self }
     }
 
-    pub(crate) fn into_context(self) -> StorageContext {
+    pub fn into_context(self) -> StorageContext {
         let Places { home, stdin, roots, objects } = self;
         StorageContext { home, stdin, sandbox: roots, objects, ..StorageContext::default() }
     }

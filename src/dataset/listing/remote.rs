@@ -6,6 +6,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_formats::source_file::SourceFile;
+use swath_storage::archive::archive_prefixes;
+use swath_storage::object_store::{bucket_and_key, is_web, shown};
 
 use super::archive::PendingArchive;
 use super::pattern::{Named, compile, has_glob};
@@ -13,14 +17,10 @@ use super::remote_cache::{RemoteCache, url_of};
 use super::remote_walk::list_tree;
 use super::suggest::suggest_entry;
 use super::{Listing, StorageContext};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::formats::source_file::SourceFile;
-use crate::storage::archive::archive_prefixes;
-use crate::storage::object_store::{bucket_and_key, is_web, shown};
 
 /// How a statement lists object stores.
 #[derive(Debug, Clone, Default)]
-pub(in crate::dataset) struct RemoteAccess {
+pub(crate) struct RemoteAccess {
     /// Shared by all locations and attempts of the statement.
     pub cache: Arc<Mutex<RemoteCache>>,
     /// Set if directories may stay unlisted until a scan asks for them.
@@ -29,7 +29,7 @@ pub(in crate::dataset) struct RemoteAccess {
 
 /// Why a statement may need only some directories of a location.
 #[derive(Debug, Clone)]
-pub(in crate::dataset) enum Deferral {
+pub(crate) enum Deferral {
     /// It has a filter, and mentions these lower-case names, which may be partition keys.
     Filter(HashSet<String>),
     /// It reads only the first rows.
@@ -162,9 +162,10 @@ pub(super) fn with_nearest(error: Error, location: &str, storage: &StorageContex
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::in_memory;
+
     use super::*;
-    use crate::dataset::listing::list;
-    use crate::storage::object_store::in_memory;
+    use crate::listing::list;
 
     fn names(pattern: &str) -> Vec<String> {
         let store = in_memory(&[

@@ -6,15 +6,16 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::{Entries, Objects, Scope};
+use swath_storage::table_format::Table;
+
 use super::FILES_MAX;
-use crate::common::error::Result;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::{Entries, Objects, Scope};
-use crate::storage::table_format::Table;
 
 /// The listings and lookups of a statement.
 #[derive(Debug, Default)]
-pub(in crate::dataset) struct RemoteCache {
+pub(crate) struct RemoteCache {
     levels: HashMap<String, Level>,
     /// Recursive listings, each in the order of its URLs.
     subtrees: HashMap<String, Vec<Arc<SourceFile>>>,
@@ -60,7 +61,7 @@ impl RemoteCache {
     }
 
     /// Makes the next walk list the directory of a placeholder.
-    pub(in crate::dataset) fn request(&mut self, placeholder: &SourceFile, scope: Scope) {
+    pub(crate) fn request(&mut self, placeholder: &SourceFile, scope: Scope) {
         self.requested.insert(url_of(placeholder).trim_end_matches('/').to_string(), scope);
     }
 

@@ -11,18 +11,19 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_formats::source_file::SourceFile;
+use swath_storage::archive::is_archive_name;
+use swath_storage::object_store::{Objects, Scope, bucket_and_key};
+use swath_storage::table_format::TableFormat;
+
 use super::pattern::{Step, match_directory, match_path};
 use super::remote::{Deferral, RemoteAccess};
 use super::remote_cache::{Level, RemoteCache, url_of};
 use super::skip::{Verdict, classify, file_name, is_skipped_directory};
-use crate::common::error::Result;
-use crate::dataset::REQUESTS_MAX;
-use crate::dataset::file_selection::INSPECTED_FILES_MAX;
-use crate::dataset::hive_partitions::keys_in;
-use crate::formats::source_file::SourceFile;
-use crate::storage::archive::is_archive_name;
-use crate::storage::object_store::{Objects, Scope, bucket_and_key};
-use crate::storage::table_format::TableFormat;
+use crate::REQUESTS_MAX;
+use crate::file_selection::INSPECTED_FILES_MAX;
+use crate::hive_partitions::keys_in;
 
 /// With more directories on one level, recursive listings are likely to be faster.
 const LEVEL_LISTINGS_MAX: usize = 256;

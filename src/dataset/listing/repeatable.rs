@@ -11,20 +11,20 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::identity::DirectoryId;
+use swath_common::platform::paths::canonicalize;
+use swath_formats::source_file::{Identity, SourceFile};
+use swath_output::commit::{JournalState, JournalStep};
 
 use super::Listing;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::identity::DirectoryId;
-use crate::common::platform::paths::canonicalize;
-use crate::formats::source_file::{Identity, SourceFile};
-use crate::output::commit::{JournalState, JournalStep};
 
 /// The canonical directory at which a walk starts, and the pattern below it.
 pub(super) type Patterns = BTreeMap<(PathBuf, String), Option<DirectoryId>>;
 
 /// The first listing of each location that a transaction has read.
 #[derive(Debug, Default)]
-pub(crate) struct FirstListings(Mutex<Vec<FirstListing>>);
+pub struct FirstListings(Mutex<Vec<FirstListing>>);
 
 #[derive(Debug)]
 struct FirstListing {
@@ -145,7 +145,7 @@ impl FirstListings {
     }
 
     /// Accepts the commit of the transaction's own OPTIMIZE, unless another one came before it.
-    pub(crate) fn follow_commit(&self, steps: &[JournalStep]) {
+    pub fn follow_commit(&self, steps: &[JournalStep]) {
         for first in self.0.lock().iter_mut() {
             for JournalStep { directory, before, after } in steps {
                 if let Some(state) = first.journals.get_mut(directory)
@@ -158,7 +158,7 @@ impl FirstListings {
     }
 
     /// Lets a file that this commit has added take the place of its origins, if all were read.
-    pub(crate) fn follow_merge(&self, name: &str, identity: Identity, origins: &[&SourceFile]) {
+    pub fn follow_merge(&self, name: &str, identity: Identity, origins: &[&SourceFile]) {
         let origins: HashSet<u64> =
             origins.iter().map(|file| file_id(&file.name, file.identity)).collect();
         for first in self.0.lock().iter_mut().filter(|first| origins.is_subset(&first.files)) {

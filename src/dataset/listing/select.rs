@@ -6,6 +6,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_formats::source_file::SourceFile;
+use swath_formats::{InputFormat, read_content_head};
+use swath_storage::archive::is_archive_name;
+
 use super::archive::PendingArchive;
 use super::pattern::{Named, Step, match_path};
 use super::skip::{
@@ -13,11 +18,7 @@ use super::skip::{
     why_hidden,
 };
 use super::{Listing, Skipped, tables};
-use crate::common::error::Result;
-use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{InputFormat, read_content_head};
-use crate::storage::archive::is_archive_name;
+use crate::{REQUESTS_MAX, in_parallel};
 
 impl Listing {
     /// Applies the skip rules to a file whose path is not hidden.
@@ -137,11 +138,7 @@ impl Listing {
 
     /// Skips what a function such as `read_csv` cannot read, where a mix of formats is usual:
     /// workbooks beside other files, and the members of archives. Other mixes are errors.
-    pub(in crate::dataset) fn skip_other_formats(
-        &mut self,
-        wanted: InputFormat,
-        locations: &[String],
-    ) {
+    pub(crate) fn skip_other_formats(&mut self, wanted: InputFormat, locations: &[String]) {
         let is_other = |file: &Arc<SourceFile>| {
             let extension = extension(&file.name);
             let has_extension =

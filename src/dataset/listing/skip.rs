@@ -5,13 +5,13 @@
 //!
 //! Invariant: a skipped file that may hold data has a reason that is reported.
 
-use crate::formats::InputFormat;
-use crate::formats::compression::Compression;
-use crate::storage::archive::is_archive_name;
+use swath_formats::InputFormat;
+use swath_formats::compression::Compression;
+use swath_storage::archive::is_archive_name;
 
 /// Why an entry was skipped. Notes appear in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SkipReason {
+pub enum SkipReason {
     /// A symbolic link that leads out of the sandbox.
     OutsideSandbox,
     /// A symbolic link to one of its own ancestors.
@@ -150,7 +150,7 @@ pub(super) fn has_data_extension(path: &str) -> bool {
 }
 
 /// `.git`, `_SUCCESS` and the like; `_year=2024` is a partition.
-pub(crate) fn is_hidden(name: &str) -> bool {
+pub fn is_hidden(name: &str) -> bool {
     name.starts_with('.') || (name.starts_with('_') && !name.contains('='))
 }
 

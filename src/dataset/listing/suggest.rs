@@ -4,15 +4,16 @@
 
 use std::path::{Path, PathBuf};
 
+use swath_common::error::{Error, ErrorCode, Place, nearest};
+use swath_common::platform::paths::{path_text, split_root, with_slashes};
+use swath_common::units::quote_literal;
+use swath_storage::archive::archive_prefixes;
+use swath_storage::object_store;
+
 use super::pattern::has_glob;
 use super::skip::{SkipReason, is_hidden};
 use super::walk::entry_names;
 use super::{Listing, Skipped, StorageContext, remote, resolve};
-use crate::common::error::{Error, ErrorCode, Place, nearest};
-use crate::common::platform::paths::{path_text, split_root, with_slashes};
-use crate::common::units::quote_literal;
-use crate::storage::archive::archive_prefixes;
-use crate::storage::object_store;
 
 /// The error for a location without files, with the nearest thing that exists.
 pub(super) fn no_match_error(
@@ -70,7 +71,7 @@ pub(super) fn no_match_error(
 }
 
 /// The error for a path that does not exist, with a suggestion for its first missing component.
-pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
+pub fn with_nearest(error: Error, path: &str) -> Error {
     let path = with_slashes(path);
     let (root, below) = split_root(&path);
     let mut reached = PathBuf::from(if root.is_empty() { "." } else { root });

@@ -9,16 +9,17 @@ use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_common::notes::NoteKind;
+use swath_common::platform::paths::path_text;
+use swath_formats::InputFormat;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store;
+use swath_storage::table_format::{LocalSearch, Table, TableFormat};
+
 use super::directory::Entry;
 use super::skip::extension;
 use super::{Listing, StorageContext};
-use crate::common::error::Result;
-use crate::common::notes::NoteKind;
-use crate::common::platform::paths::path_text;
-use crate::formats::InputFormat;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store;
-use crate::storage::table_format::{LocalSearch, Table, TableFormat};
 
 /// The log of a Spark streaming job. Only a failed batch leaves files that it does not list.
 pub(super) const STREAMING_LOG: &str = "_spark_metadata";
@@ -58,7 +59,7 @@ impl Listing {
     ///
     /// # Errors
     /// When an object store fails. A request that it refuses is not an error.
-    pub(in crate::dataset) fn find_table(
+    pub(crate) fn find_table(
         &self,
         locations: &[String],
         storage: &StorageContext,
@@ -107,7 +108,7 @@ impl Listing {
     }
 
     /// Removes the log files of the tables. The log of Iceberg is not in a hidden directory.
-    pub(in crate::dataset) fn remove_table_logs(&mut self) {
+    pub(crate) fn remove_table_logs(&mut self) {
         for (root, format) in &self.tables {
             let log = format!("{root}{}/", format.log_directory());
             if self.files.iter().any(|file| !file.name.starts_with(&log)) {

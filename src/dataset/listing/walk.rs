@@ -7,6 +7,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::platform::identity::DirectoryId;
+use swath_common::platform::paths::{path_text, split_root};
+use swath_formats::source_file::{Identity, SourceFile, StreamSource};
+use swath_output::commit::{JOURNAL, check_partition_spelling};
+use swath_storage::archive::{archive_prefixes, is_archive_name};
+use swath_storage::object_store;
+use swath_storage::sandbox::resolve_links;
+
 use super::archive::PendingArchive;
 use super::directory::{Entry, read_entries, read_staged_entries};
 use super::pattern::{Named, Step, compile, has_glob, match_path};
@@ -14,15 +23,7 @@ use super::skip::{
     SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
 };
 use super::{Listing, StorageContext, core_count, remote, resolve, tables};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::platform::identity::DirectoryId;
-use crate::common::platform::paths::{path_text, split_root};
-use crate::dataset::in_parallel;
-use crate::formats::source_file::{Identity, SourceFile, StreamSource};
-use crate::output::commit::{JOURNAL, check_partition_spelling};
-use crate::storage::archive::{archive_prefixes, is_archive_name};
-use crate::storage::object_store;
-use crate::storage::sandbox::resolve_links;
+use crate::in_parallel;
 
 /// The entries of a directory are walked in parallel if there are this many ...
 const PARALLEL_ENTRIES_MIN: usize = 512;

@@ -18,16 +18,15 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
 };
-
-use crate::common::nested_types::find_counterpart;
-use crate::common::traverse::Traverse;
-use crate::common::units::STRUCT_FIELD;
-use crate::formats::convert::{convert_column, is_plain_cast};
-use crate::formats::parquet::{raw_types, uuid};
+use swath_common::nested_types::find_counterpart;
+use swath_common::traverse::Traverse;
+use swath_common::units::STRUCT_FIELD;
+use swath_formats::convert::{convert_column, is_plain_cast};
+use swath_formats::parquet::{raw_types, uuid};
 
 /// Adapts expressions to a Parquet file whose columns differ from the table's by case or type.
 #[derive(Debug)]
-pub(crate) struct CaselessAdapterFactory;
+pub struct CaselessAdapterFactory;
 
 impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
     fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {

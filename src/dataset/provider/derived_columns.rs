@@ -18,12 +18,12 @@ use datafusion::physical_expr::projection::ProjectionExpr;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::scalar::ScalarValue;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::parquet::RangeIndex;
 
 use super::parquet_scan::{canonicalize_nan, row_number_field};
 use super::{DatasetTable, distribute_files, file_scan};
-use crate::dataset::DatasetFile;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::parquet::RangeIndex;
+use crate::DatasetFile;
 
 /// The name of the row number where the table has no such column.
 const HIDDEN_ROW_NUMBER: &str = "swath_row_number";
@@ -79,7 +79,7 @@ impl DatasetTable {
         if !indexes.is_empty() && !read.contains(&row_number) {
             read.push(row_number);
         }
-        let source = Arc::new(crate::formats::parquet::source(schema, self.parquet_readers(state)));
+        let source = Arc::new(swath_formats::parquet::source(schema, self.parquet_readers(state)));
         let scan = canonicalize_nan(file_scan(source, groups, &read, limit, None)?)?;
         let input = scan.schema();
         let derived = projection.iter().map(|idx| {

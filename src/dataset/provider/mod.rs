@@ -19,6 +19,7 @@ mod statistics;
 use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
+pub use adapter::CaselessAdapterFactory;
 use datafusion::arrow::array::{RecordBatch, StringViewArray};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
@@ -35,23 +36,22 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
+pub(super) use partition_filter::{depends_only_on, matching_partitions};
+use swath_common::forward_scan;
+use swath_common::notes::Counts;
+use swath_formats::Wanted;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::file_source::{FilePlan, RowSource};
 
 use super::hive_partitions::Partitions;
 use super::options::ReadOptions;
 use super::pruning::FilePruner;
 use super::{Dataset, DatasetFile};
-use crate::common::forward_scan::forward_scan;
-use crate::common::notes::Counts;
-use crate::formats::Wanted;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::file_source::{FilePlan, RowSource};
-pub(crate) use adapter::CaselessAdapterFactory;
-pub(super) use partition_filter::{depends_only_on, matching_partitions};
 
 /// The column that `filename => true` adds.
-pub(crate) const FILENAME: &str = "filename";
+pub const FILENAME: &str = "filename";
 /// The column that `file_row_number => true` adds.
-pub(crate) const FILE_ROW_NUMBER: &str = "file_row_number";
+pub const FILE_ROW_NUMBER: &str = "file_row_number";
 /// If objects are smaller than this on average, more tasks read them than there are cores.
 const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 8 * 1024 * 1024;
 /// The minimum number of tasks for such objects, unless the plan has a single partition.
@@ -89,7 +89,7 @@ fn partition_fields(partitions: &Partitions, options: &ReadOptions) -> Vec<Field
 
 /// A dataset as a DataFusion table.
 #[derive(Debug)]
-pub(crate) struct DatasetTable {
+pub struct DatasetTable {
     dataset: Arc<Dataset>,
     /// The statistics of all files together, computed on first use.
     known: OnceLock<Statistics>,
@@ -100,7 +100,7 @@ pub(crate) struct DatasetTable {
 
 impl DatasetTable {
     /// Creates a table of all files of a dataset.
-    pub(crate) fn new(dataset: Arc<Dataset>) -> Self {
+    pub fn new(dataset: Arc<Dataset>) -> Self {
         let known = dataset.files.iter().filter(|file| file.layout.is_ok());
         let parquet_count = known.clone().filter(|file| is_parquet(file)).count();
         let row_count = known.count() - parquet_count;
@@ -110,7 +110,7 @@ impl DatasetTable {
     }
 
     /// A table of only some files of a dataset, with the same columns.
-    pub(crate) fn with_files(dataset: &Dataset, names: &HashSet<String>) -> Self {
+    pub fn with_files(dataset: &Dataset, names: &HashSet<String>) -> Self {
         let mut dataset = dataset.clone();
         dataset.files.retain(|file| names.contains(&file.source.name));
         dataset.partitions.values =
@@ -119,7 +119,7 @@ impl DatasetTable {
     }
 
     /// A row for each file: the columns that follow from its path, and its name as `name_column`.
-    pub(crate) fn path_columns(&self, name_column: &str) -> Result<RecordBatch> {
+    pub fn path_columns(&self, name_column: &str) -> Result<RecordBatch> {
         let (files, mut fields) = (&self.dataset.files, self.file_constants());
         let rows: Vec<_> = files.iter().map(|file| self.constants_of(file)).collect();
         let column =
@@ -138,7 +138,7 @@ impl DatasetTable {
     }
 
     /// The dataset.
-    pub(crate) fn dataset(&self) -> &Arc<Dataset> {
+    pub fn dataset(&self) -> &Arc<Dataset> {
         &self.dataset
     }
 
@@ -234,7 +234,7 @@ impl DatasetTable {
 }
 
 /// The bytes of the files of a table; `None` if it is not stored in files.
-pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
+pub fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
     if let Some(with_ids) = table.downcast_ref::<super::row_ids::RowIdTable>() {
         return file_bytes(with_ids.table.as_ref());
     }
@@ -247,7 +247,7 @@ pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
 }
 
 /// The number of files of a table; `None` if it is not stored in files.
-pub(crate) fn file_count(table: &dyn TableProvider) -> Option<usize> {
+pub fn file_count(table: &dyn TableProvider) -> Option<usize> {
     #[cfg(any(feature = "delta", feature = "iceberg"))]
     if let Some(table) = super::table_log::as_versioned(table) {
         return Some(table.file_totals().0);

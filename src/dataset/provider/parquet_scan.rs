@@ -23,17 +23,17 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use parking_lot::Mutex;
 use parquet::arrow::RowNumber;
 use parquet::file::metadata::{ColumnChunkMetaData, RowGroupMetaData};
-
-use super::{DatasetTable, distribute_files, file_fields};
-use crate::dataset::DatasetFile;
-use crate::dataset::pruning::FilePruner;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::file_source::{FilePlan, SkippedRanges};
-use crate::formats::parquet::{
+use swath_common::values::canonical_nan;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::file_source::{FilePlan, SkippedRanges};
+use swath_formats::parquet::{
     ParquetReaderFactory, RowGroup, check_supported, source as parquet_source,
 };
-use crate::formats::{InputFormat, Wanted};
-use crate::values::canonical_nan;
+use swath_formats::{InputFormat, Wanted};
+
+use super::{DatasetTable, distribute_files, file_fields};
+use crate::DatasetFile;
+use crate::pruning::FilePruner;
 
 impl DatasetTable {
     /// A scan over Parquet files, or `None` if all of them are pruned.

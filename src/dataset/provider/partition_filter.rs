@@ -12,21 +12,20 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, Operator};
 use datafusion::scalar::ScalarValue;
-
-use crate::common::error::nearest;
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::traverse::contains_subquery;
+use swath_common::error::nearest;
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::traverse::contains_subquery;
 
 /// Whether the value of a filter follows from the columns that `is_known` accepts. That includes a
 /// filter without columns, such as the NULL that remains of `NOT IN (1, NULL)`.
-pub(in crate::dataset) fn depends_only_on(filter: &Expr, is_known: impl Fn(&str) -> bool) -> bool {
+pub(crate) fn depends_only_on(filter: &Expr, is_known: impl Fn(&str) -> bool) -> bool {
     !filter.is_volatile()
         && filter.column_refs().iter().all(|column| is_known(&column.name))
         && !contains_subquery(filter)
 }
 
 /// For each of `rows`, which has one value for each of `fields`, whether all filters hold.
-pub(in crate::dataset) fn matching_partitions<'a>(
+pub(crate) fn matching_partitions<'a>(
     state: &dyn Session,
     fields: Fields,
     rows: &[Vec<ScalarValue>],

@@ -14,12 +14,12 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, Operator};
 use datafusion::scalar::ScalarValue;
+use swath_storage::object_store::Scope;
 
 use super::DatasetTable;
-use crate::dataset::DatasetFile;
-use crate::dataset::hive_partitions::has_key;
-use crate::dataset::unlisted::is_placeholder;
-use crate::storage::object_store::Scope;
+use crate::DatasetFile;
+use crate::hive_partitions::has_key;
+use crate::unlisted::is_placeholder;
 
 /// What a filter says about the files below a directory. AND is the minimum and OR the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,17 +11,17 @@ use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
+use swath_formats::csv::Split;
+use swath_formats::csv::reject::OnError;
+use swath_formats::csv::split::Splits;
+use swath_formats::csv::zone_map::{RANGE_LEN_BYTES, ZoneMap, ZoneMapBuilder, range_count};
+use swath_formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
+use swath_formats::{FileLayout, Wanted};
 
 use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
-use crate::dataset::options::ReadOptions;
-use crate::dataset::pruning::FilePruner;
-use crate::dataset::{DatasetFile, is_worth_caching, options_key};
-use crate::formats::csv::Split;
-use crate::formats::csv::reject::OnError;
-use crate::formats::csv::split::Splits;
-use crate::formats::csv::zone_map::{RANGE_LEN_BYTES, ZoneMap, ZoneMapBuilder, range_count};
-use crate::formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
-use crate::formats::{FileLayout, Wanted};
+use crate::options::ReadOptions;
+use crate::pruning::FilePruner;
+use crate::{DatasetFile, is_worth_caching, options_key};
 
 /// The approximate number of splits for each task, enough to balance the load.
 const SPLITS_PER_TASK: u64 = 4;

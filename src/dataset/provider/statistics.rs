@@ -9,11 +9,11 @@ use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::scalar::ScalarValue;
+use swath_formats::csv::zone_map::ZoneMap;
 
 use super::DatasetTable;
-use crate::dataset::DatasetFile;
-use crate::dataset::pruning;
-use crate::formats::csv::zone_map::ZoneMap;
+use crate::DatasetFile;
+use crate::pruning;
 
 /// The assumed length of a value in a text file, with its delimiter, if there is no row count.
 const VALUE_LEN_BYTES: usize = 8;

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use swath_common::sql_type::sql_type_name;
+use swath_common::values::parse::{DateOrder, SpellingRule};
+use swath_common::values::rounding::{exceeds_double, may_round};
+use swath_formats::Found;
+use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use swath_formats::csv::dialect::CsvOptions;
+use swath_formats::csv::reject::OnError;
+use swath_formats::text::type_inference::{Decision, Evidence};
 
 use super::column_notes::ColumnNotes;
 use super::{TypeMismatches, format_widening_note, widen};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
-use crate::common::sql_type::sql_type_name;
-use crate::dataset::options::{Counterpart, ReadOptions};
-use crate::formats::Found;
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::reject::OnError;
-use crate::formats::text::type_inference::{Decision, Evidence};
-use crate::values::parse::{DateOrder, SpellingRule};
-use crate::values::rounding::{exceeds_double, may_round};
+use crate::options::{Counterpart, ReadOptions};
 
 /// The type information about one column, collected from all files.
 pub(super) struct Column {

@@ -2,13 +2,12 @@
 //! because it has two readings. Each note is shown only to statements that use its column.
 
 use datafusion::arrow::datatypes::DataType;
-
-use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::text::type_inference::{Ambiguity, Decision, Evidence, SpellingRisk};
-use crate::values::parse::Notation;
+use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_common::values::parse::Notation;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::text::type_inference::{Ambiguity, Decision, Evidence, SpellingRisk};
 
 /// Adds notes about one column.
 pub(super) struct ColumnNotes<'a> {

@@ -18,23 +18,23 @@ mod widen;
 use std::collections::{BTreeMap, HashMap};
 
 use datafusion::arrow::datatypes::{DataType, Field};
+use swath_common::error::{Error, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, Notes};
+use swath_common::values::parse::DateOrder;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::{FileLayout, Found};
 
 use self::column::Column;
 use self::names::{MatchedColumn, match_columns};
 use self::null_words::NullWordNotes;
-pub(crate) use self::widen::widen;
+pub use self::widen::widen;
 use super::options::ReadOptions;
-use crate::common::error::{Error, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, Notes};
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::{FileLayout, Found};
-use crate::values::parse::DateOrder;
 
 /// Values that did not fit an inferred type, by lower-case column name.
-pub(crate) type TypeMismatches = BTreeMap<String, Vec<String>>;
+pub type TypeMismatches = BTreeMap<String, Vec<String>>;
 
 /// The note for a column whose type was widened because of one value.
-pub(crate) fn format_widening_note(column: &str, text: &str) -> String {
+pub fn format_widening_note(column: &str, text: &str) -> String {
     format!("widened the type of `{column}`: found {text:?}")
 }
 

@@ -5,12 +5,13 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, Notes};
+use swath_formats::json::Member;
+use swath_formats::text::type_inference::Evidence;
+use swath_formats::{FileColumn, FileLayout, Found};
+
 use super::shown_names;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, Notes};
-use crate::formats::json::Member;
-use crate::formats::text::type_inference::Evidence;
-use crate::formats::{FileColumn, FileLayout, Found};
 
 /// The name and layout of each file of a dataset.
 pub(super) type Files<'a> = [(&'a str, &'a FileLayout)];

@@ -4,11 +4,11 @@
 //! of different shapes become JSON strings, exactly as they do within one file.
 
 use datafusion::arrow::datatypes::DataType;
+use swath_formats::json::{Shape, shape_of};
 
 use super::TypeMismatches;
 use super::names::{Files, MatchedColumn, Source};
-use crate::dataset::options::ReadOptions;
-use crate::formats::json::{Shape, shape_of};
+use crate::options::ReadOptions;
 
 /// The type that fits the column in all files whose types are inferred, if some JSON file has
 /// objects or arrays in it. It also fits the values in `type_mismatches`, and removes them.

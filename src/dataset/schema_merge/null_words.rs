@@ -5,15 +5,16 @@
 
 use std::collections::BTreeSet;
 
+use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use swath_common::sql_type::sql_type_name;
+use swath_common::table_words::is_missing;
+use swath_common::units::quote_literal;
+use swath_common::values::parse::DUMP_NULL;
+use swath_formats::csv::decode::ColumnSpec;
+
 use super::column::Column;
 use super::shown_names;
-use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
-use crate::common::sql_type::sql_type_name;
-use crate::common::table_words::is_missing;
-use crate::common::units::quote_literal;
-use crate::dataset::options::ReadOptions;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::values::parse::DUMP_NULL;
+use crate::options::ReadOptions;
 
 /// The merged columns of a dataset, each with the way in which it is read.
 pub(super) struct NullWordNotes<'a> {

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::units::quote_literal;
+use swath_formats::{FileColumn, FileLayout, Found};
 
 use super::names::{Files, have_same_names};
-use crate::common::units::quote_literal;
-use crate::formats::{FileColumn, FileLayout, Found};
 
 /// The comparison is quadratic. So many schemas come from sparse records, not from tables.
 const SCHEMAS_MAX: usize = 256;

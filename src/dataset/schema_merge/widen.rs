@@ -8,13 +8,12 @@ use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef, Fields, IntervalUnit,
     TimeUnit,
 };
-
-use crate::common::nested_types::find_counterpart;
-use crate::common::nested_types::list_item;
-use crate::formats::parquet::viewed;
+use swath_common::nested_types::find_counterpart;
+use swath_common::nested_types::list_item;
+use swath_formats::parquet::viewed;
 
 /// The narrowest type that holds all values of two types unchanged, if there is one.
-pub(crate) fn widen(a: &DataType, b: &DataType) -> Option<DataType> {
+pub fn widen(a: &DataType, b: &DataType) -> Option<DataType> {
     match (a, b) {
         _ if a == b => Some(a.clone()),
         (DataType::Null, other) | (other, DataType::Null) => Some(other.clone()),

@@ -10,24 +10,24 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::notes::{NoteKind, NoteTag, ScopedNote};
+use swath_common::sql_type::sql_type_name;
+use swath_formats::compression::Compression;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::reject::{Reject, Rejects};
+use swath_formats::{ReadRequest, Wanted};
 
 use super::files::{numbers, strings};
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::common::notes::{NoteKind, NoteTag, ScopedNote};
-use crate::common::sql_type::sql_type_name;
-use crate::dataset::duplicates::{fingerprint, same_content};
-use crate::dataset::{Dataset, DatasetFile, provider};
-use crate::formats::compression::Compression;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::{Reject, Rejects};
-use crate::formats::{ReadRequest, Wanted};
+use crate::duplicates::{fingerprint, same_content};
+use crate::{Dataset, DatasetFile, provider};
 
 const BATCH_ROWS: usize = 8192;
 
 /// Reads all files and returns the errors, in the order of files and lines.
 ///
 /// The dataset must have been opened with `on_error => 'reject'`.
-pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
+pub fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
     let rejects = Arc::new(Rejects::listed());
     let request = ReadRequest {
         dataset: dataset.id,
@@ -39,7 +39,7 @@ pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
         rejects: Arc::clone(&rejects),
         notes: dataset.notes.clone(),
     };
-    crate::dataset::in_parallel(dataset.files.len(), thread_count, |idx| {
+    crate::in_parallel(dataset.files.len(), thread_count, |idx| {
         let file = &dataset.files[idx];
         let notes = dataset.notes.for_file(&file.source.name);
         let request = Arc::new(ReadRequest { notes, ..request.clone() });
@@ -69,7 +69,7 @@ fn read_through(file: &DatasetFile, request: &Arc<ReadRequest>) -> Option<Error>
 ///
 /// # Errors
 /// None that a user can cause.
-pub(crate) fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowError> {
+pub fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowError> {
     RecordBatch::try_from_iter_with_nullable([
         ("file", strings(rejects, |reject| Some(reject.file.clone())), true),
         ("line", numbers(rejects, |reject| reject.line), true),
@@ -86,10 +86,7 @@ pub(crate) fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowErro
 ///
 /// # Errors
 /// None that a user can cause.
-pub(crate) fn findings_table(
-    dataset: &Dataset,
-    thread_count: usize,
-) -> Result<RecordBatch, ArrowError> {
+pub fn findings_table(dataset: &Dataset, thread_count: usize) -> Result<RecordBatch, ArrowError> {
     // Before the pass, which consumes a stream.
     let strays: Vec<Reject> =
         dataset.columns.iter().filter_map(|column| find_stray(dataset, column)).collect();

@@ -18,16 +18,16 @@ use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Place};
+use swath_common::forward_scan;
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::scan_budget::ScanBudget;
+use swath_common::units::format_counted;
+use swath_formats::source_file::SourceFile;
 
 use super::json_objects::{Framing, read_values};
-use crate::common::error::{Error, ErrorCode, ErrorKind, Place};
-use crate::common::forward_scan::forward_scan;
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::scan_budget::ScanBudget;
-use crate::common::units::format_counted;
-use crate::dataset::provider::FILENAME;
-use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::formats::source_file::SourceFile;
+use crate::provider::FILENAME;
+use crate::{REQUESTS_MAX, in_parallel};
 
 const CONTENT: &str = "content";
 const UTC: &str = "+00:00";
@@ -40,7 +40,7 @@ const VALUE_LEN_MAX_BYTES: u64 = i32::MAX as u64;
 
 /// What the rows hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::dataset) enum Content {
+pub(crate) enum Content {
     /// One file as a string.
     Text,
     /// One file as bytes.
@@ -50,7 +50,7 @@ pub(in crate::dataset) enum Content {
 }
 
 #[derive(Debug, Clone)]
-pub(in crate::dataset) struct ContentTable {
+pub(crate) struct ContentTable {
     pub content: Content,
     pub files: Arc<[Arc<SourceFile>]>,
     /// Whether JSON values have a `filename` column.

@@ -14,11 +14,11 @@ use datafusion::error::DataFusionError;
 use datafusion::scalar::ScalarValue;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::statistics::Statistics;
+use swath_common::error::{Error, Result};
+use swath_formats::parquet::ParquetLayout;
 
-use crate::common::error::{Error, Result};
-use crate::dataset::listing::SkipReason;
-use crate::dataset::{Dataset, DatasetFile, hive_partitions};
-use crate::formats::parquet::ParquetLayout;
+use crate::listing::SkipReason;
+use crate::{Dataset, DatasetFile, hive_partitions};
 
 /// A row of `files()`.
 struct FileRow<'a> {
@@ -32,7 +32,7 @@ struct FileRow<'a> {
 ///
 /// # Errors
 /// None that a user can cause.
-pub(crate) fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
+pub fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
     let listed = dataset.files.iter().map(|file| FileRow {
         name: &file.source.name,
         file: Some(file),
@@ -87,7 +87,7 @@ fn partition_of(dataset: &Dataset, file: &DatasetFile) -> Option<String> {
 ///
 /// # Errors
 /// When the location has no partitions.
-pub(crate) fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFusionError> {
+pub fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFusionError> {
     let fields = &dataset.partitions.fields;
     if fields.is_empty() {
         let error = Error::data("the location has no partitions: no directory is named key=value")
@@ -120,7 +120,7 @@ pub(crate) fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFus
 ///
 /// # Errors
 /// None that a user can cause.
-pub(crate) fn parquet_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
+pub fn parquet_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
     chunks_table(dataset.files.iter().filter_map(|file| {
         let footer = file.layout.as_ref().ok()?.parquet()?;
         Some((file.source.name.as_str(), footer.metadata.as_ref()))

@@ -9,11 +9,11 @@ use serde::Deserializer as _;
 use serde::de::{Error as _, IgnoredAny, SeqAccess, Visitor};
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_formats::compression::Compression;
+use swath_formats::source_file::SourceFile;
 
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::dataset::options::OptionValue;
-use crate::formats::compression::Compression;
-use crate::formats::source_file::SourceFile;
+use crate::options::OptionValue;
 
 /// How much of a file decides whether it is one array.
 const HEAD_LEN_BYTES: u64 = 1 << 20;
@@ -25,7 +25,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// How a file holds its values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::dataset) enum Framing {
+pub(crate) enum Framing {
     Detect,
     /// One after the other, as in NDJSON.
     Sequence,

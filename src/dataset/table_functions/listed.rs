@@ -6,24 +6,24 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::error::DataFusionError;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+use swath_formats::csv::reject::OnError;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::shown;
 
 use super::contents::{Content, ContentTable};
 use super::files::strings;
 use super::json_objects::Framing;
 use super::parquet_footer::{FooterPart, footer_table};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::dataset::OpenRequest;
-use crate::dataset::listing::{self, Listing, SkipReason, Skipped};
-use crate::dataset::options::OptionValue;
-use crate::dataset::provider::{FILE_ROW_NUMBER, FILENAME};
-use crate::formats::csv::reject::OnError;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::shown;
+use crate::OpenRequest;
+use crate::listing::{self, Listing, SkipReason, Skipped};
+use crate::options::OptionValue;
+use crate::provider::{FILE_ROW_NUMBER, FILENAME};
 
 /// One of these functions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ListedFunction(Kind);
+pub struct ListedFunction(Kind);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -34,7 +34,7 @@ enum Kind {
 
 impl ListedFunction {
     /// The function with a lower-case name.
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub fn named(name: &str) -> Option<Self> {
         Some(ListedFunction(match name {
             "glob" => Kind::Glob,
             "read_text" => Kind::Content(Content::Text),
@@ -55,7 +55,7 @@ impl ListedFunction {
     ///
     /// # Errors
     /// When the function does not have the option.
-    pub(crate) fn take_option(&mut self, name: &str, value: &OptionValue) -> Result<bool> {
+    pub fn take_option(&mut self, name: &str, value: &OptionValue) -> Result<bool> {
         let error = Error::sql(format!("unknown option `{name}`"))
             .with_code(ErrorCode::InvalidParameterValue);
         let Kind::Content(Content::Json(framing)) = &mut self.0 else {
@@ -76,7 +76,7 @@ impl ListedFunction {
     ///
     /// # Errors
     /// When a footer cannot be read.
-    pub(crate) fn open(
+    pub fn open(
         self,
         files: Vec<Arc<SourceFile>>,
         request: &OpenRequest<'_>,
@@ -107,7 +107,7 @@ impl ListedFunction {
     ///
     /// # Errors
     /// When a location cannot be listed.
-    pub(crate) fn list(self, request: &OpenRequest<'_>) -> Result<Vec<Arc<SourceFile>>> {
+    pub fn list(self, request: &OpenRequest<'_>) -> Result<Vec<Arc<SourceFile>>> {
         let only_data = matches!(self.0, Kind::Content(Content::Json(_)) | Kind::Footer(_));
         let list = if only_data { listing::list } else { listing::list_all };
         let Listing { files, mut skipped, notes, .. } = list(request.locations, request.storage)?;

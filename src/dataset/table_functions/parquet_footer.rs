@@ -15,12 +15,12 @@ use parquet::arrow::parquet_to_arrow_schema;
 use parquet::basic::{ColumnOrder, ConvertedType, LogicalType, Repetition, TimeUnit};
 use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData};
 use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
+use swath_common::sql_type::sql_type_name;
+use swath_formats::compression::Compression;
+use swath_formats::source_file::SourceFile;
 
 use super::contents::read_each;
 use super::files::{chunks_table, numbers, strings};
-use crate::common::sql_type::sql_type_name;
-use crate::formats::compression::Compression;
-use crate::formats::source_file::SourceFile;
 
 /// What a function shows of a footer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(super) fn footer_table(part: FooterPart, files: &[Arc<SourceFile>]) -> Resul
 }
 
 fn describe(part: FooterPart, file: &Arc<SourceFile>) -> Result<RecordBatch> {
-    let layout = crate::formats::parquet::inspect(file, Compression::None)?;
+    let layout = swath_formats::parquet::inspect(file, Compression::None)?;
     let Some(footer) = layout.parquet() else { return internal_err!("no Parquet footer") };
     let (name, metadata) = (file.name.as_str(), footer.metadata.file_metadata());
     let nested = |rows: RecordBatch| one_list(Arc::new(StructArray::from(rows)));

@@ -10,22 +10,22 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, BooleanArray, Int64Array, RecordBatch, StringArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
+use swath_common::notes::NoteKind;
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_common::values::parse::DateOrder;
+use swath_formats::csv::CsvLayout;
+use swath_formats::csv::dialect::{CsvOptions, Ragged};
+use swath_formats::csv::reject::OnError;
+use swath_formats::{FileLayout, Found};
 
-use crate::common::notes::NoteKind;
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::dataset::Dataset;
-use crate::formats::csv::CsvLayout;
-use crate::formats::csv::dialect::{CsvOptions, Ragged};
-use crate::formats::csv::reject::OnError;
-use crate::formats::{FileLayout, Found};
-use crate::values::parse::DateOrder;
+use crate::Dataset;
 
 /// The table: one row for each file, in path order; what does not apply to a format is NULL.
 ///
 /// # Errors
 /// None that a user can cause.
-pub(crate) fn sniff_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
+pub fn sniff_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
     let rows: Vec<_> = dataset
         .files
         .iter()
@@ -114,7 +114,7 @@ fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
     )
 }
 
-fn notes_of(layout: Result<&FileLayout, &crate::common::error::Error>) -> String {
+fn notes_of(layout: Result<&FileLayout, &swath_common::error::Error>) -> String {
     match layout {
         Ok(layout) => {
             let mut notes: Vec<_> = layout.notes.iter().map(|note| note.message.clone()).collect();

@@ -9,15 +9,15 @@ use datafusion::arrow::array::{
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::Field;
 use datafusion::common::Result;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::sql_type::sql_type_name;
+use swath_formats::FileLayout;
+use swath_formats::csv::CsvLayout;
+use swath_formats::source_file::SourceFile;
 
 use super::files::strings;
 use super::sniff::{call, inferred_date_format};
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::common::sql_type::sql_type_name;
-use crate::dataset::Dataset;
-use crate::formats::FileLayout;
-use crate::formats::csv::CsvLayout;
-use crate::formats::source_file::SourceFile;
+use crate::Dataset;
 
 /// How far the first line break is searched for.
 const HEAD_LEN_BYTES: usize = 64 * 1024;
@@ -32,7 +32,7 @@ struct Row<'a> {
 ///
 /// # Errors
 /// When a file cannot be read as CSV.
-pub(crate) fn sniff_csv_table(dataset: &Dataset) -> Result<RecordBatch> {
+pub fn sniff_csv_table(dataset: &Dataset) -> Result<RecordBatch> {
     let mut rows = Vec::new();
     for file in &dataset.files {
         let layout = file.layout.as_ref().map_err(Error::clone)?;

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
+use swath_common::error::Result;
+use swath_sql::macros::is_variable;
 
 use super::session_catalog::SessionCatalog;
-use crate::common::error::Result;
-use crate::sql::macros::is_variable;
 
 impl SessionCatalog {
     /// Gives a new session the committed objects of another. Tables share their batches.
-    pub(in crate::engine) async fn copy_committed(&self, from: &SessionCatalog) -> Result<()> {
+    pub(crate) async fn copy_committed(&self, from: &SessionCatalog) -> Result<()> {
         let saved = match from.objects_at_begin() {
             Some(saved) => saved,
             None => Arc::new(from.save_objects().await?),

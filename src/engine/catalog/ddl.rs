@@ -6,6 +6,14 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::TableReference;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers;
+use swath_sql::statement::create::IfExists;
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::statement::rename_view::replace_view_name;
+use swath_sql::types::logical::LogicalTypes;
+use swath_storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
 
 use super::definitions::{Definitions, Entry, Object};
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA};
@@ -13,18 +21,10 @@ use super::schema::Snapshot;
 use super::session_catalog::SessionCatalog;
 use super::stored::Catalog;
 use super::table::{StoredTable, format_table, with_load_record};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::runtime::executor::Executor;
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers;
-use crate::sql::statement::create::IfExists;
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::statement::rename_view::replace_view_name;
-use crate::sql::types::logical::LogicalTypes;
-use crate::storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
+use crate::runtime::executor::Executor;
 
 /// Whether CREATE makes an object, given the kind of the one that has its name.
-pub(in crate::engine) fn creates(
+pub(crate) fn creates(
     if_exists: IfExists,
     kind: Kind,
     name: &str,
@@ -45,7 +45,7 @@ pub(in crate::engine) fn creates(
 
 impl Definitions {
     /// The changes that create a table or a view.
-    pub(in crate::engine) fn create_relation(
+    pub(crate) fn create_relation(
         &self,
         kind: Kind,
         name: &str,
@@ -62,7 +62,7 @@ impl Definitions {
 
     /// The file of a table, unless the table has changed since a statement read it. Writers take
     /// turns, so only an edit of the file or a statement without the lock can cause that.
-    pub(in crate::engine) fn unchanged(&self, table: &StoredTable) -> Result<FileId> {
+    pub(crate) fn unchanged(&self, table: &StoredTable) -> Result<FileId> {
         match self.relations.get(&table.name.to_lowercase()) {
             Some(Entry { file, object: Ok(Object::Table(now)), .. })
                 if now.definition == table.definition && now.files == table.files =>
@@ -101,7 +101,7 @@ fn delete(file: &FileId) -> Change {
 }
 
 /// The name under which a catalog stores a table.
-pub(in crate::engine) fn stored_name(name: &TableReference) -> Result<TableReference> {
+pub(crate) fn stored_name(name: &TableReference) -> Result<TableReference> {
     if name.catalog().is_some_and(|database| database != DATAFUSION_CATALOG) {
         return Err(not_storable(Kind::Table));
     }
@@ -113,7 +113,7 @@ pub(in crate::engine) fn stored_name(name: &TableReference) -> Result<TableRefer
 }
 
 /// What a later process would load from this text.
-pub(in crate::engine) fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
+pub(crate) fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
     let file = FileId { kind, stem: String::new() };
     Entry::load(&file, &Ok(text.into()), store).object.ok()
 }
@@ -133,19 +133,19 @@ pub(super) fn needs_version_2(change: &Change, store: &Store) -> bool {
     }
 }
 
-pub(in crate::engine) fn not_storable(kind: Kind) -> Error {
+pub(crate) fn not_storable(kind: Kind) -> Error {
     let keyword = kind.name().to_uppercase();
     Error::unsupported(format!("storing this {} in a catalog", kind.name()))
         .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
 }
 
 impl SessionCatalog {
-    pub(in crate::engine) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
+    pub(crate) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
         self.snapshot().ok_or_else(|| Error::internal("no catalog is open"))
     }
 
     /// The statement in the file of the stored table or view with this lower-case name.
-    pub(in crate::engine) fn stored_definition(&self, key: &str) -> Result<Option<String>> {
+    pub(crate) fn stored_definition(&self, key: &str) -> Result<Option<String>> {
         let snapshot = self.snapshot().filter(|_| self.stored_kind(key).is_some());
         let Some(now) = snapshot.as_ref().map(|snapshot| &snapshot.definitions) else {
             return Ok(None);
@@ -153,13 +153,13 @@ impl SessionCatalog {
         let Some(entry) = now.relations.get(key) else { return Ok(None) };
         entry.object.clone()?;
         let text = now.files.get(&entry.file).and_then(|text| text.as_deref().ok());
-        let statements = crate::sql::parser::split_statements(text.unwrap_or_default());
+        let statements = swath_sql::parser::split_statements(text.unwrap_or_default());
         Ok(statements.first().map(ToString::to_string))
     }
 }
 
 /// Renames the view with this key. The rest of its file stays, including its base directory.
-pub(in crate::engine) fn rename_stored_view(
+pub(crate) fn rename_stored_view(
     catalog: &SessionCatalog,
     executor: &Executor,
     key: &str,
@@ -183,7 +183,7 @@ pub(in crate::engine) fn rename_stored_view(
 impl Definitions {
     /// The changes that create one overload of a macro, or a type. `others` are those of the same
     /// statement so far, whose files are taken.
-    pub(in crate::engine) fn create_macro(
+    pub(crate) fn create_macro(
         &self,
         key: &(String, usize),
         text: String,
@@ -204,7 +204,7 @@ impl Definitions {
 }
 
 /// Deletes the tables and views, or the macros, with these lower-case names.
-pub(in crate::engine) fn drop_stored(
+pub(crate) fn drop_stored(
     catalog: &SessionCatalog,
     executor: &Executor,
     keys: &[String],
@@ -219,7 +219,7 @@ pub(in crate::engine) fn drop_stored(
 }
 
 /// The definition of a table, if a later process would load the same table from it.
-pub(in crate::engine) fn table_text(
+pub(crate) fn table_text(
     name: &TableReference,
     schema: &SchemaRef,
     types: &LogicalTypes,
@@ -236,7 +236,7 @@ pub(in crate::engine) fn table_text(
 }
 
 /// Gives a table another name or other declarations, and keeps its data files.
-pub(in crate::engine) fn redeclare_stored(
+pub(crate) fn redeclare_stored(
     persistent: &Catalog,
     executor: &Executor,
     table: &StoredTable,

@@ -7,31 +7,32 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::platform::paths::{canonicalize, portable_path};
+use swath_sql::binder::identifiers::{is_same_name, table_reference, view_key, written_name};
+use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
+use swath_sql::macros::{self, Macro, Macros};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::table_names::MAIN_SCHEMA;
+use swath_sql::{parser, unsupported};
+use swath_storage::catalog::{FileId, Files, Kind, Store, Text};
+
 use super::names::{DEFAULT_SCHEMA, relation_key};
 use super::sequences::Sequence;
 use super::table::StoredTable;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::platform::paths::{canonicalize, portable_path};
-use crate::sql::binder::identifiers::{is_same_name, table_reference, view_key, written_name};
-use crate::sql::locations::relative::{BaseDirectory, anchor_locations};
-use crate::sql::macros::{self, Macro, Macros};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::MAIN_SCHEMA;
-use crate::sql::{parser, unsupported};
-use crate::storage::catalog::{FileId, Files, Kind, Store, Text};
 
 /// Begins the line that says where relative locations start, relative to the catalog.
 const BASE_LINE: &str = "-- base directory: ";
 
 /// A view or a macro, as it was written.
 #[derive(Debug)]
-pub(in crate::engine) struct StoredSql {
-    pub(in crate::engine) statement: SqlStatement,
-    pub(in crate::engine) base: BaseDirectory,
+pub(crate) struct StoredSql {
+    pub(crate) statement: SqlStatement,
+    pub(crate) base: BaseDirectory,
 }
 
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum Object {
+pub(crate) enum Object {
     Macro(Arc<StoredSql>),
     Schema,
     Sequence(Box<Sequence>),
@@ -41,20 +42,20 @@ pub(in crate::engine) enum Object {
 
 /// One definition file.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Entry {
-    pub(in crate::engine) file: FileId,
+pub(crate) struct Entry {
+    pub(crate) file: FileId,
     /// In lower case, except for a table or a schema.
     pub(super) name: String,
-    pub(in crate::engine) object: Result<Object>,
+    pub(crate) object: Result<Object>,
 }
 
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Definitions {
-    pub(in crate::engine) files: Files,
+pub(crate) struct Definitions {
+    pub(crate) files: Files,
     entries: BTreeMap<FileId, Entry>,
     /// Tables and views by lower-case name.
-    pub(in crate::engine) relations: BTreeMap<String, Entry>,
-    pub(in crate::engine) sequences: BTreeMap<String, Entry>,
+    pub(crate) relations: BTreeMap<String, Entry>,
+    pub(crate) sequences: BTreeMap<String, Entry>,
     /// The schemas other than the default one.
     pub(super) schemas: Vec<String>,
     pub(super) macros: Macros,
@@ -131,7 +132,7 @@ impl Definitions {
     }
 
     /// The files that define a schema and its objects, including the invalid ones.
-    pub(in crate::engine) fn files_in_schema(&self, name: &str) -> impl Iterator<Item = &FileId> {
+    pub(crate) fn files_in_schema(&self, name: &str) -> impl Iterator<Item = &FileId> {
         let prefix = format!("{}.", name.to_lowercase());
         let is_wanted = move |entry: &&Entry| match (entry.schema(), entry.file.kind) {
             (Some(schema), _) => is_same_name(schema, name),
@@ -254,7 +255,7 @@ fn base_directory(text: &str, catalog: &Path) -> BaseDirectory {
 }
 
 /// The line that leads from the catalog to the working directory.
-pub(in crate::engine) fn base_line(catalog: &Path) -> Result<String> {
+pub(crate) fn base_line(catalog: &Path) -> Result<String> {
     let working_directory = std::env::current_dir()
         .and_then(canonicalize)
         .map_err(|error| Error::io("find the working directory", ".", &error))?;

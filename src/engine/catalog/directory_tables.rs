@@ -5,30 +5,31 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::paths::canonicalize;
+use swath_common::units::quote_literal;
+use swath_dataset::listing::is_hidden;
+use swath_formats::InputFormat;
+use swath_formats::compression::Compression;
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::statement::table_names::location_name;
+
 use super::session_catalog::{SessionCatalog, View};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::canonicalize;
-use crate::common::units::quote_literal;
-use crate::dataset::listing::is_hidden;
-use crate::formats::InputFormat;
-use crate::formats::compression::Compression;
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::statement::table_names::location_name;
 
 /// A subdirectory is a table if a data file is among this many of its entries, breadth first.
 const SEARCHED_ENTRIES_MAX: usize = 10_000;
 
 impl SessionCatalog {
     /// The lower-case names of the tables in the directory, including those that others hide.
-    pub(in crate::engine) fn directory_table_names(&self) -> Vec<String> {
+    pub(crate) fn directory_table_names(&self) -> Vec<String> {
         let entries = self.directory_entries().into_iter();
         entries.filter(|(_, path)| self.is_readable_data(path)).map(|(name, _)| name).collect()
     }
 
     /// The entries with data in the current directory whose table names pass a test, as SQL
     /// literals.
-    pub(in crate::engine) fn data_paths(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    pub(crate) fn data_paths(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
         let entries = self.entries_in(Path::new(".")).into_iter();
         entries
             .filter(|(name, path)| is_wanted(name) && self.is_readable_data(path))
@@ -41,7 +42,7 @@ impl SessionCatalog {
     }
 
     /// The view that reads the entry with this lower-case name, unless another table hides it.
-    pub(in crate::engine) fn directory_table(&self, name: &str) -> Option<View> {
+    pub(crate) fn directory_table(&self, name: &str) -> Option<View> {
         let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
         let query = build::select_table(location_name(location));
         Some(View {
@@ -54,7 +55,7 @@ impl SessionCatalog {
     }
 
     /// Rejects dropping an entry of the directory.
-    pub(in crate::engine) fn check_directory_table(&self, names: &[ObjectName]) -> Result<()> {
+    pub(crate) fn check_directory_table(&self, names: &[ObjectName]) -> Result<()> {
         let mut entries = names.iter().filter_map(|name| self.directory_entry(&view_key(name)));
         let Some(path) = entries.next() else { return Ok(()) };
         Err(Error::sql(format!("cannot drop the file or directory {}", path.display()))

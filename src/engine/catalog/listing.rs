@@ -3,17 +3,18 @@
 
 use std::collections::BTreeMap;
 
+use swath_common::error::{Detail, Error, ErrorCode, nearest};
+use swath_common::units::format_counted;
+use swath_functions::registry::{self, FunctionDoc};
+use swath_sql::locations::sources;
+use swath_sql::locations::sources::{TABLE_FUNCTIONS, takes_locations};
+use swath_sql::macros;
+
 use super::session_catalog::SessionCatalog;
-use crate::common::error::{Detail, Error, ErrorCode, nearest};
-use crate::common::units::format_counted;
-use crate::functions::registry::{self, FunctionDoc};
-use crate::sql::locations::sources;
-use crate::sql::locations::sources::{TABLE_FUNCTIONS, takes_locations};
-use crate::sql::macros;
 
 impl SessionCatalog {
     /// [`Session::table_names`] as the running statement sees them.
-    pub(in crate::engine) fn listed_table_names(&self) -> Vec<String> {
+    pub(crate) fn listed_table_names(&self) -> Vec<String> {
         let mut names = self.known_table_names();
         let files = self.directory_table_names().into_iter();
         names.extend(files.filter(|name| self.relation_kind(name).is_none()));
@@ -21,7 +22,7 @@ impl SessionCatalog {
         names
     }
 
-    pub(in crate::engine) fn function_signatures(&self) -> Vec<(String, String)> {
+    pub(crate) fn function_signatures(&self) -> Vec<(String, String)> {
         let _ = self.refresh_catalog();
         let state = self.context().state();
         let built_in = registry::describe(&state).into_iter().map(|doc| (doc.name, doc.syntax));
@@ -30,14 +31,14 @@ impl SessionCatalog {
         signatures.into_iter().collect()
     }
 
-    pub(in crate::engine) fn function_docs(&self) -> Vec<FunctionDoc> {
+    pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
         let mut docs = registry::describe(&self.context().state());
         let macros = self.macros();
         docs.retain(|doc| macros.keys().all(|(name, _)| *name != doc.name));
         docs
     }
 
-    pub(in crate::engine) fn registered_table_functions(&self) -> Vec<String> {
+    pub(crate) fn registered_table_functions(&self) -> Vec<String> {
         let state = self.context().state();
         let mut names: Vec<String> = state.table_functions().keys().cloned().collect();
         names.retain(|name| !is_built_in(name));
@@ -46,7 +47,7 @@ impl SessionCatalog {
     }
 }
 
-pub(in crate::engine) fn is_built_in(name: &str) -> bool {
+pub(crate) fn is_built_in(name: &str) -> bool {
     registry::is_built_in(name) && !registry::has_property(name, registry::Property::Replaceable)
         || TABLE_FUNCTIONS.contains(&name)
         || takes_locations(name)
@@ -54,7 +55,7 @@ pub(in crate::engine) fn is_built_in(name: &str) -> bool {
 
 /// Adds to an error about an unknown table or function the name or the syntax that was probably
 /// meant.
-pub(in crate::engine) fn with_name_hints(catalog: &SessionCatalog, error: Error) -> Error {
+pub(crate) fn with_name_hints(catalog: &SessionCatalog, error: Error) -> Error {
     let Some(name) = error.subjects().next().map(str::to_string) else { return error };
     let name = name.as_str();
     let registered = catalog.registered_table_functions();

@@ -10,18 +10,18 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::Expr;
 use parking_lot::Mutex;
+use swath_dataset::logical_types::logical_types_of_files;
+use swath_output::{EMBEDDED_JSON, is_embedded_json};
+use swath_sql::types::logical::{LogicalType, LogicalTypeExt, LogicalTypes};
 
 use super::zoned_table::ZonedTable;
-use crate::dataset::logical_types::logical_types_of_files;
-use crate::output::{EMBEDDED_JSON, is_embedded_json};
-use crate::sql::types::logical::{LogicalType, LogicalTypeExt, LogicalTypes};
 
 /// The logical types of tables in memory. They belong to a table, not to its name.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct TableTypes(Mutex<Vec<(Weak<dyn TableProvider>, LogicalTypes)>>);
+pub(crate) struct TableTypes(Mutex<Vec<(Weak<dyn TableProvider>, LogicalTypes)>>);
 
 impl TableTypes {
-    pub(in crate::engine) fn set(&self, table: &Arc<dyn TableProvider>, types: LogicalTypes) {
+    pub(crate) fn set(&self, table: &Arc<dyn TableProvider>, types: LogicalTypes) {
         if types.iter().any(Option::is_some) {
             let mut tables = self.0.lock();
             tables.retain(|(known, _)| known.strong_count() > 0);
@@ -30,7 +30,7 @@ impl TableTypes {
     }
 
     /// The types that were set, or else those of the files that the table reads.
-    pub(in crate::engine) fn get(&self, table: &Arc<dyn TableProvider>) -> LogicalTypes {
+    pub(crate) fn get(&self, table: &Arc<dyn TableProvider>) -> LogicalTypes {
         let table = ZonedTable::stored(table);
         let wanted = Arc::downgrade(table);
         let known = self.0.lock().iter().find(|(known, _)| known.ptr_eq(&wanted)).cloned();
@@ -39,7 +39,7 @@ impl TableTypes {
 }
 
 /// Converts new rows of a table to its logical types, as INSERT does.
-pub(in crate::engine) fn convert_rows(
+pub(crate) fn convert_rows(
     rows: &mut [RecordBatch],
     types: &[Option<LogicalType>],
     state: &SessionState,
@@ -63,10 +63,7 @@ pub(in crate::engine) fn convert_rows(
 
 /// The schema of a result whose JSON values the JSON writer embeds. It removes the marks of an
 /// earlier result, which DataFusion keeps on any cast of a column.
-pub(in crate::engine) fn with_embedded_json(
-    schema: &SchemaRef,
-    types: &[Option<LogicalType>],
-) -> SchemaRef {
+pub(crate) fn with_embedded_json(schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
     if types.iter().all(Option::is_none) && !schema.fields().iter().any(|it| is_embedded_json(it)) {
         return Arc::clone(schema);
     }

@@ -6,36 +6,36 @@ use std::sync::{Arc, Weak};
 use datafusion::catalog::TableProvider;
 use datafusion::common::TableReference;
 use parking_lot::Mutex;
+use swath_common::error::Result;
+use swath_sql::statement::declarations::Declarations;
 
 use super::names::RelationName;
 use super::session_catalog::SessionCatalog;
 use super::zoned_table::ZonedTable;
-use crate::common::error::Result;
-use crate::sql::statement::declarations::Declarations;
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct TableDetails {
-    pub(in crate::engine) declared: Declarations,
+pub(crate) struct TableDetails {
+    pub(crate) declared: Declarations,
     /// Whether it was created with TEMP.
-    pub(in crate::engine) is_temporary: bool,
+    pub(crate) is_temporary: bool,
     /// Whether the program has removed it, which no rollback undoes.
-    pub(in crate::engine) is_deregistered: bool,
+    pub(crate) is_deregistered: bool,
     /// The parts of the record of the files that COPY INTO has loaded.
-    pub(in crate::engine) load_record: HashSet<String>,
+    pub(crate) load_record: HashSet<String>,
 }
 
 /// The details belong to a table, not to its name.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct DetailsByTable(Mutex<Vec<(Weak<dyn TableProvider>, TableDetails)>>);
+pub(crate) struct DetailsByTable(Mutex<Vec<(Weak<dyn TableProvider>, TableDetails)>>);
 
 impl DetailsByTable {
-    pub(in crate::engine) fn set(&self, table: &Arc<dyn TableProvider>, details: TableDetails) {
+    pub(crate) fn set(&self, table: &Arc<dyn TableProvider>, details: TableDetails) {
         let (table, mut tables) = (Arc::downgrade(ZonedTable::stored(table)), self.0.lock());
         tables.retain(|(known, _)| known.strong_count() > 0 && !known.ptr_eq(&table));
         tables.push((table, details));
     }
 
-    pub(in crate::engine) fn get(&self, table: &Arc<dyn TableProvider>) -> TableDetails {
+    pub(crate) fn get(&self, table: &Arc<dyn TableProvider>) -> TableDetails {
         let (table, tables) = (Arc::downgrade(ZonedTable::stored(table)), self.0.lock());
         let found = tables.iter().find(|(known, _)| known.ptr_eq(&table));
         found.map(|(_, details)| details.clone()).unwrap_or_default()
@@ -43,7 +43,7 @@ impl DetailsByTable {
 }
 
 /// The declarations of a table in memory or in the catalog. Anything else has none.
-pub(in crate::engine) async fn table_declarations(
+pub(crate) async fn table_declarations(
     catalog: &SessionCatalog,
     table: &TableReference,
 ) -> Result<Declarations> {
@@ -55,7 +55,7 @@ pub(in crate::engine) async fn table_declarations(
 }
 
 /// The declarations of all tables whose definitions are valid.
-pub(in crate::engine) async fn all_declarations(
+pub(crate) async fn all_declarations(
     catalog: &SessionCatalog,
 ) -> Vec<(RelationName, Declarations)> {
     let mut found = Vec::new();

@@ -5,56 +5,56 @@
 
 use datafusion::catalog::SchemaProvider;
 use datafusion::common::TableReference;
-
-use super::session_catalog::SessionCatalog;
-use super::temporary_tables::HIDING_SCHEMA;
-use crate::common::error::Result;
-use crate::sql::ast::{Ident, ObjectName, Query, build};
-use crate::sql::binder::identifiers::{
+use swath_common::error::Result;
+use swath_sql::ast::{Ident, ObjectName, Query, build};
+use swath_sql::binder::identifiers::{
     self, is_same_name, name_parts, normalize, table_reference, view_key,
 };
-use crate::sql::parser::markers::TABLE_OR_LOCATION;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::alter::Rename;
-pub(in crate::engine) use crate::sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
-use crate::sql::statement::table_names::{
+use swath_sql::parser::markers::TABLE_OR_LOCATION;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::alter::Rename;
+pub(crate) use swath_sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
+use swath_sql::statement::table_names::{
     MAIN_SCHEMA, as_location, change_references, is_database_name, is_in_main, quote_name,
     unqualify_columns,
 };
-use crate::storage::catalog::Kind;
+use swath_storage::catalog::Kind;
 
-pub(in crate::engine) const DATABASE: &str = "swath";
+use super::session_catalog::SessionCatalog;
+use super::temporary_tables::HIDING_SCHEMA;
+
+pub(crate) const DATABASE: &str = "swath";
 /// The name of the database in DataFusion, and so in `information_schema`.
-pub(in crate::engine) const DATAFUSION_CATALOG: &str = "datafusion";
-pub(in crate::engine) const INFORMATION_SCHEMA: &str = "information_schema";
+pub(crate) const DATAFUSION_CATALOG: &str = "datafusion";
+pub(crate) const INFORMATION_SCHEMA: &str = "information_schema";
 
 /// A table or a view of the database.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) struct RelationName {
-    pub(in crate::engine) schema: String,
-    pub(in crate::engine) name: String,
+pub(crate) struct RelationName {
+    pub(crate) schema: String,
+    pub(crate) name: String,
 }
 
 impl RelationName {
-    pub(in crate::engine) fn reference(&self) -> TableReference {
+    pub(crate) fn reference(&self) -> TableReference {
         TableReference::partial(self.schema.as_str(), self.name.as_str())
     }
 
-    pub(in crate::engine) fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         relation_key(&self.reference())
     }
 }
 
 /// The lower-case name under which views and stored tables are kept: `t`, or `s.t` outside the
 /// default schema.
-pub(in crate::engine) fn relation_key(name: &TableReference) -> String {
+pub(crate) fn relation_key(name: &TableReference) -> String {
     let database = name.catalog().filter(|database| *database != DATAFUSION_CATALOG);
     let schema = name.schema().filter(|schema| database.is_some() || *schema != DEFAULT_SCHEMA);
     let parts: Vec<&str> = database.into_iter().chain(schema).chain([name.table()]).collect();
     parts.join(".").to_lowercase()
 }
 
-pub(in crate::engine) fn qualified_name(schema: &str, table: Ident) -> ObjectName {
+pub(crate) fn qualified_name(schema: &str, table: Ident) -> ObjectName {
     let table = if table.quote_style == Some('\'') { build::name(table.value) } else { table };
     let is_plain = schema == DEFAULT_SCHEMA || quote_name(schema) == schema;
     ObjectName::from(vec![if is_plain { Ident::new(schema) } else { build::name(schema) }, table])
@@ -69,10 +69,7 @@ fn find_name(mut known: Vec<String>, written: &Ident) -> Option<String> {
 
 impl SessionCatalog {
     /// Resolves all table names of a statement.
-    pub(in crate::engine) async fn resolve_names(
-        &self,
-        statement: &mut SqlStatement,
-    ) -> Result<()> {
+    pub(crate) async fn resolve_names(&self, statement: &mut SqlStatement) -> Result<()> {
         if let SqlStatement::Drop(drop) = statement {
             // Here a name in single quotes is not a location.
             for name in &mut drop.names {
@@ -97,7 +94,7 @@ impl SessionCatalog {
     }
 
     /// Resolves the names of existing tables, such as those that macros have added.
-    pub(in crate::engine) fn resolve_references(&self, statement: &mut SqlStatement) -> Result<()> {
+    pub(crate) fn resolve_references(&self, statement: &mut SqlStatement) -> Result<()> {
         let mut checked = Ok(());
         statement.change_references(&mut |name, has_cte| {
             self.resolve_reference(name, has_cte);
@@ -113,7 +110,7 @@ impl SessionCatalog {
     }
 
     /// Qualifies the names in a view to which the search path would give another meaning.
-    pub(in crate::engine) fn pin_references(&self, view: &mut Query) {
+    pub(crate) fn pin_references(&self, view: &mut Query) {
         change_references(view, &mut |name, has_cte| match &name_parts(name)[..] {
             [table] if self.find_in_path(table).is_some() => {
                 *name = qualified_name(DEFAULT_SCHEMA, table.clone());
@@ -123,14 +120,14 @@ impl SessionCatalog {
     }
 
     /// The key of the table or view that a name refers to.
-    pub(in crate::engine) fn resolve_key(&self, name: &ObjectName) -> String {
+    pub(crate) fn resolve_key(&self, name: &ObjectName) -> String {
         let mut name = name.clone();
         self.resolve_reference(&mut name, false);
         view_key(&name)
     }
 
     /// The resolved name of the table or view that a string such as `s.t` names.
-    pub(in crate::engine) fn find_relation(&self, text: &str) -> Option<ObjectName> {
+    pub(crate) fn find_relation(&self, text: &str) -> Option<ObjectName> {
         let mut name = ObjectName::from(text.split('.').map(build::name).collect::<Vec<_>>());
         self.resolve_reference(&mut name, false);
         let key = view_key(&name);
@@ -236,7 +233,7 @@ impl SessionCatalog {
     }
 
     /// The schema that `schema`, `database.schema` or `database` refers to.
-    pub(in crate::engine) fn find_schema(&self, qualifier: &[Ident]) -> Option<String> {
+    pub(crate) fn find_schema(&self, qualifier: &[Ident]) -> Option<String> {
         let by_name = |schema: &Ident| match normalize(schema).as_str() {
             MAIN_SCHEMA => Some(DEFAULT_SCHEMA.to_string()),
             INFORMATION_SCHEMA => Some(INFORMATION_SCHEMA.to_string()),
@@ -250,23 +247,23 @@ impl SessionCatalog {
         }
     }
 
-    pub(in crate::engine) fn is_session_database(&self, name: &Ident) -> bool {
+    pub(crate) fn is_session_database(&self, name: &Ident) -> bool {
         is_database_name(name) && !self.is_other_database(name)
     }
 
     /// Whether CREATE DATABASE has added this database. DataFusion resolves the names in it.
-    pub(in crate::engine) fn is_other_database(&self, name: &Ident) -> bool {
+    pub(crate) fn is_other_database(&self, name: &Ident) -> bool {
         let name = normalize(name);
         name != DATAFUSION_CATALOG && self.context().catalog(&name).is_some()
     }
 
     /// The schema of new tables and views.
-    pub(in crate::engine) fn current_schema(&self) -> String {
+    pub(crate) fn current_schema(&self) -> String {
         self.search_path().into_iter().next().unwrap_or_else(|| DEFAULT_SCHEMA.to_string())
     }
 
     /// The tables and views of all schemas, sorted.
-    pub(in crate::engine) fn relation_names(&self) -> Vec<RelationName> {
+    pub(crate) fn relation_names(&self) -> Vec<RelationName> {
         let schemas = self.schema_names();
         let others = || schemas.iter().filter(|schema| *schema != DEFAULT_SCHEMA);
         let mut found = Vec::new();
@@ -290,8 +287,7 @@ impl SessionCatalog {
     }
 
     /// The tables outside the default schema, which [`Self::listed_table_names`] omits.
-    #[cfg(feature = "shell")]
-    pub(in crate::engine) fn tables_in_other_schemas(&self) -> Vec<RelationName> {
+    pub(crate) fn tables_in_other_schemas(&self) -> Vec<RelationName> {
         let mut names = self.relation_names();
         names.retain(|name| {
             ![DEFAULT_SCHEMA, HIDING_SCHEMA].contains(&name.schema.as_str())
@@ -301,17 +297,17 @@ impl SessionCatalog {
     }
 
     /// Whether a view has this lower-case name, even if its definition is invalid.
-    pub(in crate::engine) fn is_view(&self, name: &str) -> bool {
+    pub(crate) fn is_view(&self, name: &str) -> bool {
         self.relation_kind(name) == Some(Kind::View)
     }
 
     /// Gives unquoted table names the case of the tables that they refer to.
-    pub(in crate::engine) fn resolve_table_case(&self, statement: &mut SqlStatement) {
+    pub(crate) fn resolve_table_case(&self, statement: &mut SqlStatement) {
         identifiers::resolve_table_case(statement, &self.known_table_names());
     }
 
     /// The kind of the table or view with this lower-case name, stored or not.
-    pub(in crate::engine) fn relation_kind(&self, key: &str) -> Option<Kind> {
+    pub(crate) fn relation_kind(&self, key: &str) -> Option<Kind> {
         if self.has_temporary_view(key) {
             return Some(Kind::View);
         }

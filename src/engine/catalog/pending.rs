@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::commit_point::transaction_ended;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_storage::catalog::{Change, FileId, Kind, Lease, StagedFile, overlay, with_data_files};
 
 use super::definitions::{Definitions, Object};
 use super::stored::Catalog;
 use super::table::StoredTable;
-use crate::common::commit_point::transaction_ended;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::runtime::executor::Executor;
-use crate::storage::catalog::{Change, FileId, Kind, Lease, StagedFile, overlay, with_data_files};
+use crate::runtime::executor::Executor;
 
 #[derive(Debug)]
 pub(super) struct Pending {
@@ -95,20 +95,20 @@ impl Pending {
 }
 
 /// The changes of a transaction that has ended.
-pub(in crate::engine) struct Prepared {
-    pub(in crate::engine) committed: Arc<Catalog>,
+pub(crate) struct Prepared {
+    pub(crate) committed: Arc<Catalog>,
     base: Arc<Definitions>,
     pending: Arc<Definitions>,
     staged: Vec<Arc<StagedFile>>,
 }
 
 impl Prepared {
-    pub(in crate::engine) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         changed_files(&self.base, &self.pending).is_empty()
     }
 
     /// The lower-case names of the tables that it creates, changes or drops.
-    pub(in crate::engine) fn table_keys(&self) -> BTreeSet<String> {
+    pub(crate) fn table_keys(&self) -> BTreeSet<String> {
         let changed = changed_files(&self.base, &self.pending);
         let relations = self.base.relations.iter().chain(&self.pending.relations);
         let tables = relations.filter(|(_, entry)| entry.file.kind == Kind::Table);
@@ -116,18 +116,14 @@ impl Prepared {
     }
 
     /// Fails if others have changed anything in the catalog since the transaction began.
-    pub(in crate::engine) fn check_unchanged(&self) -> Result<()> {
+    pub(crate) fn check_unchanged(&self) -> Result<()> {
         let now = self.committed.read_latest()?;
         changed_by_others(&self.base, &now).first().map_or(Ok(()), |file| Err(conflict(file)))
     }
 
     /// Requires the locks of [`Self::table_keys`]. If it `is_serializable`, any change by others is
     /// a conflict, because it may have read that object.
-    pub(in crate::engine) fn commit(
-        self,
-        executor: &Executor,
-        is_serializable: bool,
-    ) -> Result<()> {
+    pub(crate) fn commit(self, executor: &Executor, is_serializable: bool) -> Result<()> {
         let Prepared { committed, base, pending, staged } = self;
         let changed = changed_files(&base, &pending);
         committed.commit_files(staged, executor, |now| {

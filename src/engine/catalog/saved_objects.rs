@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
+use swath_common::error::Result;
+use swath_sql::macros::{Macros, is_variable};
 
 use super::memory_tables::TableDetails;
 use super::schema::SessionSchema;
 use super::sequences::Sequence;
 use super::session_catalog::{SessionCatalog, View};
-use crate::common::error::Result;
-use crate::sql::macros::{Macros, is_variable};
 
 pub(super) struct SavedObjects {
     pub(super) schemas: BTreeMap<String, (Arc<SessionSchema>, Vec<SavedTable>)>,

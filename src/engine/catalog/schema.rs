@@ -11,6 +11,11 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::prelude::SessionContext;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
+use swath_common::error::{Error, Result};
+use swath_common::time_zone::{UTC, schema_in_time_zone};
+use swath_exec::array_bounds::ArrayBounds;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_storage::catalog::Kind;
 
 use super::definitions::{Definitions, Entry, Object, invalid_definition};
 use super::logical_types::TableTypes;
@@ -18,26 +23,21 @@ use super::memory_tables::DetailsByTable;
 use super::sequences::SessionSequences;
 use super::stored::Catalog;
 use super::zoned_table::ZonedTable;
-use crate::common::error::{Error, Result};
-use crate::common::time_zone::{UTC, schema_in_time_zone};
-use crate::exec::array_bounds::ArrayBounds;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::storage::catalog::Kind;
 
 #[derive(Debug, Default)]
-pub(in crate::engine) struct SessionSchema {
+pub(crate) struct SessionSchema {
     /// `None` for the default schema.
     name: Option<String>,
     /// The tables in memory, and those that the program has registered.
-    pub(in crate::engine) session_tables: MemorySchemaProvider,
+    pub(crate) session_tables: MemorySchemaProvider,
     /// Unlisted tables, which exist for as long as their statement holds them.
     hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
     hidden_count: AtomicU64,
     /// The default schema keeps this field and the next three for all schemas.
-    pub(in crate::engine) logical_types: TableTypes,
-    pub(in crate::engine) details: DetailsByTable,
-    pub(in crate::engine) bounds: Arc<ArrayBounds>,
-    pub(in crate::engine) sequences: Mutex<SessionSequences>,
+    pub(crate) logical_types: TableTypes,
+    pub(crate) details: DetailsByTable,
+    pub(crate) bounds: Arc<ArrayBounds>,
+    pub(crate) sequences: Mutex<SessionSequences>,
     /// The schemas of a session share it.
     snapshot: Arc<Mutex<Option<Arc<Snapshot>>>>,
     /// The state that owns this schema, and has the settings.
@@ -46,16 +46,16 @@ pub(in crate::engine) struct SessionSchema {
 
 /// The catalog as the latest statement of a session found it.
 #[derive(Debug)]
-pub(in crate::engine) struct Snapshot {
-    pub(in crate::engine) catalog: Arc<Catalog>,
-    pub(in crate::engine) definitions: Arc<Definitions>,
-    pub(in crate::engine) time_zone: String,
+pub(crate) struct Snapshot {
+    pub(crate) catalog: Arc<Catalog>,
+    pub(crate) definitions: Arc<Definitions>,
+    pub(crate) time_zone: String,
     /// The tables that were opened, and the views that could not be expanded, by lower-case name.
     opened: Mutex<HashMap<String, Result<Arc<dyn TableProvider>>>>,
 }
 
 impl Snapshot {
-    pub(in crate::engine) fn record_failure(&self, key: &str, error: Error) {
+    pub(crate) fn record_failure(&self, key: &str, error: Error) {
         self.opened.lock().insert(key.to_string(), Err(error));
     }
 
@@ -85,12 +85,12 @@ impl Snapshot {
 }
 
 impl SessionSchema {
-    pub(in crate::engine) fn new(context: &SessionContext) -> Self {
+    pub(crate) fn new(context: &SessionContext) -> Self {
         SessionSchema { state: context.state_weak_ref(), ..SessionSchema::default() }
     }
 
     /// A new schema of the same session and catalog.
-    pub(in crate::engine) fn sibling(&self, name: &str) -> Arc<Self> {
+    pub(crate) fn sibling(&self, name: &str) -> Arc<Self> {
         Arc::new(SessionSchema {
             name: Some(name.to_string()),
             snapshot: Arc::clone(&self.snapshot),
@@ -111,7 +111,7 @@ impl SessionSchema {
     }
 
     /// Replaces the empty schemas that DataFusion's CREATE SCHEMA has added to other databases.
-    pub(in crate::engine) fn replace_new_schemas(context: &SessionContext) -> Result<()> {
+    pub(crate) fn replace_new_schemas(context: &SessionContext) -> Result<()> {
         for catalog in context.catalog_names().iter().filter_map(|name| context.catalog(name)) {
             for name in catalog.schema_names() {
                 if catalog.schema(&name).is_some_and(|it| it.is::<MemorySchemaProvider>()) {
@@ -122,7 +122,7 @@ impl SessionSchema {
         Ok(())
     }
 
-    pub(in crate::engine) fn time_zone(&self) -> String {
+    pub(crate) fn time_zone(&self) -> String {
         let Some(state) = self.state.upgrade() else { return UTC.to_string() };
         let zone = state.read().config_options().execution.time_zone.clone();
         zone.unwrap_or_else(|| UTC.to_string())
@@ -150,7 +150,7 @@ impl SessionSchema {
     }
 
     /// Makes a table available under a new name until it is dropped.
-    pub(in crate::engine) fn add_hidden(&self, table: &Arc<dyn TableProvider>) -> String {
+    pub(crate) fn add_hidden(&self, table: &Arc<dyn TableProvider>) -> String {
         let name = format!("__swath_hidden_{}", self.hidden_count.fetch_add(1, Ordering::Relaxed));
         let mut hidden = self.hidden.lock();
         hidden.retain(|_, table| table.strong_count() > 0);
@@ -159,7 +159,7 @@ impl SessionSchema {
     }
 
     /// The table to which [`Self::add_hidden`] has given this name.
-    pub(in crate::engine) fn hidden_table(&self, name: &str) -> Option<Arc<dyn TableProvider>> {
+    pub(crate) fn hidden_table(&self, name: &str) -> Option<Arc<dyn TableProvider>> {
         self.hidden.lock().get(name).and_then(Weak::upgrade)
     }
 

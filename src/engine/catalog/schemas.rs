@@ -5,14 +5,15 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::{is_same_name, name_parts, view_key};
+use swath_storage::catalog::Kind;
+
 use super::definitions::Definitions;
 use super::names::{DEFAULT_SCHEMA, RelationName};
 use super::schema::SessionSchema;
 use super::session_catalog::SessionCatalog;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers::{is_same_name, name_parts, view_key};
-use crate::storage::catalog::Kind;
 
 impl SessionCatalog {
     /// Follows a change of the catalog. A dropped schema stays while it has temporary objects.
@@ -30,20 +31,17 @@ impl SessionCatalog {
         }
     }
 
-    pub(in crate::engine) fn schema_members(&self, schema: &str) -> Vec<RelationName> {
+    pub(crate) fn schema_members(&self, schema: &str) -> Vec<RelationName> {
         self.relation_names().into_iter().filter(|name| name.schema == schema).collect()
     }
 
     /// Whether the name of a schema is qualified by a database that CREATE DATABASE has added.
-    pub(in crate::engine) fn is_foreign_schema(&self, name: &ObjectName) -> bool {
+    pub(crate) fn is_foreign_schema(&self, name: &ObjectName) -> bool {
         matches!(&name_parts(name)[..], [database, _] if self.is_other_database(database))
     }
 
     /// The schema and the name of the session's own table with this key.
-    pub(in crate::engine) fn find_session_table(
-        &self,
-        key: &str,
-    ) -> Option<(Arc<SessionSchema>, String)> {
+    pub(crate) fn find_session_table(&self, key: &str) -> Option<(Arc<SessionSchema>, String)> {
         if let Some(name) = self.default_schema().find_table_name(key) {
             return Some((Arc::clone(self.default_schema()), name));
         }
@@ -55,7 +53,7 @@ impl SessionCatalog {
     }
 
     /// In a catalog, `s.t` and `"s.t"` have the same key. Neither name may reach the other table.
-    pub(in crate::engine) fn check_stored_key(&self, name: &ObjectName) -> Result<()> {
+    pub(crate) fn check_stored_key(&self, name: &ObjectName) -> Result<()> {
         let Some(snapshot) = self.snapshot() else { return Ok(()) };
         let (key, parts) = (view_key(name), name_parts(name));
         let Some(table) = parts.last().filter(|it| it.quote_style != Some('\'')) else {

@@ -15,6 +15,16 @@ use datafusion::catalog::{SchemaProvider, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::datasource::empty::EmptyTable;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_dataset::provider::DatasetTable;
+use swath_dataset::{Dataset, LayoutCache};
+use swath_formats::source_file::SourceFile;
+use swath_sql::binder::identifiers;
+use swath_sql::macros::Macros;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::table_names::as_location;
+use swath_storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
 
 use super::ddl::needs_version_2;
 use super::definitions::{Definitions, Object};
@@ -23,32 +33,22 @@ use super::pending::Pending;
 use super::schema::Snapshot;
 use super::session_catalog::SessionCatalog;
 use super::table::StoredTable;
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::dataset::provider::DatasetTable;
-use crate::dataset::{Dataset, LayoutCache};
-use crate::engine::runtime::executor::Executor;
-use crate::formats::source_file::SourceFile;
-use crate::sql::binder::identifiers;
-use crate::sql::macros::Macros;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::as_location;
-use crate::storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
+use crate::runtime::executor::Executor;
 
 /// How often a writer checks whether the one before it has finished.
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// An open catalog. The sessions of an engine share it, and each transaction has a copy.
 #[derive(Debug)]
-pub(in crate::engine) struct Catalog {
-    pub(in crate::engine) store: Arc<Store>,
+pub(crate) struct Catalog {
+    pub(crate) store: Arc<Store>,
     latest: Mutex<Arc<Definitions>>,
     layouts: Arc<LayoutCache>,
     pub(super) pending: Option<Pending>,
 }
 
 impl Catalog {
-    pub(in crate::engine) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
+    pub(crate) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
         let store = Arc::new(Store::open(directory, is_confined)?);
         let catalog =
             Catalog { store, latest: Mutex::default(), layouts: Arc::default(), pending: None };
@@ -76,7 +76,7 @@ impl Catalog {
 
     /// Whether a write may merge this data file with others. If a transaction did that to committed
     /// files, its appends would conflict with those of others.
-    pub(in crate::engine) fn may_merge(&self, name: &str) -> bool {
+    pub(crate) fn may_merge(&self, name: &str) -> bool {
         self.pending.as_ref().is_none_or(|pending| pending.has_staged(name))
     }
 
@@ -89,7 +89,7 @@ impl Catalog {
     }
 
     /// A table over data files.
-    pub(in crate::engine) fn scan(
+    pub(crate) fn scan(
         &self,
         schema: &SchemaRef,
         files: &[String],
@@ -101,11 +101,7 @@ impl Catalog {
         })
     }
 
-    pub(in crate::engine) fn open_dataset(
-        &self,
-        schema: &SchemaRef,
-        files: &[String],
-    ) -> Result<Dataset> {
+    pub(crate) fn open_dataset(&self, schema: &SchemaRef, files: &[String]) -> Result<Dataset> {
         let source = |name: &String| -> Result<Arc<SourceFile>> {
             let path = self.store.data_path(name);
             let shown = path.display().to_string();
@@ -119,7 +115,7 @@ impl Catalog {
     }
 
     /// Commits the changes that `decide` derives from the latest definitions.
-    pub(in crate::engine) fn commit(
+    pub(crate) fn commit(
         &self,
         staged: impl IntoIterator<Item = StagedFile>,
         executor: &Executor,
@@ -171,15 +167,15 @@ impl Catalog {
 }
 
 impl SessionCatalog {
-    pub(in crate::engine) fn catalog_directory(&self) -> Option<PathBuf> {
+    pub(crate) fn catalog_directory(&self) -> Option<PathBuf> {
         Some(self.snapshot()?.catalog.store.directory().to_path_buf())
     }
 
-    pub(in crate::engine) fn catalog_cache_directory(&self) -> Option<PathBuf> {
+    pub(crate) fn catalog_cache_directory(&self) -> Option<PathBuf> {
         Some(self.snapshot()?.catalog.store.cache_directory())
     }
 
-    pub(in crate::engine) fn use_catalog(&self, catalog: &Arc<Catalog>) {
+    pub(crate) fn use_catalog(&self, catalog: &Arc<Catalog>) {
         let definitions = Arc::clone(&catalog.latest.lock());
         self.use_definitions(catalog, definitions, true);
     }
@@ -192,16 +188,16 @@ impl SessionCatalog {
         }
     }
 
-    pub(in crate::engine) fn snapshot(&self) -> Option<Arc<Snapshot>> {
+    pub(crate) fn snapshot(&self) -> Option<Arc<Snapshot>> {
         self.default_schema().snapshot()
     }
 
-    pub(in crate::engine) fn has_catalog(&self) -> bool {
+    pub(crate) fn has_catalog(&self) -> bool {
         self.snapshot().is_some()
     }
 
     /// Reads the latest committed definitions, or those of the transaction.
-    pub(in crate::engine) fn refresh_catalog(&self) -> Result<Option<Lease>> {
+    pub(crate) fn refresh_catalog(&self) -> Result<Option<Lease>> {
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
         let catalog = &snapshot.catalog;
         if let Some(pending) = &catalog.pending {
@@ -214,26 +210,23 @@ impl SessionCatalog {
     }
 
     /// Whether the session has its own table or view with this lower-case name.
-    pub(in crate::engine) fn has_session_relation(&self, key: &str) -> bool {
+    pub(crate) fn has_session_relation(&self, key: &str) -> bool {
         self.has_temporary_view(key) || self.find_session_table(key).is_some()
     }
 
     /// What this lower-case name refers to in the catalog, even if its definition is invalid.
-    pub(in crate::engine) fn stored_kind(&self, key: &str) -> Option<Kind> {
+    pub(crate) fn stored_kind(&self, key: &str) -> Option<Kind> {
         let kind = self.snapshot()?.definitions.relations.get(key)?.file.kind;
         (!self.has_session_relation(key)).then_some(kind)
     }
 
     /// Whether a name refers to an object of the catalog.
-    pub(in crate::engine) fn is_stored(&self, name: &TableReference) -> bool {
+    pub(crate) fn is_stored(&self, name: &TableReference) -> bool {
         self.stored_kind(&relation_key(name)).is_some()
     }
 
     /// The table of the catalog that a name refers to.
-    pub(in crate::engine) fn stored_table(
-        &self,
-        name: &TableReference,
-    ) -> Result<Option<Arc<StoredTable>>> {
+    pub(crate) fn stored_table(&self, name: &TableReference) -> Result<Option<Arc<StoredTable>>> {
         let key = relation_key(name);
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
         if self.has_session_relation(&key) {
@@ -246,13 +239,13 @@ impl SessionCatalog {
         })
     }
 
-    pub(in crate::engine) fn is_relation(&self, name: &str) -> bool {
+    pub(crate) fn is_relation(&self, name: &str) -> bool {
         let key = name.to_lowercase();
         self.has_session_relation(&key) || self.stored_kind(&key).is_some()
     }
 
     /// The macros and variables of the session, and the macros of its catalog.
-    pub(in crate::engine) fn macros(&self) -> Macros {
+    pub(crate) fn macros(&self) -> Macros {
         let stored = self.snapshot().map(|snapshot| snapshot.definitions.macros.clone());
         let mut macros = stored.unwrap_or_default();
         macros.extend(self.temporary_macros());
@@ -260,19 +253,19 @@ impl SessionCatalog {
     }
 
     /// Whether the catalog has a macro of this lower-case name, even if its definition is invalid.
-    pub(in crate::engine) fn has_stored_macro(&self, name: &str) -> bool {
+    pub(crate) fn has_stored_macro(&self, name: &str) -> bool {
         self.snapshot().is_some_and(|now| now.definitions.files_of(name, true).next().is_some())
     }
 
     /// Why the catalog's macro of this name cannot be used.
-    pub(in crate::engine) fn macro_failure(&self, name: &str) -> Option<Error> {
+    pub(crate) fn macro_failure(&self, name: &str) -> Option<Error> {
         let snapshot = self.snapshot()?;
         let mut broken = snapshot.definitions.broken_macros.iter();
         broken.find(|entry| entry.name.eq_ignore_ascii_case(name))?.object.clone().err()
     }
 
     /// Removes the session's own table or view, which another one replaces.
-    pub(in crate::engine) fn drop_session_relation(&self, key: &str) -> Result<()> {
+    pub(crate) fn drop_session_relation(&self, key: &str) -> Result<()> {
         self.remove_view(key);
         if let Some((schema, name)) = self.find_session_table(key) {
             schema.session_tables.deregister_table(&name)?;
@@ -282,10 +275,7 @@ impl SessionCatalog {
 }
 
 /// Brings the catalog up to date for a statement.
-pub(in crate::engine) fn enter_catalog(
-    catalog: &SessionCatalog,
-    executor: &mut Executor,
-) -> Result<()> {
+pub(crate) fn enter_catalog(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
     executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
     let Some(snapshot) = catalog.snapshot() else { return Ok(()) };
     // A built-in function of the same name would be called in its place.
@@ -301,7 +291,7 @@ pub(in crate::engine) fn enter_catalog(
 
 /// If a statement changes a stored table, waits for the table's other writers, and returns the
 /// lock that makes later ones wait.
-pub(in crate::engine) async fn lock_written_table(
+pub(crate) async fn lock_written_table(
     catalog: &SessionCatalog,
     executor: &mut Executor,
     statement: &SqlStatement,
@@ -321,7 +311,7 @@ pub(in crate::engine) async fn lock_written_table(
 }
 
 /// Takes the lock of the stored table with this lower-case name, and rereads the definitions.
-pub(in crate::engine) async fn lock_table(
+pub(crate) async fn lock_table(
     catalog: &SessionCatalog,
     executor: &mut Executor,
     key: &str,
@@ -341,7 +331,7 @@ pub(in crate::engine) async fn lock_table(
 
 /// Takes the locks of several tables, and blocks until then. It holds none while it waits, so that
 /// two writers cannot wait for each other.
-pub(in crate::engine) fn lock_tables(
+pub(crate) fn lock_tables(
     catalog: &Catalog,
     executor: &Executor,
     keys: &BTreeSet<String>,

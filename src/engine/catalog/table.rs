@@ -11,20 +11,19 @@ use datafusion::common::{DFSchema, TableReference};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::prelude::SessionConfig;
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::Notes;
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::formats::parquet::viewed;
-use crate::sql::ast::DataType as SqlType;
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::statement::create::CreateTable;
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::statement::table_names::quote_name;
-use crate::sql::types::logical::{LogicalType, LogicalTypes};
-use crate::sql::types::type_names::{self, SqlTypePlanner, UTC};
-use crate::storage::catalog::listed_data_files;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::Notes;
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_formats::parquet::viewed;
+use swath_sql::ast::DataType as SqlType;
+use swath_sql::binder::identifiers::written_name;
+use swath_sql::statement::create::CreateTable;
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::statement::table_names::quote_name;
+use swath_sql::types::logical::{LogicalType, LogicalTypes};
+use swath_sql::types::type_names::{self, SqlTypePlanner, UTC};
+use swath_storage::catalog::listed_data_files;
 
 const ARROW_TYPE: &str = "ARROW";
 /// Begins a comment after the definition that has a part of the load record.
@@ -32,16 +31,16 @@ const LOADED_LINE: &str = "-- loaded: ";
 
 /// One version of a table.
 #[derive(Debug)]
-pub(in crate::engine) struct StoredTable {
+pub(crate) struct StoredTable {
     /// With its schema, unless that is the default one.
-    pub(in crate::engine) name: String,
+    pub(crate) name: String,
     pub(super) is_qualified: bool,
     /// The text of its file without the list of data files.
-    pub(in crate::engine) definition: String,
+    pub(crate) definition: String,
     columns: Vec<(String, SqlType)>,
-    pub(in crate::engine) declared: Declarations,
+    pub(crate) declared: Declarations,
     /// In the order of their rows.
-    pub(in crate::engine) files: Vec<String>,
+    pub(crate) files: Vec<String>,
     schema: OnceLock<Result<SchemaRef>>,
 }
 
@@ -70,7 +69,7 @@ impl StoredTable {
     }
 
     /// The columns as they are stored. They are not nullable where the definition says NOT NULL.
-    pub(in crate::engine) fn schema(&self) -> Result<SchemaRef> {
+    pub(crate) fn schema(&self) -> Result<SchemaRef> {
         let field = |(name, sql_type): &(String, SqlType)| -> Result<Field> {
             let data_type = match type_names::argument_of(sql_type, ARROW_TYPE) {
                 Some(arrow) => arrow.parse().ok().as_ref().and_then(stored_type),
@@ -93,12 +92,12 @@ impl StoredTable {
         self.schema.get_or_init(parse).clone()
     }
 
-    pub(in crate::engine) fn logical_types(&self) -> LogicalTypes {
+    pub(crate) fn logical_types(&self) -> LogicalTypes {
         self.columns.iter().map(|(_, sql_type)| LogicalType::from_sql(sql_type)).collect()
     }
 
     /// The parts of the record of the files that COPY INTO has loaded.
-    pub(in crate::engine) fn load_record(&self) -> HashSet<String> {
+    pub(crate) fn load_record(&self) -> HashSet<String> {
         let lines = self.definition.lines().rev().map(str::trim);
         let comments = lines.take_while(|line| line.is_empty() || line.starts_with("--"));
         comments.filter_map(|line| line.strip_prefix(LOADED_LINE)).map(String::from).collect()
@@ -106,7 +105,7 @@ impl StoredTable {
 }
 
 /// A definition with more parts of the load record.
-pub(in crate::engine) fn with_load_record<'a>(
+pub(crate) fn with_load_record<'a>(
     definition: &str,
     parts: impl IntoIterator<Item = &'a String>,
 ) -> String {
@@ -117,10 +116,7 @@ pub(in crate::engine) fn with_load_record<'a>(
 }
 
 /// The schema in which rows of this one are stored.
-pub(in crate::engine) fn stored_schema(
-    schema: &Schema,
-    declared: &Declarations,
-) -> Result<SchemaRef> {
+pub(crate) fn stored_schema(schema: &Schema, declared: &Declarations) -> Result<SchemaRef> {
     let field = |field: &FieldRef| -> Result<Field> {
         let data_type = stored_type(field.data_type()).ok_or_else(|| unsupported_type(field))?;
         Ok(Field::new(field.name(), data_type, true))

@@ -6,19 +6,19 @@
 use std::sync::Arc;
 
 use datafusion::catalog::SchemaProvider;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::{Ident, ObjectName, build};
+use swath_sql::binder::identifiers::{name_parts, table_reference, view_key, written_name};
+use swath_sql::statement::create::{CreateTable, IfExists};
 
 use super::names::{DEFAULT_SCHEMA, qualified_name};
 use super::schema::SessionSchema;
 use super::session_catalog::SessionCatalog;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::{Ident, ObjectName, build};
-use crate::sql::binder::identifiers::{name_parts, table_reference, view_key, written_name};
-use crate::sql::statement::create::{CreateTable, IfExists};
 
-pub(in crate::engine) const HIDING_SCHEMA: &str = "pg_temp";
+pub(crate) const HIDING_SCHEMA: &str = "pg_temp";
 
 /// The resolved name of a table, for messages.
-pub(in crate::engine) fn shown_name(name: &ObjectName) -> String {
+pub(crate) fn shown_name(name: &ObjectName) -> String {
     match &name_parts(name)[..] {
         [schema, table] if schema.value == HIDING_SCHEMA => table.value.clone(),
         _ => written_name(name),
@@ -80,7 +80,7 @@ impl SessionCatalog {
     }
 
     /// Drops the temporary table that would hide the new table or view with this key.
-    pub(in crate::engine) fn drop_hiding_table(&self, key: &str) -> Result<()> {
+    pub(crate) fn drop_hiding_table(&self, key: &str) -> Result<()> {
         if let Some(schema) = self.schema_provider(HIDING_SCHEMA)
             && let Some(name) = schema.find_table_name(key)
         {

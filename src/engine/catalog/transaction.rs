@@ -6,14 +6,15 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::units::format_counted;
+use swath_dataset::transaction::FileTransaction;
+use swath_output::transaction::SavedWrites;
+
 use super::pending::{Prepared, Version};
 use super::saved_objects::SavedObjects;
 use super::session_catalog::{DEFINITION_BYTES_MAX, SessionCatalog};
 use super::stored::Catalog;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::units::format_counted;
-use crate::dataset::transaction::FileTransaction;
-use crate::output::transaction::SavedWrites;
 
 const SAVEPOINTS_MAX: usize = 1000;
 /// The temporary definitions that the savepoints of a restricted session may copy in all.
@@ -45,10 +46,10 @@ pub(super) struct Transaction {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct Modes {
-    pub(in crate::engine) is_serializable: bool,
+pub(crate) struct Modes {
+    pub(crate) is_serializable: bool,
     /// Whether the session is read-only just for this transaction.
-    pub(in crate::engine) is_read_only: bool,
+    pub(crate) is_read_only: bool,
 }
 
 /// The statements that may have changed something.
@@ -70,17 +71,17 @@ struct Checkpoint {
 }
 
 /// A transaction that no longer takes statements, and must be committed or undone.
-pub(in crate::engine) struct Ended {
-    pub(in crate::engine) changes: Option<Prepared>,
-    pub(in crate::engine) files: Arc<FileTransaction>,
-    pub(in crate::engine) is_failed: bool,
-    pub(in crate::engine) modes: Modes,
+pub(crate) struct Ended {
+    pub(crate) changes: Option<Prepared>,
+    pub(crate) files: Arc<FileTransaction>,
+    pub(crate) is_failed: bool,
+    pub(crate) modes: Modes,
     objects: Arc<SavedObjects>,
     writes: Writes,
 }
 
 impl SessionCatalog {
-    pub(in crate::engine) fn transaction_status(&self) -> TransactionStatus {
+    pub(crate) fn transaction_status(&self) -> TransactionStatus {
         match &*self.transaction.lock() {
             None => TransactionStatus::Idle,
             Some(open) if open.is_failed => TransactionStatus::Failed,
@@ -100,24 +101,20 @@ impl SessionCatalog {
     }
 
     /// Records that a statement starts which may change something.
-    pub(in crate::engine) fn record_write(&self) {
+    pub(crate) fn record_write(&self) {
         let _ = self.with_transaction(|open| open.writes.count += 1);
     }
 
     /// Records that such a statement has taken effect outside the transaction.
-    pub(in crate::engine) fn record_immediate_write(&self) {
+    pub(crate) fn record_immediate_write(&self) {
         let _ = self.with_transaction(|open| open.writes.immediate_count += 1);
     }
 
-    pub(in crate::engine) fn record_failed_write(&self) {
+    pub(crate) fn record_failed_write(&self) {
         let _ = self.with_transaction(|open| open.is_failed = true);
     }
 
-    pub(in crate::engine) async fn begin(
-        &self,
-        modes: Modes,
-        files: Arc<FileTransaction>,
-    ) -> Result<()> {
+    pub(crate) async fn begin(&self, modes: Modes, files: Arc<FileTransaction>) -> Result<()> {
         self.check_no_transaction("begin a transaction")?;
         let catalog = self.snapshot().map(|now| now.catalog.begin()).transpose()?;
         let version = catalog.as_ref().and_then(|it| it.pending.as_ref()).map(|it| it.version());
@@ -144,7 +141,7 @@ impl SessionCatalog {
         Ok(())
     }
 
-    pub(in crate::engine) fn check_no_transaction(&self, action: &str) -> Result<()> {
+    pub(crate) fn check_no_transaction(&self, action: &str) -> Result<()> {
         match self.transaction_status() {
             TransactionStatus::Idle => Ok(()),
             _ => Err(Error::sql(format!("cannot {action} inside a transaction"))
@@ -154,7 +151,7 @@ impl SessionCatalog {
     }
 
     /// From here on, statements use the committed catalog.
-    pub(in crate::engine) fn end_transaction(&self) -> Result<Ended> {
+    pub(crate) fn end_transaction(&self) -> Result<Ended> {
         let Transaction { catalog, files, start, writes, is_failed, modes, .. } =
             self.transaction.lock().take().ok_or_else(no_transaction)?;
         let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
@@ -166,7 +163,7 @@ impl SessionCatalog {
     }
 
     /// Restores the objects in memory. Fails afterwards if a write cannot be undone.
-    pub(in crate::engine) async fn undo(&self, ended: Ended) -> Result<()> {
+    pub(crate) async fn undo(&self, ended: Ended) -> Result<()> {
         ended.files.writes.roll_back();
         if ended.writes.count > 0 {
             self.restore_objects(&ended.objects).await?;
@@ -177,11 +174,7 @@ impl SessionCatalog {
         check_undone(ended.writes.immediate_count)
     }
 
-    pub(in crate::engine) async fn add_savepoint(
-        &self,
-        name: &str,
-        is_restricted: bool,
-    ) -> Result<()> {
+    pub(crate) async fn add_savepoint(&self, name: &str, is_restricted: bool) -> Result<()> {
         let (catalog, writes, count, mut copied_bytes) = self.with_transaction(|open| {
             let last = open.savepoints.last().map_or(0, |(_, last)| last.copied_bytes);
             (open.catalog.clone(), open.writes, open.savepoints.len(), last)
@@ -204,12 +197,12 @@ impl SessionCatalog {
     }
 
     /// Removes a savepoint and all later ones.
-    pub(in crate::engine) fn release_savepoint(&self, name: &str) -> Result<()> {
+    pub(crate) fn release_savepoint(&self, name: &str) -> Result<()> {
         self.with_transaction(|open| open.position_of(name).map(|it| open.savepoints.truncate(it)))?
     }
 
     /// Undoes the changes since a savepoint, which stays.
-    pub(in crate::engine) async fn roll_back_to(&self, name: &str) -> Result<()> {
+    pub(crate) async fn roll_back_to(&self, name: &str) -> Result<()> {
         let (catalog, checkpoint, writes) = self.with_transaction(|open| -> Result<_> {
             let idx = open.position_of(name)?;
             open.savepoints.truncate(idx + 1);

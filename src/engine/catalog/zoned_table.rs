@@ -17,12 +17,11 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableType,
 use datafusion::physical_expr::{PhysicalExpr, expressions};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
-
-use crate::common::forward_scan::forward_scan;
-use crate::common::time_zone::{UTC, schema_in_time_zone};
+use swath_common::forward_scan;
+use swath_common::time_zone::{UTC, schema_in_time_zone};
 
 #[derive(Debug)]
-pub(in crate::engine) struct ZonedTable {
+pub(crate) struct ZonedTable {
     stored: Arc<dyn TableProvider>,
     schema: SchemaRef,
     /// The casts over a scan. The planner inlines it, so filters and projections reach the table.
@@ -31,7 +30,7 @@ pub(in crate::engine) struct ZonedTable {
 
 impl ZonedTable {
     /// The table as a session with this time zone sees it.
-    pub(in crate::engine) fn wrap(
+    pub(crate) fn wrap(
         name: &str,
         stored: Arc<dyn TableProvider>,
         zone: &str,
@@ -56,7 +55,7 @@ impl ZonedTable {
     }
 
     /// The table that holds the rows of one that [`ZonedTable::wrap`] has returned.
-    pub(in crate::engine) fn stored(table: &Arc<dyn TableProvider>) -> &Arc<dyn TableProvider> {
+    pub(crate) fn stored(table: &Arc<dyn TableProvider>) -> &Arc<dyn TableProvider> {
         table.downcast_ref::<ZonedTable>().map_or(table, |zoned| &zoned.stored)
     }
 }
@@ -117,9 +116,9 @@ impl ZonedTable {
 
 /// A program's table function, whose tables are wrapped like those that it registers.
 #[derive(Debug)]
-pub(in crate::engine) struct ZonedFunction {
-    pub(in crate::engine) name: String,
-    pub(in crate::engine) function: Arc<dyn TableFunctionImpl>,
+pub(crate) struct ZonedFunction {
+    pub(crate) name: String,
+    pub(crate) function: Arc<dyn TableFunctionImpl>,
 }
 
 impl TableFunctionImpl for ZonedFunction {

@@ -10,20 +10,20 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::execute_stream;
 use futures::StreamExt;
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+use swath_dataset::delta::DeltaTable as TableReader;
+use swath_dataset::file_selection::FileSelection;
+use swath_dataset::options::{AsOf, ReadOptions};
+use swath_dataset::provider::DatasetTable;
+use swath_dataset::{Dataset, OpenRequest};
+use swath_output::delta::DeltaWrite;
+use swath_output::{FileOptions, PartitionedWriteOptions, WrittenFile};
+use swath_sql::types::type_names::UTC;
+use swath_storage::delta::DataFile;
+use swath_storage::delta::write::Operation;
 
 use super::{CompactReport, Job};
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::dataset::delta::DeltaTable as TableReader;
-use crate::dataset::file_selection::FileSelection;
-use crate::dataset::options::{AsOf, ReadOptions};
-use crate::dataset::provider::DatasetTable;
-use crate::dataset::{Dataset, OpenRequest};
-use crate::output::delta::DeltaWrite;
-use crate::output::{FileOptions, PartitionedWriteOptions, WrittenFile};
-use crate::sql::types::type_names::UTC;
-use crate::storage::delta::DataFile;
-use crate::storage::delta::write::Operation;
 
 /// Compacts the latest version of a table, and adds what it commits to `report`.
 pub(super) fn compact(

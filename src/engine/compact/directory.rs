@@ -13,23 +13,23 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::parallel::in_parallel;
+use swath_common::platform::open_files::OpenFiles;
+use swath_common::platform::paths::canonicalize;
+use swath_common::units::format_count;
+use swath_dataset::listing;
+use swath_formats::compression::Compression;
+use swath_formats::csv::Depth;
+use swath_formats::source_file::{Identity, SourceFile};
+use swath_formats::{FileLayout, FormatOptions, InputFormat};
+use swath_output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX};
+use swath_output::{OutputFile, key_and_value};
+use swath_storage::catalog;
+use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
 use super::{CompactReport, Job, count_fitting, parquet, text};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::parallel::in_parallel;
-use crate::common::platform::open_files::OpenFiles;
-use crate::common::platform::paths::canonicalize;
-use crate::common::units::format_count;
-use crate::dataset::listing;
-use crate::formats::compression::Compression;
-use crate::formats::csv::Depth;
-use crate::formats::source_file::{Identity, SourceFile};
-use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
-use crate::output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX};
-use crate::output::{OutputFile, key_and_value};
-use crate::storage::catalog;
-use crate::storage::table_format::{check_no_table_below, check_outside_table};
 
 /// The logs in which other tools record the names of data files.
 const FILE_INDEXES: [&str; 2] = ["_metadata", "_spark_metadata"];
@@ -260,7 +260,7 @@ fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Cand
         let error = Error::data("the file changed after it was listed");
         return Err(error.at(Place::file(&source.name)).transient());
     }
-    let layout = match formats::inspect(source, &FormatOptions::default(), Depth::Deep) {
+    let layout = match swath_formats::inspect(source, &FormatOptions::default(), Depth::Deep) {
         Ok(layout) => layout,
         Err(error) if error.is_transient() => return Err(error),
         Err(error) => return Ok(Err(error.message().to_string())),

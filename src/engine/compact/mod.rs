@@ -12,18 +12,19 @@ mod text;
 use std::path::Path;
 use std::sync::Arc;
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{Note, Notes};
+use swath_dataset::listing::{self, StorageContext};
+use swath_dataset::transaction::FileTransaction;
+use swath_storage::object_store;
+
 use super::runtime::allocations::spawn_blocking;
 use super::runtime::cancel::Cancellation;
 use super::runtime::executor::Executor;
 use super::runtime::handle::Handle;
 use super::runtime::session_runtime::SessionRuntime;
 use super::runtime::shared::done;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{Note, Notes};
-use crate::dataset::listing::{self, StorageContext};
-use crate::dataset::transaction::FileTransaction;
-use crate::storage::object_store;
 
 const TARGET_LEN_DEFAULT_BYTES: u64 = 128_000_000;
 /// How often a compaction starts again because another writer changed its files.
@@ -127,7 +128,7 @@ impl Job {
         let path =
             if is_remote { location.to_string() } else { listing::resolve(location, storage)? };
         #[cfg(feature = "delta")]
-        if crate::storage::delta::DeltaLog::find(&path, &storage.objects, &storage.sandbox)?
+        if swath_storage::delta::DeltaLog::find(&path, &storage.objects, &storage.sandbox)?
             .is_some()
         {
             return delta::compact(&path, self, report, notes);

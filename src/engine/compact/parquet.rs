@@ -10,11 +10,11 @@ use parquet::file::metadata::RowGroupMetaData;
 use parquet::file::properties::DEFAULT_MAX_ROW_GROUP_ROW_COUNT;
 use parquet::schema::types::TypePtr;
 use serde_json::Value;
+use swath_common::error::{Error, Result};
+use swath_formats::FileLayout;
+use swath_output::{OutputFormat, ParquetConcat, StoredRowGroup};
 
 use super::directory::{Candidate, Output, Reason};
-use crate::common::error::{Error, Result};
-use crate::formats::FileLayout;
-use crate::output::{OutputFormat, ParquetConcat, StoredRowGroup};
 
 /// What Parquet files must have in common to be merged.
 #[derive(PartialEq)]

@@ -11,19 +11,19 @@ use std::sync::Arc;
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use encoding_rs::UTF_8;
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+use swath_common::units::BOM;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::dialect::Dialect;
+use swath_formats::csv::{CsvLayout, Depth};
+use swath_formats::source_file::SourceFile;
+use swath_formats::text::type_inference::{Decision, Evidence};
+use swath_formats::{FileLayout, FilePart, FormatOptions, Found, ReadRequest, Wanted};
+use swath_output::OutputFormat;
 
 use super::Job;
 use super::directory::{Candidate, Output, Reason};
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::common::units::BOM;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::{CsvLayout, Depth};
-use crate::formats::source_file::SourceFile;
-use crate::formats::text::type_inference::{Decision, Evidence};
-use crate::formats::{self, FileLayout, FilePart, FormatOptions, Found, ReadRequest, Wanted};
-use crate::output::OutputFormat;
 
 const BATCH_ROWS: usize = 8192;
 const BUFFER_LEN_BYTES: usize = 64 * 1024;
@@ -204,7 +204,7 @@ fn is_read_the_same(files: &[&Candidate], output: &Output<'_>) -> Result<bool> {
     let merged = Arc::new(merged);
     let layouts: Vec<_> = files.iter().map(|file| &file.layout).collect();
     let compare = || -> Result<bool> {
-        let layout = formats::inspect(&merged, &FormatOptions::default(), Depth::Deep)?;
+        let layout = swath_formats::inspect(&merged, &FormatOptions::default(), Depth::Deep)?;
         Ok(types(&[&layout]) == types(&layouts)
             && hash_rows([(&merged, &layout)], &first.layout, job)? == expected)
     };

@@ -4,20 +4,19 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{DdlStatement, LogicalPlan};
-
-use crate::formats::parquet::viewed;
-use crate::functions::cast::table::decoded;
+use swath_formats::parquet::viewed;
+use swath_functions::cast::table::decoded;
 
 /// The column of a table that a value is assigned to.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Target {
+pub(crate) struct Target {
     pub(super) data_type: DataType,
     pub(super) conversion: Conversion,
 }
 
 /// How a value gets the type of its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum Conversion {
+pub(crate) enum Conversion {
     /// By a cast, which may round it.
     Cast,
     /// A field is parsed with that type, exactly or not at all, as in COPY INTO.
@@ -27,26 +26,26 @@ pub(in crate::engine) enum Conversion {
 }
 
 impl Target {
-    pub(in crate::engine) fn new(data_type: &DataType, conversion: Conversion) -> Self {
+    pub(crate) fn new(data_type: &DataType, conversion: Conversion) -> Self {
         Target { data_type: viewed(decoded(data_type)), conversion }
     }
 }
 
 /// A query whose result is written to a table.
 #[derive(Debug)]
-pub(in crate::engine) struct AssignedQuery {
-    pub(in crate::engine) plan: LogicalPlan,
+pub(crate) struct AssignedQuery {
+    pub(crate) plan: LogicalPlan,
     /// One for each of its columns.
-    pub(in crate::engine) targets: Vec<Option<Target>>,
+    pub(crate) targets: Vec<Option<Target>>,
 }
 
 /// What a statement does with the rows of a plan.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Writes {
+pub(crate) struct Writes {
     /// The plan itself, or queries that contain it.
-    pub(in crate::engine) queries: Vec<AssignedQuery>,
+    pub(crate) queries: Vec<AssignedQuery>,
     /// Whether their conditions choose rows to update or delete.
-    pub(in crate::engine) changes_rows: bool,
+    pub(crate) changes_rows: bool,
 }
 
 impl AssignedQuery {

@@ -4,23 +4,23 @@
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_sql::binder::VirtualColumns;
+use swath_sql::error_span::StatementCasts;
+use swath_sql::locations::sources::Source;
 
 use super::column_use::Inputs;
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::engine::runtime::allocations::spawn_blocking;
-use crate::engine::runtime::executor::Executor;
-use crate::sql::binder::VirtualColumns;
-use crate::sql::error_span::StatementCasts;
-use crate::sql::locations::sources::Source;
+use crate::runtime::allocations::spawn_blocking;
+use crate::runtime::executor::Executor;
 
 #[derive(Clone, Default)]
-pub(in crate::engine) struct BoundInputs {
-    pub(in crate::engine) sources: Vec<Source>,
+pub(crate) struct BoundInputs {
+    pub(crate) sources: Vec<Source>,
     pub(super) virtual_columns: VirtualColumns,
     /// The casts that may fail while rows are computed.
     pub(super) casts: StatementCasts,
     /// The open tables, if it matters how the statement uses their columns.
-    pub(in crate::engine) inferred: Option<Arc<Inputs>>,
+    pub(crate) inferred: Option<Arc<Inputs>>,
     /// The catalog refers to these only weakly.
     pub(super) hidden_tables: Vec<Arc<dyn TableProvider>>,
 }
@@ -28,7 +28,7 @@ pub(in crate::engine) struct BoundInputs {
 impl BoundInputs {
     /// Adds what the failing code could not know: the position and the cause of a failed cast, the
     /// spill directory, or the file that a decoder was reading.
-    pub(in crate::engine) async fn locate_error(&self, error: Error, executor: &Executor) -> Error {
+    pub(crate) async fn locate_error(&self, error: Error, executor: &Executor) -> Error {
         if error.code() == ErrorCode::DiskFull && !executor.remote.is_set() {
             let engine = executor.runtime.engine();
             return error.at(Place::file(engine.spill_directory.path().to_string_lossy()));

@@ -9,17 +9,17 @@ use datafusion::arrow::datatypes::Schema;
 use datafusion::common::{DFSchema, DataFusionError, ScalarValue};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_plan::inspect::{any_expr, any_node};
+use swath_sql::ast::inspect::args_of_call;
+use swath_sql::ast::visit::has;
+use swath_sql::ast::{Expr as SqlExpr, build};
+use swath_sql::binder::{self, Binding, BoundPlan, Environment};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::{complexity_limits, desugar, unsupported};
 
 use super::logical::desugar_statement;
 use super::resolve::Resolver;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::plan::inspect::{any_expr, any_node};
-use crate::sql::ast::inspect::args_of_call;
-use crate::sql::ast::visit::has;
-use crate::sql::ast::{Expr as SqlExpr, build};
-use crate::sql::binder::{self, Binding, BoundPlan, Environment};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::{complexity_limits, desugar, unsupported};
 
 impl Resolver<'_> {
     /// The value of an expression whose macros are expanded, as a literal. A view keeps that value,

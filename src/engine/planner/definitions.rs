@@ -1,25 +1,23 @@
 //! Tables, views and settings as the SQL that defines them.
 
+use swath_common::error::Result;
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::format_bytes;
+use swath_sql::ast::build;
+use swath_sql::parser;
+use swath_sql::statement::setting::StandardSetting;
+use swath_sql::statement::table_names::quote_name;
+use swath_sql::types::type_names::UTC;
+
 use super::resolve::Resolver;
-use crate::common::error::Result;
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::format_bytes;
-use crate::engine::catalog::memory_tables::table_declarations;
-use crate::engine::catalog::names::DEFAULT_SCHEMA;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::catalog::temporary_tables::HIDING_SCHEMA;
-use crate::engine::runtime::session_runtime::SessionRuntime;
-use crate::sql::ast::build;
-use crate::sql::parser;
-use crate::sql::statement::setting::StandardSetting;
-use crate::sql::statement::table_names::quote_name;
-use crate::sql::types::type_names::UTC;
+use crate::catalog::memory_tables::table_declarations;
+use crate::catalog::names::DEFAULT_SCHEMA;
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::catalog::temporary_tables::HIDING_SCHEMA;
+use crate::runtime::session_runtime::SessionRuntime;
 
 /// The statement that creates a view or a table like the one with this lower-case name.
-pub(in crate::engine) async fn create_statement(
-    resolver: Resolver<'_>,
-    key: &str,
-) -> Result<Option<String>> {
+pub(crate) async fn create_statement(resolver: Resolver<'_>, key: &str) -> Result<Option<String>> {
     if let Some(definition) = resolver.catalog.stored_definition(key)? {
         return Ok(Some(definition));
     }
@@ -54,7 +52,7 @@ pub(in crate::engine) async fn create_statement(
 }
 
 /// The value of a setting in a form that SET accepts.
-pub(in crate::engine) fn standard_setting(
+pub(crate) fn standard_setting(
     catalog: &SessionCatalog,
     runtime: &SessionRuntime,
     setting: StandardSetting,

@@ -6,13 +6,13 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{CastExpr, Column};
 use datafusion::physical_plan::projection::ProjectionExec;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::sql_type::sql_type_name;
 
 use super::Planned;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::sql_type::sql_type_name;
 
 /// Gives a result the expected schema. Only the layout of values is ever converted.
-pub(in crate::engine) fn conform_result(planned: Planned, expected: &Schema) -> Result<Planned> {
+pub(crate) fn conform_result(planned: Planned, expected: &Schema) -> Result<Planned> {
     let changed = |what: String| {
         Error::data(format!("the result does not have the expected schema: {what}"))
             .with_code(ErrorCode::SchemaChanged)

@@ -16,28 +16,28 @@ use datafusion::common::{TableReference, internal_err};
 use datafusion::datasource::TableType;
 use datafusion::logical_expr::Expr;
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::error::{Error, Result};
+use swath_common::forward_scan;
+use swath_common::notes::NoteKind;
+use swath_sql::ast::inspect::text_in;
+use swath_sql::ast::visit::{has, visit_relations};
+use swath_sql::ast::{Expr as SqlExpr, ObjectName, build};
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::params::Params;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::table_names::{
+    MAIN_SCHEMA, Replacement, replace_tables, unqualify_columns,
+};
+use swath_storage::catalog::Kind;
 
 use super::definitions::create_statement;
 use super::metadata_functions::bind_metadata_functions;
 use super::statement::Statement;
 use super::{Planner, Request};
-use crate::common::error::{Error, Result};
-use crate::common::forward_scan::forward_scan;
-use crate::common::notes::NoteKind;
-use crate::engine::catalog::names::{
+use crate::catalog::names::{
     DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA, qualified_name,
 };
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::ast::visit::{has, visit_relations};
-use crate::sql::ast::{Expr as SqlExpr, ObjectName, build};
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::params::Params;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::{
-    MAIN_SCHEMA, Replacement, replace_tables, unqualify_columns,
-};
-use crate::storage::catalog::Kind;
+use crate::catalog::session_catalog::SessionCatalog;
 
 const REPLACED: [&str; 3] = ["columns", "tables", "views"];
 

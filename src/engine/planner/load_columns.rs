@@ -2,18 +2,18 @@
 //! that differs, and says how to widen a column.
 
 use datafusion::arrow::datatypes::Field;
+use swath_common::error::{Detail, Error, ErrorCode, Place, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::units::{format_counted, quote_literal};
+use swath_formats::FileLayout;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::statement::table_names::quote_name;
 
 use super::load_source::{LoadSource, Selection};
-use crate::common::error::{Detail, Error, ErrorCode, Place, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::units::{format_counted, quote_literal};
-use crate::formats::FileLayout;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::statement::table_names::quote_name;
 
 /// How a column of the target gets another type.
 #[derive(Clone)]
-pub(in crate::engine) enum Widening {
+pub(crate) enum Widening {
     /// By ALTER TABLE, except for these partition keys of a directory.
     Alter { fixed_keys: Vec<String> },
     /// By a new file of that type, because the types of the target are inferred.
@@ -22,11 +22,7 @@ pub(in crate::engine) enum Widening {
 
 impl LoadSource {
     /// The statement that gives a column of the target the type that a value needs.
-    pub(in crate::engine) fn suggest_widening(
-        &self,
-        error: &Error,
-        columns: &[Field],
-    ) -> Option<String> {
+    pub(crate) fn suggest_widening(&self, error: &Error, columns: &[Field]) -> Option<String> {
         let ((source_name, sql_type), table) = (error.wider_type()?, &self.target);
         let mut name = source_name.to_string();
         // A reader knows a column by its name in the file.
@@ -70,11 +66,7 @@ impl Selection {
 
     /// Rejects a CSV file whose first line has none of the names of the target, if the query passes
     /// on its columns under the names `given`.
-    pub(in crate::engine) fn check_headers(
-        &self,
-        given: &[String],
-        target: &[Field],
-    ) -> Result<()> {
+    pub(crate) fn check_headers(&self, given: &[String], target: &[Field]) -> Result<()> {
         let is_given = |name: &str| given.iter().any(|it| is_same_name(it, name));
         let is_stored = |name: &str| target.iter().any(|it| is_same_name(it.name(), name));
         for (file, layout) in self.layouts() {
@@ -105,7 +97,7 @@ impl Selection {
     }
 
     /// Points an error about a column that the target lacks at the first file that has it.
-    pub(in crate::engine) fn locate_column(&self, name: &str, error: Error) -> Error {
+    pub(crate) fn locate_column(&self, name: &str, error: Error) -> Error {
         match self.layouts().find(|(_, layout)| layout.position_of(name).is_some()) {
             Some((file, _)) => error.at(Place::file(file)),
             None => error,
@@ -113,7 +105,7 @@ impl Selection {
     }
 
     /// The subject and verb of a sentence about a column that the query does not return.
-    pub(in crate::engine) fn describe_missing(&self, name: &str) -> String {
+    pub(crate) fn describe_missing(&self, name: &str) -> String {
         let mut layouts = self.layouts();
         match (layouts.next(), layouts.count()) {
             (Some((file, layout)), other_count) if layout.position_of(name).is_none() => {
@@ -127,7 +119,7 @@ impl Selection {
         }
     }
 
-    pub(in crate::engine) fn report_missing(&self, name: &str, notes: &Notes) {
+    pub(crate) fn report_missing(&self, name: &str, notes: &Notes) {
         let message = format!(
             "{}, so it is NULL; if that is expected, add it to the query: (SELECT *, NULL AS {} FROM ...)",
             self.describe_missing(name),

@@ -19,13 +19,12 @@ use datafusion::logical_expr::{
     BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Operator,
     Projection, binary_expr, exists, ident, in_subquery, lit,
 };
-
-use crate::common::traverse::Traverse;
-use crate::dataset::Dataset;
-use crate::dataset::provider::DatasetTable;
-use crate::plan::cte_marker::is_volatile;
-use crate::plan::expr_properties::{is_volatile_call, may_need_guard};
-use crate::plan::outer_refs::{outer_columns, subquery_of};
+use swath_common::traverse::Traverse;
+use swath_dataset::Dataset;
+use swath_dataset::provider::DatasetTable;
+use swath_plan::cte_marker::is_volatile;
+use swath_plan::expr_properties::{is_volatile_call, may_need_guard};
+use swath_plan::outer_refs::{outer_columns, subquery_of};
 
 /// The column of a reduced plan that has the name of the file.
 const FILE: &str = "__swath_file";

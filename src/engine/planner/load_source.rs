@@ -9,40 +9,40 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, Volatility};
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::traverse::Traverse;
+use swath_dataset::earlier_loads::EarlierLoads;
+use swath_dataset::provider::DatasetTable;
+use swath_dataset::subset::FileSubset;
+use swath_dataset::{Dataset, DatasetFile};
+use swath_formats::csv::reject::OnError;
+use swath_plan::inspect::{any_expr, any_node};
+use swath_sql::locations::sources::{Purpose, Source};
 
 use super::Planner;
 use super::load_columns::Widening;
 use super::load_selection::{loaded_dataset, plan_selection};
 use super::rebind::{Planning, Unplanned};
-use crate::common::error::{Error, Result};
-use crate::common::traverse::Traverse;
-use crate::dataset::earlier_loads::EarlierLoads;
-use crate::dataset::provider::DatasetTable;
-use crate::dataset::subset::FileSubset;
-use crate::dataset::{Dataset, DatasetFile};
-use crate::engine::runtime::remote::Remote;
-use crate::formats::csv::reject::OnError;
-use crate::plan::inspect::{any_expr, any_node};
-use crate::sql::locations::sources::{Purpose, Source};
+use crate::runtime::remote::Remote;
 
 #[derive(Clone)]
-pub(in crate::engine) struct LoadSource {
-    pub(in crate::engine) locations: Vec<String>,
-    pub(in crate::engine) files: Arc<FileSubset>,
-    pub(in crate::engine) earlier: Arc<EarlierLoads>,
-    pub(in crate::engine) on_error: Option<OnError>,
+pub(crate) struct LoadSource {
+    pub(crate) locations: Vec<String>,
+    pub(crate) files: Arc<FileSubset>,
+    pub(crate) earlier: Arc<EarlierLoads>,
+    pub(crate) on_error: Option<OnError>,
     /// The name of the target in hints.
-    pub(in crate::engine) target: String,
-    pub(in crate::engine) widening: Widening,
+    pub(crate) target: String,
+    pub(crate) widening: Widening,
     /// That of the last plan.
-    pub(in crate::engine) selection: Arc<Mutex<Selection>>,
+    pub(crate) selection: Arc<Mutex<Selection>>,
 }
 
 /// What a planned query reads of the source.
 #[derive(Clone, Default)]
-pub(in crate::engine) struct Selection {
+pub(crate) struct Selection {
     /// The new files as the query has opened them. `None` if it does not read them.
-    pub(in crate::engine) dataset: Option<Arc<Dataset>>,
+    pub(crate) dataset: Option<Arc<Dataset>>,
     /// `None` if it has no condition on paths.
     names: Option<HashSet<String>>,
     /// The queries that found `names`, if they depend on the current time.
@@ -52,17 +52,17 @@ pub(in crate::engine) struct Selection {
 }
 
 impl Selection {
-    pub(in crate::engine) fn contains(&self, name: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str) -> bool {
         self.dataset.is_some() && self.names.as_ref().is_none_or(|names| names.contains(name))
     }
 
-    pub(in crate::engine) fn files(&self) -> impl Iterator<Item = &DatasetFile> {
+    pub(crate) fn files(&self) -> impl Iterator<Item = &DatasetFile> {
         let files = self.dataset.iter().flat_map(|dataset| &dataset.files);
         files.filter(|file| self.contains(&file.source.name))
     }
 
     /// Fails if the query, which was planned after the files were selected, may select others.
-    pub(in crate::engine) async fn check_current(&self, planner: &Planner<'_>) -> Result<()> {
+    pub(crate) async fn check_current(&self, planner: &Planner<'_>) -> Result<()> {
         if self.timed_queries.is_empty() {
             return Ok(());
         }
@@ -78,7 +78,7 @@ impl Selection {
 }
 
 impl LoadSource {
-    pub(in crate::engine) fn apply(&self, source: &mut Source) {
+    pub(crate) fn apply(&self, source: &mut Source) {
         if source.purpose != Purpose::Read || source.locations != self.locations {
             return;
         }
@@ -89,7 +89,7 @@ impl LoadSource {
     }
 
     /// Finds the selection of a plan.
-    pub(in crate::engine) async fn select_files(
+    pub(crate) async fn select_files(
         &self,
         planner: &Planner<'_>,
         plan: &LogicalPlan,
@@ -129,7 +129,7 @@ impl LoadSource {
 
     /// Makes a plan read only the selected files, so that no other can contribute rows or errors.
     /// Subqueries still see all new files.
-    pub(in crate::engine) fn restrict_scans(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
+    pub(crate) fn restrict_scans(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let Some(names) = &self.selection.lock().names else { return Ok(plan) };
         let restricted = plan.transform_up(|node| match (loaded_dataset(&node), node) {
             (Some(dataset), LogicalPlan::TableScan(scan)) => {

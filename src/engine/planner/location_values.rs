@@ -1,16 +1,17 @@
 //! The values of parameters and variables that stand for locations and BATCH names.
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::build;
+use swath_sql::ast::inspect::text_in;
+use swath_sql::params::{self, Param, Params};
+use swath_sql::parser::location_parameters::substitute;
+use swath_sql::statement::Statement as SqlStatement;
+
 use super::resolve::Resolver;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::params::{self, Param, Params};
-use crate::sql::parser::location_parameters::substitute;
-use crate::sql::statement::Statement as SqlStatement;
 
 impl Resolver<'_> {
     /// Replaces them by strings, so that statement handlers see only quoted locations.
-    pub(in crate::engine) fn bind_locations(
+    pub(crate) fn bind_locations(
         &self,
         statement: &mut SqlStatement,
         params: &Params,

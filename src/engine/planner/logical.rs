@@ -8,35 +8,32 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::{ScalarValue, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::error::{Error, Result};
+use swath_dataset::logical_types::has_declared_logical_types;
+use swath_sql::binder::identifiers::{self, is_same_name};
+use swath_sql::binder::inferred_types::InferredColumns;
+use swath_sql::binder::{self, Binding, BoundPlan, Environment, FoundTable};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::types::assignment::TargetColumn;
+use swath_sql::types::logical::LogicalTypes;
+use swath_sql::types::type_names;
+use swath_sql::{desugar, unsupported};
 
 use super::assignment::Writes;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planner, Request};
-use crate::common::error::{Error, Result};
-use crate::dataset::logical_types::has_declared_logical_types;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::sql::binder::identifiers::{self, is_same_name};
-use crate::sql::binder::inferred_types::InferredColumns;
-use crate::sql::binder::{self, Binding, BoundPlan, Environment, FoundTable};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::types::assignment::TargetColumn;
-use crate::sql::types::logical::LogicalTypes;
-use crate::sql::types::type_names;
-use crate::sql::{desugar, unsupported};
+use crate::catalog::session_catalog::SessionCatalog;
 
 impl Planner<'_> {
     /// The logical plan of a statement whose tables are open, checked for what swath does not
     /// support.
-    pub(in crate::engine) async fn logical(
-        &self,
-        statement: &SqlStatement,
-    ) -> Planning<LogicalPlan> {
+    pub(crate) async fn logical(&self, statement: &SqlStatement) -> Planning<LogicalPlan> {
         Ok(self.logical_with_types(statement).await?.0)
     }
 
     /// Also returns the logical types of the result or of the new table.
-    pub(in crate::engine) async fn logical_with_types(
+    pub(crate) async fn logical_with_types(
         &self,
         statement: &SqlStatement,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
@@ -45,7 +42,7 @@ impl Planner<'_> {
     }
 
     /// Checks a bound plan, and asks for the types that its uses of columns call for.
-    pub(in crate::engine) fn review(
+    pub(crate) fn review(
         &self,
         bound: BoundPlan,
         writes: &Writes,
@@ -68,7 +65,7 @@ impl Planner<'_> {
 
     /// A planner for queries that contain the plan of this one, and are bound only to find out how
     /// they use its columns. `None` if that does not matter.
-    pub(in crate::engine) fn for_enclosing_queries(&self) -> Option<Self> {
+    pub(crate) fn for_enclosing_queries(&self) -> Option<Self> {
         self.inputs.inferred.as_ref()?;
         let quiet = Planner { pipes: self.pipes.clone(), ..self.quiet() };
         quiet.executor.files.select_all();
@@ -76,7 +73,7 @@ impl Planner<'_> {
     }
 
     /// Binds such a query. `inner` is the planner of the plan that it contains.
-    pub(in crate::engine) async fn bind_enclosing_query(
+    pub(crate) async fn bind_enclosing_query(
         &mut self,
         query: SqlStatement,
         request: Request<'_>,
@@ -92,15 +89,12 @@ impl Planner<'_> {
     }
 
     /// Runs the binder, and the queries whose values it needs.
-    pub(in crate::engine) async fn bind_plan(
-        &self,
-        statement: &SqlStatement,
-    ) -> Planning<BoundPlan> {
+    pub(crate) async fn bind_plan(&self, statement: &SqlStatement) -> Planning<BoundPlan> {
         self.bind_rows(statement, &[]).await
     }
 
     /// The same for a query whose columns are assigned to `targets`.
-    pub(in crate::engine) async fn bind_rows(
+    pub(crate) async fn bind_rows(
         &self,
         statement: &SqlStatement,
         targets: &[TargetColumn],
@@ -184,7 +178,7 @@ fn first_column(batches: &[RecordBatch]) -> Result<Vec<ScalarValue>> {
     Ok(values.collect::<datafusion::common::Result<_>>()?)
 }
 
-pub(in crate::engine) fn is_query(plan: &LogicalPlan) -> bool {
+pub(crate) fn is_query(plan: &LogicalPlan) -> bool {
     !matches!(
         plan,
         LogicalPlan::Ddl(_)

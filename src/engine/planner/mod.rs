@@ -17,7 +17,7 @@ mod constants;
 pub(super) mod definitions;
 pub(super) mod expected_schema;
 mod information_schema;
-pub(in crate::engine) mod lineage;
+pub(crate) mod lineage;
 pub(super) mod load_columns;
 mod load_selection;
 pub(super) mod load_source;
@@ -44,6 +44,17 @@ use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::error::{Error, Result};
+use swath_common::logical_type::LogicalTypes;
+use swath_optimizer::logical::tie_break::Ties;
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::HiddenColumns;
+use swath_sql::binder::identifiers::written_name;
+use swath_sql::locations::copy_from::CopiedColumns;
+use swath_sql::locations::scan_hints::find_scan_hints;
+use swath_sql::params::Params;
+use swath_sql::parser::written_headers;
+use swath_sql::statement::Statement as SqlStatement;
 
 use self::bound_inputs::BoundInputs;
 use self::column_use::{Inputs, TypeOverrides};
@@ -57,17 +68,6 @@ use self::statement::Statement;
 use super::catalog::session_catalog::SessionCatalog;
 use super::results::answer::AnswerKind;
 use super::runtime::executor::Executor;
-use crate::common::error::{Error, Result};
-use crate::common::logical_type::LogicalTypes;
-use crate::optimizer::logical::tie_break::Ties;
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::HiddenColumns;
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::locations::copy_from::CopiedColumns;
-use crate::sql::locations::scan_hints::find_scan_hints;
-use crate::sql::params::Params;
-use crate::sql::parser::written_headers;
-use crate::sql::statement::Statement as SqlStatement;
 
 /// What a statement is planned with.
 #[derive(Clone, Copy)]

@@ -4,26 +4,26 @@
 
 use datafusion::common::ScalarValue;
 use futures::future::BoxFuture;
+use swath_common::error::{Error, Place, Result};
+use swath_sql::ast::Query;
+use swath_sql::params::Params;
 
 use super::Planner;
 use super::statement::Statement;
-use crate::common::error::{Error, Place, Result};
-use crate::engine::results::answer::{Answer, AnswerStream};
-use crate::engine::runtime::handle::Handle;
-use crate::engine::runtime::read_set::ReadSet;
-use crate::sql::ast::Query;
-use crate::sql::params::Params;
+use crate::results::answer::{Answer, AnswerStream};
+use crate::runtime::handle::Handle;
+use crate::runtime::read_set::ReadSet;
 
 /// What a statement passes on to those nested in it.
 #[derive(Clone, Default)]
-pub(in crate::engine) struct Inherited {
+pub(crate) struct Inherited {
     /// Whether the aggregate cache is used whenever there is one, regardless of the setting.
-    pub(in crate::engine) reuses_aggregates: bool,
+    pub(crate) reuses_aggregates: bool,
     /// Set for the query of a write.
-    pub(in crate::engine) read_set: Option<ReadSet>,
+    pub(crate) read_set: Option<ReadSet>,
 }
 
-pub(in crate::engine) trait StartNested: Send + Sync {
+pub(crate) trait StartNested: Send + Sync {
     /// Parses statements with the scoped names of the session.
     fn parse(&self, sql: &str) -> Result<Vec<Statement>>;
 
@@ -50,11 +50,7 @@ impl Planner<'_> {
     }
 
     /// Runs a nested statement, and returns its whole result.
-    pub(in crate::engine) async fn run_nested(
-        &self,
-        statement: Statement,
-        params: &Params,
-    ) -> Result<Answer> {
+    pub(crate) async fn run_nested(&self, statement: Statement, params: &Params) -> Result<Answer> {
         let _paused = self.executor.timer.pause();
         let stream = self.start_nested(statement, params).await?;
         let answer = stream.collect_async().await.map_err(without_sql_position)?;
@@ -66,11 +62,7 @@ impl Planner<'_> {
     }
 
     /// The first value of a query, or NULL if it has no rows.
-    pub(in crate::engine) async fn first_value(
-        &self,
-        query: Query,
-        params: &Params,
-    ) -> Result<ScalarValue> {
+    pub(crate) async fn first_value(&self, query: Query, params: &Params) -> Result<ScalarValue> {
         let answer = self.run_nested(Statement::nested(query), params).await?;
         let batch = answer.batches().iter().find(|batch| batch.num_rows() > 0);
         Ok(batch

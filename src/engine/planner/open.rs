@@ -7,35 +7,35 @@ use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_dataset::Dataset;
+use swath_dataset::file_selection::ScanHints;
+use swath_dataset::listing::{StorageContext, is_stdin};
+use swath_dataset::options::ReadOptions;
+use swath_dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
+use swath_dataset::subset::FileSubset;
+use swath_formats::InputFormat;
+use swath_formats::csv::reject::OnError;
+use swath_sql::ast::inspect::text_in;
+use swath_sql::ast::visit::has;
+use swath_sql::binder::{HiddenColumns, VirtualColumns, identifiers};
+use swath_sql::locations::scan_hints::NamedJoinKeys;
+use swath_sql::locations::sources::{Purpose, Source};
+use swath_sql::params::Params;
+use swath_sql::statement::Statement as SqlStatement;
 
 use super::materialized_view::{MaterializedViews, Rows};
 use super::opener::SourceUse;
 use super::{Planner, Request};
-use crate::common::error::{Error, Result};
-use crate::dataset::Dataset;
-use crate::dataset::file_selection::ScanHints;
-use crate::dataset::listing::{StorageContext, is_stdin};
-use crate::dataset::options::ReadOptions;
-use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
-use crate::dataset::subset::FileSubset;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::runtime::allocations::spawn_blocking;
-use crate::formats::InputFormat;
-use crate::formats::csv::reject::OnError;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::ast::visit::has;
-use crate::sql::binder::{HiddenColumns, VirtualColumns, identifiers};
-use crate::sql::locations::scan_hints::NamedJoinKeys;
-use crate::sql::locations::sources::{Purpose, Source};
-use crate::sql::params::Params;
-use crate::sql::statement::Statement as SqlStatement;
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::runtime::allocations::spawn_blocking;
 
 /// The named pipes that an attempt has opened, by location. Opening one again, to bind the
 /// statement with other types, would lose what was read of it.
 pub(super) type OpenPipes = Arc<Mutex<HashMap<Vec<String>, Arc<FileSubset>>>>;
 
 /// A table that is open for one statement.
-pub(in crate::engine) struct OpenTable {
+pub(crate) struct OpenTable {
     name: String,
     provider: Arc<dyn TableProvider>,
     /// Virtual columns, such as `filename`, that exist only because the statement mentions them.
@@ -43,22 +43,22 @@ pub(in crate::engine) struct OpenTable {
 }
 
 impl OpenTable {
-    pub(in crate::engine) fn into_provider(self) -> Arc<dyn TableProvider> {
+    pub(crate) fn into_provider(self) -> Arc<dyn TableProvider> {
         self.provider
     }
 
     #[cfg(feature = "delta")]
-    pub(in crate::engine) fn as_delta_table(&self) -> Option<&crate::dataset::delta::DeltaTable> {
+    pub(crate) fn as_delta_table(&self) -> Option<&swath_dataset::delta::DeltaTable> {
         self.provider.downcast_ref()
     }
 
-    pub(in crate::engine) fn as_dataset(&self) -> Option<&DatasetTable> {
+    pub(crate) fn as_dataset(&self) -> Option<&DatasetTable> {
         self.provider.downcast_ref()
     }
 }
 
 /// The tables of one statement. Dropping it removes them from the catalog.
-pub(in crate::engine) struct Registered<'a> {
+pub(crate) struct Registered<'a> {
     context: &'a SessionContext,
     tables: Vec<OpenTable>,
 }
@@ -90,7 +90,7 @@ impl<'a> Registered<'a> {
     }
 
     /// The bytes of the files of all tables.
-    pub(in crate::engine) fn len_bytes(&self) -> u64 {
+    pub(crate) fn len_bytes(&self) -> u64 {
         self.tables.iter().filter_map(|table| file_bytes(table.provider.as_ref())).sum()
     }
 }
@@ -214,12 +214,12 @@ impl<'a> Planner<'a> {
     }
 
     /// Opens a source that is not part of a query.
-    pub(in crate::engine) async fn open_table(&self, source: &Source) -> Result<OpenTable> {
+    pub(crate) async fn open_table(&self, source: &Source) -> Result<OpenTable> {
         self.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await
     }
 
     /// The same for plain files.
-    pub(in crate::engine) async fn open_dataset(&self, source: &Source) -> Result<Arc<Dataset>> {
+    pub(crate) async fn open_dataset(&self, source: &Source) -> Result<Arc<Dataset>> {
         let opened = self.open_table(source).await?;
         let table = opened.as_dataset().ok_or_else(|| Error::internal("expected plain files"))?;
         Ok(Arc::clone(table.dataset()))
@@ -275,12 +275,12 @@ fn reads_stdin(sources: &[Source]) -> bool {
 }
 
 /// Whether a source is standard input, and a second attempt could not read it again.
-pub(in crate::engine) fn has_consumed_stdin(sources: &[Source], storage: &StorageContext) -> bool {
+pub(crate) fn has_consumed_stdin(sources: &[Source], storage: &StorageContext) -> bool {
     reads_stdin(sources) && storage.stdin.as_ref().is_some_and(|stdin| stdin.is_consumed())
 }
 
 /// Whether a source is a named pipe or a device, which a second attempt could not read again.
-pub(in crate::engine) fn reads_pipe(sources: &[Source]) -> bool {
+pub(crate) fn reads_pipe(sources: &[Source]) -> bool {
     let is_pipe = |location: &String| {
         std::fs::metadata(location).is_ok_and(|found| !found.is_file() && !found.is_dir())
     };

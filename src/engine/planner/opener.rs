@@ -7,33 +7,33 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::error::DataFusionError;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Place, Result, TypeMismatch};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use swath_common::scan_budget::ScanBudget;
+use swath_dataset::file_selection::ScanHints;
+use swath_dataset::listing::StorageContext;
+use swath_dataset::options::ReadOptions;
+use swath_dataset::provider::DatasetTable;
+use swath_dataset::schema_merge::{TypeMismatches, format_widening_note};
+use swath_dataset::snapshot::missing_feature;
+use swath_dataset::table_functions::{check, files, sniff, sniff_csv};
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+use swath_dataset::table_log::TableLog;
+use swath_dataset::{Dataset, LayoutCache, OpenRequest};
+use swath_formats::csv::dialect::Ragged;
+use swath_formats::csv::reject::OnError;
+use swath_formats::source_file::SourceFile;
+use swath_sql::locations::sources::{Purpose, Source};
+use swath_sql::types::type_names;
+use swath_storage::table_format::TableFormat;
 
 use super::open::has_consumed_stdin;
-use crate::common::error::{Error, Place, Result, TypeMismatch};
-use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
-use crate::common::scan_budget::ScanBudget;
-use crate::dataset::file_selection::ScanHints;
-use crate::dataset::listing::StorageContext;
-use crate::dataset::options::ReadOptions;
-use crate::dataset::provider::DatasetTable;
-use crate::dataset::schema_merge::{TypeMismatches, format_widening_note};
-use crate::dataset::snapshot::missing_feature;
-use crate::dataset::table_functions::{check, files, sniff, sniff_csv};
-#[cfg(any(feature = "delta", feature = "iceberg"))]
-use crate::dataset::table_log::TableLog;
-use crate::dataset::{Dataset, LayoutCache, OpenRequest};
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::read_set::ReadSet;
-use crate::engine::runtime::shared::Inner;
-use crate::formats::csv::dialect::Ragged;
-use crate::formats::csv::reject::OnError;
-use crate::formats::source_file::SourceFile;
-use crate::sql::locations::sources::{Purpose, Source};
-use crate::sql::types::type_names;
-use crate::storage::table_format::TableFormat;
+use crate::runtime::executor::Executor;
+use crate::runtime::read_set::ReadSet;
+use crate::runtime::shared::Inner;
 
 #[derive(Default)]
-pub(in crate::engine) struct DatasetOpener {
+pub(crate) struct DatasetOpener {
     layouts: Arc<LayoutCache>,
     /// Values that did not fit, by location. A type stays widened once it had to be.
     mismatches: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
@@ -42,15 +42,15 @@ pub(in crate::engine) struct DatasetOpener {
 }
 
 /// How a statement uses a source.
-pub(in crate::engine) struct SourceUse {
+pub(crate) struct SourceUse {
     /// The lower-case names in the statement.
-    pub(in crate::engine) mentioned: HashSet<String>,
+    pub(crate) mentioned: HashSet<String>,
     /// The case of the columns of earlier tables, by lower-case name.
-    pub(in crate::engine) spelling: HashMap<String, String>,
-    pub(in crate::engine) hints: ScanHints,
-    pub(in crate::engine) is_view_refresh: bool,
-    pub(in crate::engine) reuses_aggregates: bool,
-    pub(in crate::engine) read_set: Option<ReadSet>,
+    pub(crate) spelling: HashMap<String, String>,
+    pub(crate) hints: ScanHints,
+    pub(crate) is_view_refresh: bool,
+    pub(crate) reuses_aggregates: bool,
+    pub(crate) read_set: Option<ReadSet>,
 }
 
 /// A value that did not fit the type of its column, and the file that held it.
@@ -75,7 +75,7 @@ impl ObservedMismatch {
 }
 
 impl DatasetOpener {
-    pub(in crate::engine) fn reject_options(&self, locations: &[String]) -> Option<ReadOptions> {
+    pub(crate) fn reject_options(&self, locations: &[String]) -> Option<ReadOptions> {
         self.reject_options.lock().get(locations).cloned()
     }
 
@@ -95,7 +95,7 @@ impl DatasetOpener {
     }
 
     /// Remembers a value that did not fit, so that the next attempt widens its column.
-    pub(in crate::engine) fn record_mismatch(
+    pub(crate) fn record_mismatch(
         &self,
         error: &Error,
         sources: &[Source],
@@ -120,7 +120,7 @@ impl DatasetOpener {
     }
 
     /// Remembers the options of a read that may skip rows, so that a later `rejects()` uses them.
-    pub(in crate::engine) fn remember_reject_options(&self, source: &Source) {
+    pub(crate) fn remember_reject_options(&self, source: &Source) {
         let csv = &source.options.format.csv;
         let may_skip = csv.on_error != OnError::Error || csv.ragged == Ragged::Reject;
         if source.purpose == Purpose::Read && may_skip {
@@ -131,7 +131,7 @@ impl DatasetOpener {
     }
 
     /// Opens a source as a table, and returns it with the names of its stored columns. It blocks.
-    pub(in crate::engine) fn open_table(
+    pub(crate) fn open_table(
         &self,
         source: &Source,
         usage: &SourceUse,
@@ -245,7 +245,7 @@ impl DatasetOpener {
         let dataset = Arc::new(Dataset::open(request)?);
         #[cfg(feature = "iceberg")]
         if is_format_inferred {
-            crate::dataset::table_log::note_metadata_files(&dataset, &notes);
+            swath_dataset::table_log::note_metadata_files(&dataset, &notes);
         }
         if let Some(reads) = read_set {
             reads.add_files(dataset.files.iter().map(|file| &file.source));
@@ -306,17 +306,17 @@ fn store_mismatch(
     engine: &Inner,
 ) -> Option<SourceFile> {
     let Some(Place::File { path, .. }) = error.place() else { return None };
-    let file = if crate::storage::object_store::shown(path) != *path {
+    let file = if swath_storage::object_store::shown(path) != *path {
         // The URL holds credentials, which must not be stored.
         None
-    } else if crate::storage::object_store::is_url(path) {
+    } else if swath_storage::object_store::is_url(path) {
         engine.options.storage.objects.find(path).ok().flatten().map(SourceFile::object)
     } else {
         let local = |metadata| SourceFile::local(String::new(), path.into(), &metadata);
         std::fs::metadata(path).map(local).ok()
     };
     if let (Some(file), Some(cache)) = (&file, &engine.options.cache) {
-        let options = crate::dataset::options_key(&source.options);
+        let options = swath_dataset::options_key(&source.options);
         cache.store_mismatch(file, &options, &mismatch.column, &mismatch.text);
     }
     file

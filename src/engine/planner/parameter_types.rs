@@ -6,18 +6,18 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::{Cast, Expr as LogicalExpr, LogicalPlan, TryCast};
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_sql::binder::references::{compare_with_items, parameter_key};
+use swath_sql::params::Params;
+use swath_sql::statement::Statement as SqlStatement;
 
 use super::statement::{Mode, ParameterTypes, Statement};
 use super::{Planner, Request};
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::sql::binder::references::{compare_with_items, parameter_key};
-use crate::sql::params::Params;
-use crate::sql::statement::Statement as SqlStatement;
 
 /// The types of the parameters that `params` lacks. `query` is the query within the statement.
-pub(in crate::engine) async fn infer_parameter_types(
+pub(crate) async fn infer_parameter_types(
     planner: &Planner<'_>,
     statement: &Statement,
     query: Option<&SqlStatement>,

@@ -10,31 +10,31 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::error::{Error, Result};
+use swath_common::logical_type::LogicalType;
+use swath_dataset::provider::file_count;
+use swath_exec::aggregate_cache::{self, AggregateCache};
+use swath_exec::ordered_coalesce::{
+    gather_in_file_order, preserve_file_order, preserve_order_where_observable,
+    preserve_partition_order,
+};
+use swath_optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
+use swath_optimizer::logical::{constant_rows, tie_break};
+use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
+use swath_optimizer::{PlanTarget, trace};
+use swath_sql::statement::Statement as SqlStatement;
 
 use super::materialized_view::MaterializedViews;
 use super::preserve_order::{is_expensive_scan, preserves_file_order};
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planned, Planner};
-use crate::common::error::{Error, Result};
-use crate::common::logical_type::LogicalType;
-use crate::dataset::provider::file_count;
-use crate::engine::catalog::logical_types::with_embedded_json;
-use crate::engine::runtime::borrowed_state::truncate_start_time;
-use crate::engine::runtime::remote::Remote;
-use crate::exec::aggregate_cache::{self, AggregateCache};
-use crate::exec::ordered_coalesce::{
-    gather_in_file_order, preserve_file_order, preserve_order_where_observable,
-    preserve_partition_order,
-};
-use crate::optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
-use crate::optimizer::logical::{constant_rows, tie_break};
-use crate::optimizer::passes::{CacheUse, Passes, with_partitions};
-use crate::optimizer::{PlanTarget, trace};
-use crate::sql::statement::Statement as SqlStatement;
+use crate::catalog::logical_types::with_embedded_json;
+use crate::runtime::borrowed_state::truncate_start_time;
+use crate::runtime::remote::Remote;
 
 impl Planner<'_> {
     /// Plans a desugared query over the open tables.
-    pub(in crate::engine) async fn plan_query(
+    pub(crate) async fn plan_query(
         &self,
         query: &SqlStatement,
         keeps_order: bool,
@@ -45,18 +45,14 @@ impl Planner<'_> {
 
     /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks
     /// for that.
-    pub(in crate::engine) fn with_types(
-        &self,
-        planned: Planned,
-        types: &[Option<LogicalType>],
-    ) -> Planned {
+    pub(crate) fn with_types(&self, planned: Planned, types: &[Option<LogicalType>]) -> Planned {
         let embedded = if self.executor.runtime.settings().embed_json { types } else { &[] };
         let schema = with_embedded_json(&planned.schema, embedded);
         Planned { schema, types: types.to_vec(), ..planned }
     }
 
     /// The physical plan of a query, with as many partitions as its row order allows.
-    pub(in crate::engine) async fn runnable(
+    pub(crate) async fn runnable(
         &self,
         logical: &LogicalPlan,
         keeps_order: bool,
@@ -94,7 +90,7 @@ impl Planner<'_> {
     }
 
     /// Optimizes a query and plans it, with cached partial aggregates if the session asks for them.
-    pub(in crate::engine) async fn physical(
+    pub(crate) async fn physical(
         &self,
         state: SessionState,
         logical: &LogicalPlan,
@@ -216,7 +212,7 @@ impl Planner<'_> {
     }
 
     /// A plan that returns the rows of a query in the order in which they are stored.
-    pub(in crate::engine) async fn plan_in_order(
+    pub(crate) async fn plan_in_order(
         &self,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
@@ -224,7 +220,7 @@ impl Planner<'_> {
     }
 
     /// A plan that reads all rows of a table with a declared schema, in order.
-    pub(in crate::engine) async fn plan_full_scan(
+    pub(crate) async fn plan_full_scan(
         &self,
         table: Arc<dyn TableProvider>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
@@ -233,7 +229,7 @@ impl Planner<'_> {
     }
 
     /// Like [`Planner::plan_in_order`], for a query over tables with declared schemas.
-    pub(in crate::engine) async fn plan_declared(
+    pub(crate) async fn plan_declared(
         &self,
         query: &LogicalPlan,
     ) -> Result<Arc<dyn ExecutionPlan>> {

@@ -6,12 +6,11 @@ use datafusion::catalog::MemTable;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
-
-use crate::common::traverse::{Traverse, TraverseSubqueries, contains_subquery};
-use crate::dataset::provider::file_bytes;
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
-use crate::plan::cte_marker::Marker;
+use swath_common::traverse::{Traverse, TraverseSubqueries, contains_subquery};
+use swath_dataset::provider::file_bytes;
+use swath_functions::registry::{Property, has_property};
+use swath_optimizer::logical::tie_break::{Ties, needs_single_task};
+use swath_plan::cte_marker::Marker;
 
 /// Up to this many bytes are read by one task if that preserves the row order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
@@ -23,7 +22,7 @@ const EXPENSIVE_LEN_MIN_BYTES: u64 = 1024 * 1024;
 /// Whether a query returns its rows in the order of their files. An unfiltered LIMIT always does.
 /// Other queries do if their input is small enough to read with one task, or if the user has asked
 /// for a deterministic order.
-pub(in crate::engine) fn preserves_file_order(plan: &LogicalPlan, ties: Ties) -> bool {
+pub(crate) fn preserves_file_order(plan: &LogicalPlan, ties: Ties) -> bool {
     let share = share_in_order(plan, false, false);
     share.or_else(|| share_if_ordered(plan)).is_some_and(|share| share <= 1.0)
         || needs_single_task(plan, ties)

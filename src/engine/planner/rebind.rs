@@ -6,23 +6,23 @@
 
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_optimizer::trace;
+use swath_sql::params::Params;
+use swath_sql::statement::Statement as SqlStatement;
 
 use super::column_use::{TypeChange, TypeOverrides};
 use super::statement::Statement;
 use super::{Bound, Planner, Request};
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::optimizer::trace;
-use crate::sql::params::Params;
-use crate::sql::statement::Statement as SqlStatement;
 
 /// Why a planning step has no result.
-pub(in crate::engine) enum Unplanned {
+pub(crate) enum Unplanned {
     Needs(Need),
     Failed(Error),
 }
 
 /// What the datasets of a statement must be opened with before it can be planned.
-pub(in crate::engine) enum Need {
+pub(crate) enum Need {
     /// The files that scans have requested.
     RequestedFiles,
     /// All files instead of a sample.
@@ -32,7 +32,7 @@ pub(in crate::engine) enum Need {
 }
 
 /// The result of a planning step.
-pub(in crate::engine) type Planning<T> = std::result::Result<T, Unplanned>;
+pub(crate) type Planning<T> = std::result::Result<T, Unplanned>;
 
 impl From<Error> for Unplanned {
     fn from(error: Error) -> Self {
@@ -49,7 +49,7 @@ impl From<DataFusionError> for Unplanned {
 impl Planner<'_> {
     /// Binds a statement and plans it with `make_plan`. That may be called several times, so it
     /// must have no effect: the caller executes what it returns.
-    pub(in crate::engine) async fn plan_with<T>(
+    pub(crate) async fn plan_with<T>(
         &mut self,
         statement: &SqlStatement,
         request: Request<'_>,
@@ -98,7 +98,7 @@ impl Planner<'_> {
 
     /// The same for a statement that the engine has built from stored definitions. It has no
     /// parameters.
-    pub(in crate::engine) async fn plan_part<T>(
+    pub(crate) async fn plan_part<T>(
         &mut self,
         statement: SqlStatement,
         make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
@@ -109,10 +109,7 @@ impl Planner<'_> {
     }
 
     /// The logical plan of such a statement.
-    pub(in crate::engine) async fn bind_part(
-        &mut self,
-        statement: SqlStatement,
-    ) -> Result<LogicalPlan> {
+    pub(crate) async fn bind_part(&mut self, statement: SqlStatement) -> Result<LogicalPlan> {
         self.plan_part(statement, async |planner, bound| planner.logical(&bound.statement).await)
             .await
     }

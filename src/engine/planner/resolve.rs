@@ -6,49 +6,49 @@ use std::sync::atomic::Ordering;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::TableReference;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_functions::bounds::Bounds;
+use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
+use swath_sql::desugar::derived_tables::expand_table_names;
+use swath_sql::error_span::StatementCasts;
+use swath_sql::locations::relative::anchor_locations;
+use swath_sql::locations::sources;
+use swath_sql::locations::sources::Source;
+use swath_sql::macros::{self, Macros};
+use swath_sql::params::{self, Params};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::create::CreateView;
+use swath_sql::types::logical::LogicalType;
+use swath_sql::types::type_names;
+use swath_sql::{complexity_limits, desugar};
 
 use super::information_schema::bind_information_schema;
 use super::opener::DatasetOpener;
 use super::statement::{Mode, Statement};
 use super::{Planner, Request};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::engine::catalog::definitions::Object;
-use crate::engine::catalog::session_catalog::{SessionCatalog, View};
-use crate::engine::runtime::session_runtime::SessionRuntime;
-use crate::functions::bounds::Bounds;
-use crate::sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
-use crate::sql::desugar::derived_tables::expand_table_names;
-use crate::sql::error_span::StatementCasts;
-use crate::sql::locations::relative::anchor_locations;
-use crate::sql::locations::sources;
-use crate::sql::locations::sources::Source;
-use crate::sql::macros::{self, Macros};
-use crate::sql::params::{self, Params};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::create::CreateView;
-use crate::sql::types::logical::LogicalType;
-use crate::sql::types::type_names;
-use crate::sql::{complexity_limits, desugar};
+use crate::catalog::definitions::Object;
+use crate::catalog::session_catalog::{SessionCatalog, View};
+use crate::runtime::session_runtime::SessionRuntime;
 
 /// Rewrites syntax with the definitions and settings of a session. It opens no dataset.
 #[derive(Clone, Copy)]
-pub(in crate::engine) struct Resolver<'a> {
-    pub(in crate::engine) catalog: &'a SessionCatalog,
-    pub(in crate::engine) runtime: &'a SessionRuntime,
-    pub(in crate::engine) opener: &'a DatasetOpener,
+pub(crate) struct Resolver<'a> {
+    pub(crate) catalog: &'a SessionCatalog,
+    pub(crate) runtime: &'a SessionRuntime,
+    pub(crate) opener: &'a DatasetOpener,
     /// Those of the running statement, if there is one.
-    pub(in crate::engine) bounds: Option<&'a Bounds>,
+    pub(crate) bounds: Option<&'a Bounds>,
 }
 
 impl Resolver<'_> {
     /// The query of the view with this lower-case name.
-    pub(in crate::engine) fn view(&self, name: &str) -> Option<Query> {
+    pub(crate) fn view(&self, name: &str) -> Option<Query> {
         self.view_definition(name).map(|view| view.query)
     }
 
     /// A view whose macros cannot be expanded any more has its first definition here.
-    pub(in crate::engine) fn view_definition(&self, name: &str) -> Option<View> {
+    pub(crate) fn view_definition(&self, name: &str) -> Option<View> {
         self.find_view(name).unwrap_or_else(|_| self.catalog.temporary_view(name))
     }
 
@@ -108,11 +108,7 @@ impl Resolver<'_> {
 
     /// The part of resolution that also applies to the definitions of views and macros. Returns the
     /// macros and variables of the session that it used.
-    pub(in crate::engine) fn expand(
-        &self,
-        statement: &mut SqlStatement,
-        notes: &Notes,
-    ) -> Result<Macros> {
+    pub(crate) fn expand(&self, statement: &mut SqlStatement, notes: &Notes) -> Result<Macros> {
         if let Some(limited) = type_names::find_length_limited_type(statement) {
             let message =
                 format!("{limited} is treated as VARCHAR: the length limit is not enforced");
@@ -124,16 +120,12 @@ impl Resolver<'_> {
     }
 
     /// The locations that a statement reads.
-    pub(in crate::engine) fn sources(
-        &self,
-        statement: &Statement,
-        params: &Params,
-    ) -> Result<Vec<Source>> {
+    pub(crate) fn sources(&self, statement: &Statement, params: &Params) -> Result<Vec<Source>> {
         Ok(self.bind_statement(statement, params)?.1)
     }
 
     /// A statement with its names resolved and its views inlined, and the locations that it reads.
-    pub(in crate::engine) fn bind_statement(
+    pub(crate) fn bind_statement(
         &self,
         statement: &Statement,
         params: &Params,
@@ -175,7 +167,7 @@ impl Resolver<'_> {
     }
 
     /// Replaces parameters by their values. One that has none may name a variable.
-    pub(in crate::engine) fn bind_params(
+    pub(crate) fn bind_params(
         &self,
         parsed: &mut SqlStatement,
         params: &Params,
@@ -189,13 +181,13 @@ impl Resolver<'_> {
     }
 
     /// The query of a view, with the current values of its variables.
-    pub(in crate::engine) fn with_variables(&self, mut query: Query) -> Result<Query> {
+    pub(crate) fn with_variables(&self, mut query: Query) -> Result<Query> {
         params::bind_view_variables(&mut query, &|name| self.catalog.variable(name))?;
         Ok(query)
     }
 
     /// Replaces the locations in a statement by tables, and views by their queries.
-    pub(in crate::engine) fn bind(&self, parsed: &mut SqlStatement) -> Result<Vec<Source>> {
+    pub(crate) fn bind(&self, parsed: &mut SqlStatement) -> Result<Vec<Source>> {
         self.bind_tables(parsed, false)
     }
 
@@ -232,7 +224,7 @@ impl Resolver<'_> {
     /// The location of a table in an attached database.
     #[cfg(feature = "iceberg")]
     fn attached_location(&self, name: &ObjectName) -> Option<String> {
-        use crate::sql::binder::identifiers::{name_parts, normalize};
+        use swath_sql::binder::identifiers::{name_parts, normalize};
         let parts = Vec::from_iter(name_parts(name).iter().map(normalize));
         self.runtime.storage().attachments.location_of(&parts)
     }
@@ -243,7 +235,7 @@ impl Resolver<'_> {
     }
 
     /// Parses the name of a SQL type, which may be one that `named` defines.
-    pub(in crate::engine) fn parse_type(
+    pub(crate) fn parse_type(
         &self,
         text: &str,
         named: &Macros,
@@ -258,12 +250,12 @@ impl Resolver<'_> {
         let sql_type = type_names::parse_sql_type(text, &state, expand).ok_or_else(unknown)?;
         let logical_type = LogicalType::from_sql(&sql_type);
         let data_type = type_names::plan_type(sql_type, &state).map_err(|_| unknown())?;
-        Ok((crate::formats::parquet::viewed(&data_type), logical_type))
+        Ok((swath_formats::parquet::viewed(&data_type), logical_type))
     }
 }
 
 impl Planner<'_> {
-    pub(in crate::engine) async fn resolve(
+    pub(crate) async fn resolve(
         &mut self,
         statement: &mut SqlStatement,
         request: Request<'_>,

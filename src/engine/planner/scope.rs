@@ -7,26 +7,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use swath_sql::ast::{ObjectName, Query, build};
+use swath_sql::binder::identifiers::name_parts;
+use swath_sql::parser::with_stack;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::change::Verb;
+use swath_sql::statement::table_names::{Replacement, replace_tables, without_main};
 
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::sql::ast::{ObjectName, Query, build};
-use crate::sql::binder::identifiers::name_parts;
-use crate::sql::parser::with_stack;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::table_names::{Replacement, replace_tables, without_main};
+use crate::catalog::session_catalog::SessionCatalog;
 
 /// The entries by their names as they are written.
-pub(in crate::engine) type Scope = BTreeMap<String, Arc<Entry>>;
+pub(crate) type Scope = BTreeMap<String, Arc<Entry>>;
 
 /// A hidden table exists for as long as an entry holds it, directly or in its scope.
-pub(in crate::engine) enum Entry {
+pub(crate) enum Entry {
     Table { hidden_name: String, _table: Arc<dyn TableProvider> },
     Query { query: Box<Query>, query_count: usize, _scope: Scope },
 }
 
 /// Replaces the names of a scope, and returns the number of queries that this has added.
-pub(in crate::engine) fn apply_scope(
+pub(crate) fn apply_scope(
     scope: &Scope,
     catalog: &SessionCatalog,
     statement: &mut SqlStatement,

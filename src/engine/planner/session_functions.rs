@@ -5,16 +5,16 @@
 //! it, and caches and clusters see only values.
 
 use datafusion::logical_expr::registry::FunctionRegistry;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::inspect::{args_of_call, is_literal, text_in, unparenthesized};
+use swath_sql::ast::visit::{flow, result, visit_expressions_mut};
+use swath_sql::ast::{Expr, build};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::setting::StandardSetting;
 
 use super::definitions::standard_setting;
 use super::resolve::Resolver;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::catalog::names::DATABASE;
-use crate::sql::ast::inspect::{args_of_call, is_literal, text_in, unparenthesized};
-use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
-use crate::sql::ast::{Expr, build};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::setting::StandardSetting;
+use crate::catalog::names::DATABASE;
 
 impl Resolver<'_> {
     pub(super) fn bind_session_functions(&self, statement: &mut SqlStatement) -> Result<()> {

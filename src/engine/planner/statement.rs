@@ -6,40 +6,40 @@ use std::time::Duration;
 
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use parking_lot::Mutex;
+use swath_common::error::Result;
+use swath_sql::ast::Query;
+use swath_sql::binder::references;
+use swath_sql::parser::location_parameters::unmark;
+use swath_sql::parser::{self, with_stack};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::{complexity_limits, error_span, unsupported};
 
 use super::materialized_view::Refresh;
-use crate::common::error::Result;
-use crate::engine::runtime::session_runtime::SessionRuntime;
-use crate::sql::ast::Query;
-use crate::sql::binder::references;
-use crate::sql::parser::location_parameters::unmark;
-use crate::sql::parser::{self, with_stack};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::{complexity_limits, error_span, unsupported};
+use crate::runtime::session_runtime::SessionRuntime;
 
 /// The parameters of a statement by key, with the types that planning found.
-pub(in crate::engine) type ParameterTypes = HashMap<String, Option<DataType>>;
+pub(crate) type ParameterTypes = HashMap<String, Option<DataType>>;
 
 /// One parsed statement.
 #[derive(Debug, Clone)]
 pub struct Statement {
-    pub(in crate::engine) parsed: SqlStatement,
+    pub(crate) parsed: SqlStatement,
     /// The SQL text that contains it. Error positions refer to this text.
-    pub(in crate::engine) text: Arc<str>,
+    pub(crate) text: Arc<str>,
     /// Its number among the statements of that text, if it was parsed from there.
-    pub(in crate::engine) index: Option<usize>,
+    pub(crate) index: Option<usize>,
     /// Its own part of that text, if it defines a view or a macro.
-    pub(in crate::engine) source: Option<Arc<str>>,
+    pub(crate) source: Option<Arc<str>>,
     /// Its share of the time that the text took to parse.
-    pub(in crate::engine) parsed_in: Duration,
+    pub(crate) parsed_in: Duration,
     /// Set if it is the query of a materialized view.
-    pub(in crate::engine) refresh: Option<Arc<Refresh>>,
-    pub(in crate::engine) mode: Mode,
+    pub(crate) refresh: Option<Arc<Refresh>>,
+    pub(crate) mode: Mode,
 }
 
 /// What a statement is planned for.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum Mode {
+pub(crate) enum Mode {
     Run,
     /// To run only if its result has this schema.
     Expect(SchemaRef),
@@ -50,7 +50,7 @@ pub(in crate::engine) enum Mode {
 }
 
 impl Statement {
-    pub(in crate::engine) fn new(parsed: SqlStatement, text: Arc<str>) -> Self {
+    pub(crate) fn new(parsed: SqlStatement, text: Arc<str>) -> Self {
         Statement {
             parsed,
             text,
@@ -63,15 +63,12 @@ impl Statement {
     }
 
     /// A query that is part of another statement.
-    pub(in crate::engine) fn nested(query: Query) -> Self {
+    pub(crate) fn nested(query: Query) -> Self {
         Statement::new(query.into(), "".into())
     }
 
     /// Parses a text within the planning limit of a session.
-    pub(in crate::engine) fn parse_all(
-        sql: &str,
-        runtime: &SessionRuntime,
-    ) -> Result<Vec<Statement>> {
+    pub(crate) fn parse_all(sql: &str, runtime: &SessionRuntime) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();
         complexity_limits::check_len(sql, runtime.settings().planning_limit)?;
         with_stack(|| {
@@ -125,9 +122,9 @@ impl Statement {
     }
 
     /// Whether it gives this name to a table or a view, and cannot replace or hide a table for that.
-    #[cfg(feature = "shell")]
-    pub(crate) fn needs_free_name(&self, key: &str) -> bool {
-        use crate::sql::statement::create::IfExists;
+    #[doc(hidden)]
+    pub fn needs_free_name(&self, key: &str) -> bool {
+        use swath_sql::statement::create::IfExists;
         let name = match &self.parsed {
             SqlStatement::CreateTable(new)
                 if !new.is_temporary && new.if_exists != IfExists::Replace =>
@@ -139,12 +136,12 @@ impl Statement {
             SqlStatement::Rename(rename) => &rename.new,
             _ => return false,
         };
-        crate::sql::binder::identifiers::view_key(name) == key
+        swath_sql::binder::identifiers::view_key(name) == key
     }
 
     /// Whether it changes or drops an existing table.
-    #[cfg(feature = "shell")]
-    pub(crate) fn changes_table(&self) -> bool {
+    #[doc(hidden)]
+    pub fn changes_table(&self) -> bool {
         self.parsed.written_table().is_some()
             && !matches!(self.parsed, SqlStatement::CreateTable(_) | SqlStatement::Rename(_))
     }

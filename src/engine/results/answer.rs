@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::Stream;
+use swath_common::error::Result;
+use swath_common::logical_type::LogicalTypes;
+use swath_common::notes::{Note, Notes};
 use tokio::sync::mpsc;
 
-use crate::common::error::Result;
-use crate::common::logical_type::LogicalTypes;
-use crate::common::notes::{Note, Notes};
-use crate::engine::runtime::batches::Message;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::handle::Handle;
+use crate::runtime::batches::Message;
+use crate::runtime::executor::Executor;
+use crate::runtime::handle::Handle;
 
 /// What a result consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,17 +40,17 @@ pub struct AnswerStream {
     receiver: mpsc::Receiver<Message>,
     done: bool,
     started: Instant,
-    pub(in crate::engine) origin: Origin,
+    pub(crate) origin: Origin,
 }
 
 /// What a result remembers of its statement and engine.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::engine) struct Origin {
+pub(crate) struct Origin {
     /// Whether the result is the number of rows that were written or changed.
-    pub(in crate::engine) gives_count: bool,
+    pub(crate) gives_count: bool,
     /// The threads that may encode the result when it is written.
-    pub(in crate::engine) thread_count: usize,
-    pub(in crate::engine) row_group_len_max_bytes: Option<usize>,
+    pub(crate) thread_count: usize,
+    pub(crate) row_group_len_max_bytes: Option<usize>,
 }
 
 impl fmt::Debug for AnswerStream {
@@ -60,7 +60,7 @@ impl fmt::Debug for AnswerStream {
 }
 
 impl AnswerStream {
-    pub(in crate::engine) fn new(
+    pub(crate) fn new(
         schema: SchemaRef,
         kind: AnswerKind,
         receiver: mpsc::Receiver<Message>,
@@ -80,18 +80,18 @@ impl AnswerStream {
         }
     }
 
-    pub(in crate::engine) fn with_origin(mut self, origin: Origin) -> Self {
+    pub(crate) fn with_origin(mut self, origin: Origin) -> Self {
         self.origin = origin;
         self
     }
 
-    pub(in crate::engine) fn with_types(mut self, types: LogicalTypes) -> Self {
+    pub(crate) fn with_types(mut self, types: LogicalTypes) -> Self {
         self.types = types;
         self
     }
 
     /// A stream whose batches are all known.
-    pub(in crate::engine) fn finished(
+    pub(crate) fn finished(
         schema: SchemaRef,
         kind: AnswerKind,
         batches: Vec<RecordBatch>,
@@ -121,11 +121,11 @@ impl AnswerStream {
     }
 
     /// The SQL type of each column, including the logical types JSON, UUID and ENUM.
-    #[cfg(feature = "shell")]
-    pub(crate) fn type_names(&self) -> impl Iterator<Item = String> {
+    #[doc(hidden)]
+    pub fn type_names(&self) -> impl Iterator<Item = String> {
         self.schema.fields().iter().enumerate().map(|(idx, field)| {
             let logical_type = self.types.get(idx).and_then(Option::as_ref);
-            crate::common::logical_type::LogicalType::column_type_name(
+            swath_common::logical_type::LogicalType::column_type_name(
                 logical_type,
                 field.data_type(),
             )
@@ -166,8 +166,8 @@ impl AnswerStream {
             }
             None => {
                 self.done = true;
-                Some(Err(crate::common::error::Error::new(
-                    crate::common::error::ErrorKind::Internal,
+                Some(Err(swath_common::error::Error::new(
+                    swath_common::error::ErrorKind::Internal,
                     "the statement ended unexpectedly",
                 )))
             }
@@ -203,7 +203,7 @@ impl AnswerStream {
         })
     }
 
-    pub(in crate::engine) async fn collect_async(mut self) -> Result<Answer> {
+    pub(crate) async fn collect_async(mut self) -> Result<Answer> {
         let mut batches = Vec::new();
         while let Some(batch) = self.next_batch().await? {
             batches.push(batch);
@@ -251,7 +251,7 @@ pub struct Answer {
     batches: Vec<RecordBatch>,
     notes: Vec<Note>,
     elapsed: Duration,
-    pub(in crate::engine) origin: Origin,
+    pub(crate) origin: Origin,
 }
 
 impl Answer {
@@ -295,10 +295,10 @@ impl Answer {
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.kind == AnswerKind::Text {
-            return f.write_str(&crate::output::text_lines(&self.batches));
+            return f.write_str(&swath_output::text_lines(&self.batches));
         }
-        let options = crate::output::TableOptions::default();
-        let table = crate::output::Table::format_batches(&self.schema, &self.batches, &options);
+        let options = swath_output::TableOptions::default();
+        let table = swath_output::Table::format_batches(&self.schema, &self.batches, &options);
         f.write_str(&table)
     }
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
+use swath_common::error::{Error, Result};
+use swath_common::notes::{Note, NoteKind, Notes};
+use swath_output::{FileOptions, OutputFormat, TableOptions, text_lines};
 
 use super::answer::{Answer, AnswerKind, AnswerStream, Origin};
-use crate::common::error::{Error, Result};
-use crate::common::notes::{Note, NoteKind, Notes};
-use crate::engine::runtime::handle::Handle;
-use crate::output::{FileOptions, OutputFormat, TableOptions, text_lines};
+use crate::runtime::handle::Handle;
 
 /// An [`AnswerStream`] as an Arrow `RecordBatchReader`. Dropping it cancels the statement.
 ///

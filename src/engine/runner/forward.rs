@@ -6,14 +6,14 @@ use datafusion::arrow::array::RecordBatch;
 use futures::StreamExt;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::engine::planner::bound_inputs::BoundInputs;
-use crate::engine::runtime::batches::{Batches, Message, catch_panic};
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::workers::Lease;
+use crate::planner::bound_inputs::BoundInputs;
+use crate::runtime::batches::{Batches, Message, catch_panic};
+use crate::runtime::executor::Executor;
+use crate::runtime::workers::Lease;
 
 /// Forwards batches until the stream ends, its reader is gone, or it has to stop. `running` is
 /// dropped when the work has ended.
-pub(in crate::engine) async fn forward_batches(
+pub(crate) async fn forward_batches(
     first: Option<RecordBatch>,
     mut batches: Batches,
     sender: mpsc::Sender<Message>,

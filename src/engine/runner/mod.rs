@@ -1,12 +1,19 @@
 //! Execution of a statement: starts it under its limits, and streams or writes its batches.
 
-pub(in crate::engine) mod forward;
+pub(crate) mod forward;
 mod retry;
 
 use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
+use swath_common::error::{Error, Result};
+use swath_optimizer::trace;
+use swath_sql::error_span;
+use swath_sql::params::Params;
+use swath_sql::parser::with_stack;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::prepare::PreparedAction;
 use tokio::sync::{mpsc, oneshot};
 
 use self::forward::forward_batches;
@@ -31,14 +38,7 @@ use super::runtime::watchdog::{memory_exceeded, run_watchdog};
 use super::runtime::workers::Lease;
 use super::statements::dispatch;
 use super::statements::transaction::enter_transaction;
-use crate::common::error::{Error, Result};
-use crate::engine::results::answer::Origin;
-use crate::optimizer::trace;
-use crate::sql::error_span;
-use crate::sql::params::Params;
-use crate::sql::parser::with_stack;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::prepare::PreparedAction;
+use crate::results::answer::Origin;
 
 /// How many batches may wait for a slow consumer.
 const BATCHES_WAITING_MAX: usize = 4;

@@ -7,22 +7,23 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::notes::{FileNote, NoteTag, Notes};
+use swath_dataset::file_selection::FileSelection;
+use swath_optimizer::logical::tie_break::Ties;
+use swath_sql::params::Params;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::table_names::as_location;
+
 use super::Runner;
-use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
-use crate::common::notes::{FileNote, NoteTag, Notes};
-use crate::dataset::file_selection::FileSelection;
-use crate::engine::planner::column_use::TypeOverrides;
-use crate::engine::planner::open::{has_consumed_stdin, reads_pipe};
-use crate::engine::planner::statement::Statement;
-use crate::engine::results::answer::AnswerStream;
-use crate::engine::runtime::batches::catch_panic;
-use crate::engine::runtime::cancel::Cancellation;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::planning_timeout::PlanningTimer;
-use crate::optimizer::logical::tie_break::Ties;
-use crate::sql::params::Params;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::as_location;
+use crate::planner::column_use::TypeOverrides;
+use crate::planner::open::{has_consumed_stdin, reads_pipe};
+use crate::planner::statement::Statement;
+use crate::results::answer::AnswerStream;
+use crate::runtime::batches::catch_panic;
+use crate::runtime::cancel::Cancellation;
+use crate::runtime::executor::Executor;
+use crate::runtime::planning_timeout::PlanningTimer;
 
 /// How often a statement is retried because an inferred type was too narrow.
 const WIDENINGS_MAX: usize = 200;

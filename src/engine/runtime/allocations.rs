@@ -11,15 +11,14 @@ use std::time::Instant;
 
 use datafusion::common::runtime::{JoinSetTracer, set_join_set_tracer};
 use futures::future::BoxFuture;
+use swath_common::platform::usage::machine_bytes;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::common::platform::usage::machine_bytes;
-
 /// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit,
 /// and when the engine is idle.
-pub(crate) static RELEASE_FREE_MEMORY: OnceLock<fn()> = OnceLock::new();
+pub static RELEASE_FREE_MEMORY: OnceLock<fn()> = OnceLock::new();
 
 thread_local! {
     static CURRENT: RefCell<Option<Arc<Account>>> = const { RefCell::new(None) };
@@ -27,39 +26,39 @@ thread_local! {
 
 /// What a statement uses. It lives until the last task of the statement has ended.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Account {
+pub(crate) struct Account {
     /// An estimate of what its tasks have allocated and not freed.
-    pub(in crate::engine) allocated_bytes: AtomicIsize,
+    pub(crate) allocated_bytes: AtomicIsize,
     /// The size of an allocation that was refused. The thread that asked for it is lost.
     /// The channel closes when the account is dropped.
-    pub(in crate::engine) refused_bytes: watch::Sender<Option<usize>>,
+    pub(crate) refused_bytes: watch::Sender<Option<usize>>,
     /// Whether it waits for the reader of its result.
-    pub(in crate::engine) is_paused: AtomicBool,
+    pub(crate) is_paused: AtomicBool,
     /// Set when the statement ends, to the time by which its tasks should be gone.
-    pub(in crate::engine) gone_by: OnceLock<Instant>,
+    pub(crate) gone_by: OnceLock<Instant>,
 }
 
 impl Account {
-    pub(in crate::engine) fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         self.allocated_bytes.load(Relaxed).try_into().unwrap_or(0)
     }
 
     /// Waits until an allocation is refused, and returns its size.
-    pub(in crate::engine) async fn wait_for_rejection(&self) -> usize {
+    pub(crate) async fn wait_for_rejection(&self) -> usize {
         let mut receiver = self.refused_bytes.subscribe();
         let bytes = receiver.wait_for(Option::is_some).await.ok().and_then(|bytes| *bytes);
         bytes.expect("the sender is borrowed, so the channel is open")
     }
 
-    pub(in crate::engine) fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         self.gone_by.get().is_some()
     }
 
-    pub(in crate::engine) fn is_computing(&self) -> bool {
+    pub(crate) fn is_computing(&self) -> bool {
         !self.has_ended() && !self.is_paused.load(Relaxed)
     }
 
-    pub(in crate::engine) fn is_overdue(&self) -> bool {
+    pub(crate) fn is_overdue(&self) -> bool {
         self.gone_by.get().is_some_and(|time| *time <= Instant::now())
     }
 }
@@ -109,7 +108,7 @@ fn refuse(account: &Account, len_bytes: usize) {
 
 /// For the allocator of a program: charges a change in allocated memory to the current statement.
 #[inline]
-pub(crate) fn count_allocation(change_bytes: isize) {
+pub fn count_allocation(change_bytes: isize) {
     with_current(|account| account.allocated_bytes.fetch_add(change_bytes, Relaxed));
 }
 
@@ -136,7 +135,7 @@ fn charge<T>(account: Option<Arc<Account>>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Charges the allocations of a task to an account.
-pub(in crate::engine) fn charge_task<T: 'static>(
+pub(crate) fn charge_task<T: 'static>(
     account: Option<Arc<Account>>,
     mut task: BoxFuture<'static, T>,
 ) -> BoxFuture<'static, T> {
@@ -146,7 +145,7 @@ pub(in crate::engine) fn charge_task<T: 'static>(
 }
 
 /// Runs blocking work as a part of the current statement.
-pub(in crate::engine) fn spawn_blocking<T: Send + 'static>(
+pub(crate) fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
     let account = current();
@@ -155,7 +154,7 @@ pub(in crate::engine) fn spawn_blocking<T: Send + 'static>(
 
 /// Makes the tasks that operators spawn inherit their account. DataFusion has one such hook for the
 /// process, so this is only for a program that leaves its memory to swath.
-pub(crate) fn follow_tasks() {
+pub fn follow_tasks() {
     let _ = set_join_set_tracer(&InheritAccount);
 }
 

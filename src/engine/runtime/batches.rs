@@ -6,20 +6,19 @@ use std::sync::Arc;
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::FutureExt;
+use swath_common::error::{Error, ErrorKind, Result};
 
-use crate::common::error::{Error, ErrorKind, Result};
-
-pub(in crate::engine) type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
+pub(crate) type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
 
 /// What the task that runs a statement sends; a stream without `End` was cut off.
-pub(in crate::engine) enum Message {
+pub(crate) enum Message {
     Batch(RecordBatch),
-    Failed(crate::common::error::Error),
+    Failed(swath_common::error::Error),
     End,
 }
 
 /// Turns a panic below into an error of the statement.
-pub(in crate::engine) async fn catch_panic<T>(work: impl Future<Output = T>) -> Result<T> {
+pub(crate) async fn catch_panic<T>(work: impl Future<Output = T>) -> Result<T> {
     AssertUnwindSafe(work).catch_unwind().await.map_err(|panic| {
         let text = panic
             .downcast_ref::<String>()
@@ -32,7 +31,7 @@ pub(in crate::engine) async fn catch_panic<T>(work: impl Future<Output = T>) -> 
 }
 
 /// The same columns under the schema of the result.
-pub(in crate::engine) fn relabel(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
+pub(crate) fn relabel(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
     if batch.schema_ref() == schema {
         return Ok(batch.clone());
     }

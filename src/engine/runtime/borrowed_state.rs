@@ -10,15 +10,14 @@ use std::sync::Arc;
 use datafusion::execution::SessionState;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
-
-use crate::functions::bounds::Bounds;
+use swath_functions::bounds::Bounds;
 
 /// Holds the copy between statements.
 #[derive(Default)]
 pub(super) struct SpareState(Mutex<Option<SessionState>>);
 
 /// The state of the session at one time. It becomes the spare again when it is dropped.
-pub(in crate::engine) struct BorrowedState<'a> {
+pub(crate) struct BorrowedState<'a> {
     state: Option<SessionState>,
     spare: &'a SpareState,
 }
@@ -42,7 +41,7 @@ impl SpareState {
 }
 
 /// As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
-pub(in crate::engine) fn truncate_start_time(state: &mut SessionState) {
+pub(crate) fn truncate_start_time(state: &mut SessionState) {
     let start = &mut state.execution_props_mut().query_execution_start_time;
     *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
 }

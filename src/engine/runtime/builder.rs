@@ -8,19 +8,19 @@ use std::time::Duration;
 
 use datafusion::arrow::datatypes::DataType;
 use object_store::ObjectStore;
+use swath_common::error::{Error, Result};
+use swath_dataset::listing::StorageContext;
+use swath_dataset::metadata_cache::MetadataCache;
+use swath_dataset::options::{OptionDoc, OptionValue, ReadOptions};
+use swath_exec::aggregate_cache::AggregateCache;
+use swath_exec::resources::RuntimeResources;
+use swath_formats::source_file::StreamSource;
+use swath_output::OutputFile;
+use swath_storage::sandbox::Sandbox;
 
 use super::remote::Remote;
 use super::shared::Inner;
 use super::workers::Workers;
-use crate::common::error::{Error, Result};
-use crate::dataset::listing::StorageContext;
-use crate::dataset::metadata_cache::MetadataCache;
-use crate::dataset::options::{OptionDoc, OptionValue, ReadOptions};
-use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::resources::RuntimeResources;
-use crate::formats::source_file::StreamSource;
-use crate::output::OutputFile;
-use crate::storage::sandbox::Sandbox;
 
 /// Returns the writer for the content of a file.
 pub(crate) type OpenOutput = fn(&OutputFile) -> Box<dyn Write + Send>;
@@ -29,29 +29,33 @@ pub(crate) type OpenOutput = fn(&OutputFile) -> Box<dyn Write + Send>;
 #[derive(Debug, Clone, Default)]
 pub struct EngineBuilder {
     memory_bytes: Option<usize>,
-    pub(in crate::engine) is_whole_process: bool,
+    pub(crate) is_whole_process: bool,
     threads: Option<usize>,
     thread_pools: Option<usize>,
-    pub(in crate::engine) table_directory: Option<PathBuf>,
+    pub(crate) table_directory: Option<PathBuf>,
     spill_dir: Option<PathBuf>,
-    pub(in crate::engine) catalog: Option<PathBuf>,
-    pub(in crate::engine) batch_rows: Option<usize>,
-    pub(in crate::engine) timeout: Option<Duration>,
-    pub(in crate::engine) storage: StorageContext,
-    pub(in crate::engine) csv_options: Vec<(String, OptionValue)>,
-    pub(in crate::engine) cache: Option<MetadataCache>,
-    pub(in crate::engine) aggregate_cache: Option<AggregateCache>,
-    pub(in crate::engine) reuse: bool,
-    pub(in crate::engine) max_scan_bytes: Option<u64>,
-    pub(crate) has_fatal_notes: bool,
+    pub(crate) catalog: Option<PathBuf>,
+    pub(crate) batch_rows: Option<usize>,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) storage: StorageContext,
+    pub(crate) csv_options: Vec<(String, OptionValue)>,
+    pub(crate) cache: Option<MetadataCache>,
+    pub(crate) aggregate_cache: Option<AggregateCache>,
+    pub(crate) reuse: bool,
+    pub(crate) max_scan_bytes: Option<u64>,
+    #[doc(hidden)]
+    pub has_fatal_notes: bool,
     /// The kinds of notes that are not fatal even then.
-    pub(crate) allowed_notes: Vec<crate::common::notes::NoteKind>,
+    #[doc(hidden)]
+    pub allowed_notes: Vec<swath_common::notes::NoteKind>,
     /// The default of `swath.embed_json`.
-    pub(crate) embeds_json: bool,
+    #[doc(hidden)]
+    pub embeds_json: bool,
     /// Lets the command line escape what COPY writes to a terminal, which the engine never detects.
-    pub(crate) open_output: Option<OpenOutput>,
-    pub(in crate::engine) plain_plans: bool,
-    pub(in crate::engine) remote: Remote,
+    #[doc(hidden)]
+    pub open_output: Option<OpenOutput>,
+    pub(crate) plain_plans: bool,
+    pub(crate) remote: Remote,
 }
 
 impl EngineBuilder {
@@ -60,7 +64,7 @@ impl EngineBuilder {
     /// # Errors
     /// When the size is invalid.
     pub fn memory(mut self, size: &str) -> Result<Self> {
-        self.memory_bytes = Some(crate::common::units::parse_bytes(size)?);
+        self.memory_bytes = Some(swath_common::units::parse_bytes(size)?);
         Ok(self)
     }
 
@@ -121,7 +125,7 @@ impl EngineBuilder {
     /// When the address is invalid.
     #[cfg(feature = "cluster")]
     pub fn cluster(mut self, address: &str) -> Result<Self> {
-        let cluster = crate::cluster::Cluster::new(address)?;
+        let cluster = swath_cluster::Cluster::new(address)?;
         self.remote.cluster = Some(cluster.with_key(self.remote.key.clone()));
         Ok(self)
     }
@@ -132,7 +136,7 @@ impl EngineBuilder {
     /// When the file does not hold a key.
     #[cfg(feature = "cluster")]
     pub fn cluster_key(mut self, path: impl AsRef<std::path::Path>) -> Result<Self> {
-        self.remote.key = crate::cluster::Key::read(path.as_ref())?;
+        self.remote.key = swath_cluster::Key::read(path.as_ref())?;
         let key = self.remote.key.clone();
         self.remote.cluster = self.remote.cluster.map(|cluster| cluster.with_key(key));
         Ok(self)
@@ -172,7 +176,7 @@ impl EngineBuilder {
     /// # Errors
     /// When the size is invalid.
     pub fn max_scan_bytes(mut self, size: &str) -> Result<Self> {
-        self.max_scan_bytes = Some(crate::common::units::parse_bytes(size)? as u64);
+        self.max_scan_bytes = Some(swath_common::units::parse_bytes(size)? as u64);
         Ok(self)
     }
 
@@ -212,9 +216,9 @@ impl EngineBuilder {
     }
 
     /// Logs a line for each object store request.
-    #[cfg(feature = "shell")]
     #[must_use]
-    pub(crate) fn trace_requests(self, trace: fn(&str)) -> Self {
+    #[doc(hidden)]
+    pub fn trace_requests(self, trace: fn(&str)) -> Self {
         self.storage.objects.set_trace(trace);
         self
     }
@@ -300,11 +304,11 @@ impl EngineBuilder {
     }
 
     /// Starts the threads and creates the caches.
-    pub(in crate::engine) fn start(mut self) -> Result<Arc<Inner>> {
+    pub(crate) fn start(mut self) -> Result<Arc<Inner>> {
         self.storage = self.storage.confined();
         self.storage.objects = self.storage.objects.with_temp_dir(self.spill_dir.clone());
         let RuntimeResources { environment, column_cache, spill_directory } =
-            crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
+            swath_exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let pool = Arc::clone(&environment.memory_pool);
         self.storage.objects = self.storage.objects.with_memory_pool(pool);
         let workers = Workers::new(
@@ -322,16 +326,16 @@ impl EngineBuilder {
         }))
     }
 
-    pub(in crate::engine) fn memory_bytes(&self) -> usize {
-        self.memory_bytes.unwrap_or_else(crate::exec::resources::default_memory_bytes)
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory_bytes.unwrap_or_else(swath_exec::resources::default_memory_bytes)
     }
 
     /// The memory limit, if it applies to the whole process.
-    pub(in crate::engine) fn process_bytes(&self) -> Option<usize> {
+    pub(crate) fn process_bytes(&self) -> Option<usize> {
         self.is_whole_process.then(|| self.memory_bytes())
     }
 
-    pub(in crate::engine) fn thread_count(&self) -> usize {
-        self.threads.unwrap_or_else(crate::exec::resources::default_threads)
+    pub(crate) fn thread_count(&self) -> usize {
+        self.threads.unwrap_or_else(swath_exec::resources::default_threads)
     }
 }

@@ -5,22 +5,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use swath_common::commit_point::{CommitPoint, interrupted};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_functions::bounds::Bounds;
 use tokio::time::Instant;
 
 use super::handle::Handle;
 use super::planning_timeout::GRACE;
-use crate::common::commit_point::{CommitPoint, interrupted};
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::functions::bounds::Bounds;
 
 /// How long cancellation waits for the outcome of a commit that is in progress.
 const COMMIT_WAIT: Duration = Duration::from_secs(5);
 
 /// The cancellation handle, deadline and commit point of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Cancellation {
-    pub(in crate::engine) handle: Handle,
-    pub(in crate::engine) commit_point: CommitPoint,
+pub(crate) struct Cancellation {
+    pub(crate) handle: Handle,
+    pub(crate) commit_point: CommitPoint,
     deadline: Option<Instant>,
     /// Dropped when the statement ends, although some of its tasks may still be in a kernel.
     alive: Arc<()>,
@@ -28,7 +28,7 @@ pub(in crate::engine) struct Cancellation {
 
 impl Cancellation {
     /// For a statement that starts now.
-    pub(in crate::engine) fn new(handle: Handle, timeout: Option<Duration>) -> Self {
+    pub(crate) fn new(handle: Handle, timeout: Option<Duration>) -> Self {
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         Cancellation {
             handle,
@@ -39,15 +39,12 @@ impl Cancellation {
     }
 
     /// Makes kernels stop with the statement. Every kind of cancellation closes the commit point.
-    pub(in crate::engine) fn attach(&self, bounds: Bounds) -> Bounds {
+    pub(crate) fn attach(&self, bounds: Bounds) -> Bounds {
         bounds.until(self.commit_point.clone(), &self.alive)
     }
 
     /// Runs work until it completes, or the statement is canceled or times out.
-    pub(in crate::engine) async fn bounded<T>(
-        &self,
-        work: impl Future<Output = Result<T>>,
-    ) -> Result<T> {
+    pub(crate) async fn bounded<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         tokio::select! {
             biased;
             error = self.after(self.cause()) => Err(error),
@@ -56,21 +53,21 @@ impl Cancellation {
     }
 
     /// Cancels the statement, and gives it time to delete its temporary files.
-    pub(in crate::engine) async fn request_stop(&self) {
+    pub(crate) async fn request_stop(&self) {
         self.handle.cancel();
         tokio::time::sleep(GRACE).await;
     }
 
     /// Waits until the statement should have stopped, and for [`GRACE`] more. One that still runs
     /// then is busy with a single batch, and does not check for cancellation.
-    pub(in crate::engine) async fn ignored(&self) -> Error {
+    pub(crate) async fn ignored(&self) -> Error {
         let error = self.after(self.cause()).await;
         tokio::time::sleep(GRACE).await;
         error
     }
 
     /// Waits for `cause`, and then until the statement can no longer commit.
-    pub(in crate::engine) async fn after(&self, cause: impl Future<Output = Error>) -> Error {
+    pub(crate) async fn after(&self, cause: impl Future<Output = Error>) -> Error {
         let error = cause.await;
         match tokio::time::timeout(COMMIT_WAIT, self.commit_point.close()).await {
             Ok(()) => error,

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use datafusion::common::config::{ConfigNonZeroUsize, ConfigOptions};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
+use swath_functions::operators;
+use swath_functions::string::slice;
+use swath_optimizer::PlanTarget;
+use swath_sql::types::type_names;
 
 use super::planning_timeout::TimerCheck;
 use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::shared::Inner;
-use crate::functions::string::slice;
-use crate::functions::{self, operators};
-use crate::optimizer::{self, PlanTarget};
-use crate::sql::types::type_names;
 
 /// Up to this many rows, divided by the thread count, a hash join builds one table for all
 /// partitions.
@@ -23,7 +23,7 @@ const SHARED_BUILD_ROWS_MAX: usize = 4_000_000;
 const SHARED_BUILD_ROW_BYTES: usize = 32;
 
 /// The memory that a sort reserves for merging spill files must leave room to sort.
-pub(in crate::engine) fn limit_sort_reservation(
+pub(crate) fn limit_sort_reservation(
     options: &mut ConfigOptions,
     memory_bytes: usize,
     thread_count: usize,
@@ -32,7 +32,7 @@ pub(in crate::engine) fn limit_sort_reservation(
     *reserved = (memory_bytes / (16 * thread_count)).min(*reserved);
 }
 
-pub(in crate::engine) fn session_state(engine: &Inner, session: &SessionOptions) -> SessionState {
+pub(crate) fn session_state(engine: &Inner, session: &SessionOptions) -> SessionState {
     let mut config = SessionConfig::new()
         .with_information_schema(true)
         .with_target_partitions(engine.options.thread_count());
@@ -73,15 +73,15 @@ pub(in crate::engine) fn session_state(engine: &Inner, session: &SessionOptions)
         .with_default_features()
         .with_type_planner(Arc::new(type_names::SqlTypePlanner))
         .with_analyzer_rules(TimerCheck::before_each(
-            optimizer::analyzers(),
+            swath_optimizer::analyzers(),
             &(Arc::new(TimerCheck) as _),
         ))
         .with_optimizer_rules(TimerCheck::before_each(
-            optimizer::logical(purpose),
+            swath_optimizer::logical(purpose),
             &(Arc::new(TimerCheck) as _),
         ))
         .with_physical_optimizer_rules(TimerCheck::before_each(
-            optimizer::physical(purpose),
+            swath_optimizer::physical(purpose),
             &(Arc::new(TimerCheck) as _),
         ));
     // These come before DataFusion's planners, which treat every slice as a list slice.
@@ -89,6 +89,6 @@ pub(in crate::engine) fn session_state(engine: &Inner, session: &SessionOptions)
     planners.insert(0, Arc::new(slice::StringSlicePlanner));
     planners.insert(0, Arc::new(operators::OperatorPlanner));
     let mut context = SessionContext::new_with_state(builder.build());
-    functions::register(&mut context);
+    swath_functions::register(&mut context);
     context.state()
 }

@@ -11,6 +11,17 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
 use futures::{StreamExt, TryFutureExt};
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+use swath_common::scan_budget::ScanBudget;
+use swath_dataset::file_selection::FileSelection;
+use swath_dataset::listing::StorageContext;
+use swath_exec::explain::stages;
+use swath_exec::progress::RemoteProgress;
+use swath_exec::spool::SpoolWriter;
+use swath_formats::parquet::InFlight;
+use swath_functions::bounds::Bounds;
+use swath_optimizer::trace;
 
 use super::batches::{Batches, relabel};
 use super::borrowed_state::BorrowedState;
@@ -19,44 +30,33 @@ use super::handle::{Handle, Running};
 use super::planning_timeout::PlanningTimer;
 use super::remote::Remote;
 use super::session_runtime::SessionRuntime;
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::common::scan_budget::ScanBudget;
-use crate::dataset::file_selection::FileSelection;
-use crate::dataset::listing::StorageContext;
-use crate::exec::progress::RemoteProgress;
-use crate::exec::spool::SpoolWriter;
-use crate::explain::stages;
-use crate::formats::parquet::InFlight;
-use crate::functions::bounds::Bounds;
-use crate::optimizer::trace;
 
 /// The runtime state of one attempt. Cheap to clone.
 #[derive(Clone)]
-pub(in crate::engine) struct Executor {
-    pub(in crate::engine) runtime: Arc<SessionRuntime>,
+pub(crate) struct Executor {
+    pub(crate) runtime: Arc<SessionRuntime>,
     /// Where locations are looked up, in the transaction in which the statement has started.
-    pub(in crate::engine) storage: StorageContext,
-    pub(in crate::engine) cancellation: Cancellation,
-    pub(in crate::engine) bounds: Bounds,
-    pub(in crate::engine) scan_budget: Arc<ScanBudget>,
-    pub(in crate::engine) timer: PlanningTimer,
-    pub(in crate::engine) started: std::time::Instant,
+    pub(crate) storage: StorageContext,
+    pub(crate) cancellation: Cancellation,
+    pub(crate) bounds: Bounds,
+    pub(crate) scan_budget: Arc<ScanBudget>,
+    pub(crate) timer: PlanningTimer,
+    pub(crate) started: std::time::Instant,
     /// Where plans run.
-    pub(in crate::engine) remote: Remote,
-    pub(in crate::engine) notes: Notes,
+    pub(crate) remote: Remote,
+    pub(crate) notes: Notes,
     /// Which files are inspected, and whether scans have confirmed their layouts.
-    pub(in crate::engine) files: FileSelection,
-    pub(in crate::engine) in_flight: InFlight,
+    pub(crate) files: FileSelection,
+    pub(crate) in_flight: InFlight,
     /// Set once rows have been written to a pipe, after which the statement cannot run again.
-    pub(in crate::engine) has_emitted_rows: Arc<AtomicBool>,
+    pub(crate) has_emitted_rows: Arc<AtomicBool>,
     /// Keeps the data files of the catalog that the statement reads.
-    pub(in crate::engine) catalog_lease: Option<Arc<crate::storage::catalog::Lease>>,
+    pub(crate) catalog_lease: Option<Arc<swath_storage::catalog::Lease>>,
 }
 
 impl Executor {
     /// A local executor with its own notes and no time limit.
-    pub(in crate::engine) fn new(runtime: &Arc<SessionRuntime>) -> Self {
+    pub(crate) fn new(runtime: &Arc<SessionRuntime>) -> Self {
         Executor {
             runtime: Arc::clone(runtime),
             storage: StorageContext {
@@ -78,16 +78,13 @@ impl Executor {
     }
 
     /// The state of the session, for binding and for evaluating expressions.
-    pub(in crate::engine) fn borrow_state(&self) -> BorrowedState<'_> {
+    pub(crate) fn borrow_state(&self) -> BorrowedState<'_> {
         self.runtime.borrow_state(&self.bounds)
     }
 
     /// What a plan of the statement is executed with. Copying the functions takes long, and a plan
     /// that only returns batches cannot need them.
-    pub(in crate::engine) fn task_context(
-        &self,
-        plan: &Arc<dyn ExecutionPlan>,
-    ) -> Arc<TaskContext> {
+    pub(crate) fn task_context(&self, plan: &Arc<dyn ExecutionPlan>) -> Arc<TaskContext> {
         let source = plan.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
         let has_functions = !source.is_some_and(|source| source.is::<MemorySourceConfig>());
         let (bounds, budget) = (self.bounds.clone(), Arc::clone(&self.scan_budget));
@@ -95,17 +92,17 @@ impl Executor {
     }
 
     /// A statement has up to four spools at once, beside the operators that fill them.
-    pub(in crate::engine) fn new_spool(&self) -> SpoolWriter {
+    pub(crate) fn new_spool(&self) -> SpoolWriter {
         SpoolWriter::new(&self.runtime.task_context(), self.runtime.memory_limit_bytes() / 32)
     }
 
     /// The point of no return for a change of the session. Fails if the statement was canceled.
-    pub(in crate::engine) fn commit(&self) -> Result<()> {
+    pub(crate) fn commit(&self) -> Result<()> {
         self.timer.check()?;
         self.cancellation.commit_point.pass()
     }
 
-    pub(in crate::engine) async fn execute(
+    pub(crate) async fn execute(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         schema: SchemaRef,
@@ -116,7 +113,7 @@ impl Executor {
     }
 
     /// The rows of a plan that a statement writes. It starts when the first of them is needed.
-    pub(in crate::engine) fn execute_lazily(
+    pub(crate) fn execute_lazily(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         schema: SchemaRef,
@@ -127,7 +124,7 @@ impl Executor {
     }
 
     /// Starts the scan budget of a plan, and charges it with the scans of datasets.
-    pub(in crate::engine) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+    pub(crate) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
         let max_bytes = self.runtime.settings().max_scan_bytes;
         self.scan_budget.start(max_bytes);
         if max_bytes.is_none() {
@@ -161,7 +158,7 @@ impl Executor {
     }
 
     /// Runs a plan while its statement is being planned. Returns the batches of each partition.
-    pub(in crate::engine) async fn collect(
+    pub(crate) async fn collect(
         &self,
         physical: Arc<dyn ExecutionPlan>,
     ) -> Result<Vec<Vec<RecordBatch>>> {
@@ -173,10 +170,7 @@ impl Executor {
     }
 
     /// Starts a plan whose rows the statement itself consumes.
-    pub(in crate::engine) async fn stream_rows(
-        &self,
-        plan: Arc<dyn ExecutionPlan>,
-    ) -> Result<Batches> {
+    pub(crate) async fn stream_rows(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
         let _paused = self.timer.pause();
         let plan = self.prepare_to_run(plan).await?;
         let rows = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;

@@ -8,12 +8,12 @@ use std::time::Instant;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_common::notes::Notes;
+use swath_exec::progress::{Progress, RemoteProgress};
+use swath_exec::stage_graph::StageGraph;
 use tokio::sync::watch;
 
 use super::allocations::Account;
-use crate::common::notes::Notes;
-use crate::exec::progress::{Progress, RemoteProgress};
-use crate::exec::stage_graph::StageGraph;
 
 /// Cancels a statement and reports its progress, from any thread. Cheap to clone.
 #[derive(Clone)]
@@ -27,13 +27,13 @@ struct HandleState {
 }
 
 /// The source of a statement's progress.
-pub(in crate::engine) struct Running {
-    pub(in crate::engine) plan: Arc<dyn ExecutionPlan>,
-    pub(in crate::engine) notes: Notes,
-    pub(in crate::engine) memory: Arc<dyn MemoryPool>,
-    pub(in crate::engine) started: Instant,
+pub(crate) struct Running {
+    pub(crate) plan: Arc<dyn ExecutionPlan>,
+    pub(crate) notes: Notes,
+    pub(crate) memory: Arc<dyn MemoryPool>,
+    pub(crate) started: Instant,
     /// Its progress, if it runs on a cluster.
-    pub(in crate::engine) remote: RemoteProgress,
+    pub(crate) remote: RemoteProgress,
 }
 
 impl Default for Handle {
@@ -75,7 +75,7 @@ impl Handle {
         }
     }
 
-    pub(in crate::engine) fn add_account(&self, account: &Account) {
+    pub(crate) fn add_account(&self, account: &Account) {
         let mut accounts = self.0.accounts.lock();
         accounts.retain(is_running);
         accounts.push(account.refused_bytes.subscribe());
@@ -85,14 +85,14 @@ impl Handle {
     /// planned.
     pub fn stages(&self) -> Option<StageGraph> {
         let running = self.0.running.lock();
-        running.as_ref().map(|running| crate::explain::stages::split(&running.plan, true))
+        running.as_ref().map(|running| swath_exec::explain::stages::split(&running.plan, true))
     }
 
     /// The progress of the statement, or `None` before it is planned or if it has no plan.
     pub fn progress(&self) -> Option<Progress> {
         let running = self.0.running.lock();
         let running = running.as_ref()?;
-        let graph = crate::explain::stages::split(&running.plan, true);
+        let graph = swath_exec::explain::stages::split(&running.plan, true);
         let measured = || graph.stages.iter().filter_map(|stage| stage.measured.as_ref());
         let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
         let counts = running.notes.counts();
@@ -121,12 +121,12 @@ impl Handle {
     }
 
     /// Sets the source of progress from now on.
-    pub(in crate::engine) fn watch(&self, running: Option<Running>) {
+    pub(crate) fn watch(&self, running: Option<Running>) {
         *self.0.running.lock() = running;
     }
 
     /// Waits until the statement is canceled.
-    pub(in crate::engine) async fn cancelled(&self) {
+    pub(crate) async fn cancelled(&self) {
         let mut receiver = self.0.stop.subscribe();
         if receiver.wait_for(|cancelled| *cancelled).await.is_err() {
             std::future::pending::<()>().await;

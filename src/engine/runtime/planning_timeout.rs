@@ -22,24 +22,24 @@ use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_common::commit_point::interrupted;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::platform::usage::cpu_time;
+use swath_common::units::format_seconds;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::handle::Handle;
-use crate::common::commit_point::interrupted;
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::platform::usage::cpu_time;
-use crate::common::units::format_seconds;
 
 /// The time that a canceled statement gets to stop by itself.
-pub(in crate::engine) const GRACE: Duration = Duration::from_millis(100);
+pub(crate) const GRACE: Duration = Duration::from_millis(100);
 
 /// The elapsed time may be at most this multiple of the limit, however little CPU time was used.
 const ELAPSED_FACTOR_MAX: u32 = 8;
 
 /// Runs while a statement is planned, and is paused while files are opened.
 #[derive(Clone)]
-pub(in crate::engine) struct PlanningTimer(Arc<State>);
+pub(crate) struct PlanningTimer(Arc<State>);
 
 struct State {
     state: watch::Sender<TimerState>,
@@ -111,13 +111,13 @@ impl fmt::Debug for PlanningTimer {
 }
 
 impl PlanningTimer {
-    pub(in crate::engine) fn new(limit: Option<Duration>, cancel: Handle) -> Self {
+    pub(crate) fn new(limit: Option<Duration>, cancel: Handle) -> Self {
         PlanningTimer::after_parsing(Duration::ZERO, limit, cancel)
     }
 
     /// For a statement that took `parsed_in` to parse. At least half the limit remains, because the
     /// parser may have been waiting for a CPU.
-    pub(in crate::engine) fn after_parsing(
+    pub(crate) fn after_parsing(
         parsed_in: Duration,
         limit: Option<Duration>,
         cancel: Handle,
@@ -132,7 +132,7 @@ impl PlanningTimer {
     }
 
     /// Runs the timer until the guard is dropped.
-    pub(in crate::engine) fn run(&self) -> Running {
+    pub(crate) fn run(&self) -> Running {
         if self.0.limit.is_some() {
             self.set_state(TimerState::Since(Start::now()));
         }
@@ -154,7 +154,7 @@ impl PlanningTimer {
     }
 
     /// Pauses a running timer until the guard is dropped.
-    pub(in crate::engine) fn pause(&self) -> Paused<'_> {
+    pub(crate) fn pause(&self) -> Paused<'_> {
         let TimerState::Since(start) = self.set_state(TimerState::Stopped) else {
             return Paused(self, None);
         };
@@ -162,7 +162,7 @@ impl PlanningTimer {
     }
 
     /// Fails if planning has timed out or the statement is canceled.
-    pub(in crate::engine) fn check(&self) -> Result<()> {
+    pub(crate) fn check(&self) -> Result<()> {
         if self.0.cancel.is_cancelled() {
             return Err(interrupted());
         }
@@ -193,7 +193,7 @@ impl PlanningTimer {
     }
 
     /// Waits until planning times out.
-    pub(in crate::engine) async fn wait_for_timeout(&self) -> Error {
+    pub(crate) async fn wait_for_timeout(&self) -> Error {
         let mut state = self.0.state.subscribe();
         loop {
             let seen = *state.borrow_and_update();
@@ -224,13 +224,13 @@ impl PlanningTimer {
     }
 
     /// Makes the [`TimerCheck`] rules of a state check this timer.
-    pub(in crate::engine) fn watch(&self, state: &mut SessionState) {
+    pub(crate) fn watch(&self, state: &mut SessionState) {
         state.config_mut().options_mut().extensions.insert(TimerExtension(Arc::downgrade(&self.0)));
     }
 }
 
 /// Stops the timer when dropped.
-pub(in crate::engine) struct Running(PlanningTimer);
+pub(crate) struct Running(PlanningTimer);
 
 impl Drop for Running {
     fn drop(&mut self) {
@@ -239,7 +239,7 @@ impl Drop for Running {
 }
 
 /// Resumes the timer when dropped.
-pub(in crate::engine) struct Paused<'a>(&'a PlanningTimer, Option<(Start, Start)>);
+pub(crate) struct Paused<'a>(&'a PlanningTimer, Option<(Start, Start)>);
 
 impl Drop for Paused<'_> {
     fn drop(&mut self) {

@@ -9,16 +9,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-
-use crate::common::platform::paths::canonicalize;
-use crate::dataset::Dataset;
-use crate::dataset::listing::{self, StorageContext};
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::is_url;
+use swath_common::platform::paths::canonicalize;
+use swath_dataset::Dataset;
+use swath_dataset::listing::{self, StorageContext};
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::is_url;
 
 /// What one attempt of a write has opened. All clones share it.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ReadSet(Arc<Mutex<Reads>>);
+pub(crate) struct ReadSet(Arc<Mutex<Reads>>);
 
 #[derive(Debug, Default)]
 struct Reads {
@@ -30,21 +29,18 @@ struct Reads {
 
 /// A dataset whose rows are read.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct ReadDataset {
-    pub(in crate::engine) locations: Vec<String>,
-    pub(in crate::engine) dataset: Arc<Dataset>,
+pub(crate) struct ReadDataset {
+    pub(crate) locations: Vec<String>,
+    pub(crate) dataset: Arc<Dataset>,
 }
 
 impl ReadSet {
-    pub(in crate::engine) fn add_locations(&self, locations: &[String]) {
+    pub(crate) fn add_locations(&self, locations: &[String]) {
         let paths = locations.iter().filter(|location| !listing::is_stdin(location));
         self.0.lock().locations.extend(paths.cloned());
     }
 
-    pub(in crate::engine) fn add_files<'a>(
-        &self,
-        files: impl Iterator<Item = &'a Arc<SourceFile>>,
-    ) {
+    pub(crate) fn add_files<'a>(&self, files: impl Iterator<Item = &'a Arc<SourceFile>>) {
         let directory = |file: &'a Arc<SourceFile>| -> Option<&'a Path> {
             let stored: &'a SourceFile = file.outermost();
             let object = stored.as_object().map(|_| Path::new(&stored.name));
@@ -55,23 +51,23 @@ impl ReadSet {
         self.0.lock().locations.extend(names);
     }
 
-    pub(in crate::engine) fn add_dataset(&self, locations: &[String], dataset: &Arc<Dataset>) {
+    pub(crate) fn add_dataset(&self, locations: &[String], dataset: &Arc<Dataset>) {
         let read = ReadDataset { locations: locations.to_vec(), dataset: Arc::clone(dataset) };
         self.0.lock().datasets.push(read);
     }
 
     /// Keeps only the first datasets, because the others are opened again.
-    pub(in crate::engine) fn truncate_datasets(&self, count: usize) {
+    pub(crate) fn truncate_datasets(&self, count: usize) {
         self.0.lock().datasets.truncate(count);
     }
 
     /// The datasets of plain files, in the order in which they were opened.
-    pub(in crate::engine) fn datasets(&self) -> Vec<ReadDataset> {
+    pub(crate) fn datasets(&self) -> Vec<ReadDataset> {
         self.0.lock().datasets.clone()
     }
 
     /// Whether anything in a directory was read, however its location was spelled.
-    pub(in crate::engine) fn includes(&self, directory: &Path, storage: &StorageContext) -> bool {
+    pub(crate) fn includes(&self, directory: &Path, storage: &StorageContext) -> bool {
         let Some(directory) = canonical(&directory.to_string_lossy(), storage) else {
             return false;
         };

@@ -5,41 +5,40 @@ use std::sync::Arc;
 use datafusion::common::config::ConfigOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
-
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::exec::progress::RemoteProgress;
-use crate::exec::stage_graph::StageGraph;
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+use swath_exec::progress::RemoteProgress;
+use swath_exec::stage_graph::StageGraph;
 
 /// A cluster, if there is one; none is ever set in a build without the feature.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Remote {
+pub(crate) struct Remote {
     #[cfg(feature = "cluster")]
-    pub(in crate::engine) cluster: Option<crate::cluster::Cluster>,
+    pub(crate) cluster: Option<swath_cluster::Cluster>,
     /// The key that authenticates this process to the cluster.
     #[cfg(feature = "cluster")]
-    pub(in crate::engine) key: crate::cluster::Key,
+    pub(crate) key: swath_cluster::Key,
 }
 
 #[cfg(feature = "cluster")]
 impl Remote {
-    pub(in crate::engine) fn is_set(&self) -> bool {
+    pub(crate) fn is_set(&self) -> bool {
         self.cluster.is_some()
     }
 
     /// The state that plans for the cluster, with a task for each of its cores.
-    pub(in crate::engine) async fn planning(&self, state: SessionState) -> Result<SessionState> {
+    pub(crate) async fn planning(&self, state: SessionState) -> Result<SessionState> {
         use datafusion::execution::session_state::SessionStateBuilder;
+        use swath_common::error::Error;
 
         use super::planning_timeout::TimerCheck;
-        use crate::common::error::Error;
 
         let Some(cluster) = &self.cluster else { return Ok(state) };
         let cores: u32 = cluster.members().await?.iter().map(|member| member.cores).sum();
         if cores == 0 {
             let address = cluster.address();
             return Err(Error::data(format!("the cluster at {address} has no executors"))
-                .with_code(crate::common::error::ErrorCode::ConnectionFailure)
+                .with_code(swath_common::error::ErrorCode::ConnectionFailure)
                 .hint(format!("start one: swath executor --scheduler {address}")));
         }
         // A single task preserves the row order, so it must stay a single one.
@@ -48,9 +47,9 @@ impl Remote {
             _ => cores as usize,
         };
         let mut config = state.config().clone().with_target_partitions(task_count);
-        crate::cluster::configure(config.options_mut());
-        let logical = crate::cluster::optimizer_rules(state.optimizers());
-        let physical = crate::cluster::physical_rules();
+        swath_cluster::configure(config.options_mut());
+        let logical = swath_cluster::optimizer_rules(state.optimizers());
+        let physical = swath_cluster::physical_rules();
         let physical = TimerCheck::before_each(physical, &(Arc::new(TimerCheck) as _));
         Ok(SessionStateBuilder::new_from_existing(state)
             .with_config(config)
@@ -60,27 +59,27 @@ impl Remote {
     }
 
     /// The plan with the operators that executors choose.
-    pub(in crate::engine) fn as_executed(
+    pub(crate) fn as_executed(
         &self,
         plan: Arc<dyn ExecutionPlan>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(if self.is_set() { crate::optimizer::apply_executor_rules(plan)? } else { plan })
+        Ok(if self.is_set() { swath_optimizer::apply_executor_rules(plan)? } else { plan })
     }
 
     /// The stages into which the cluster will split a plan, or `None` if it would run locally.
-    pub(in crate::engine) fn stages(
+    pub(crate) fn stages(
         &self,
         plan: &Arc<dyn ExecutionPlan>,
         options: &ConfigOptions,
     ) -> Result<Option<StageGraph>> {
         match self.is_set() {
-            true => crate::cluster::stages(plan, options),
+            true => swath_cluster::stages(plan, options),
             false => Ok(None),
         }
     }
 
     /// The plan to execute: one that runs `plan` on the cluster, if there is one.
-    pub(in crate::engine) async fn submit(
+    pub(crate) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         options: &ConfigOptions,
@@ -88,7 +87,7 @@ impl Remote {
         progress: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match &self.cluster {
-            Some(cluster) => crate::cluster::submit(plan, options, cluster, notes, progress).await,
+            Some(cluster) => swath_cluster::submit(plan, options, cluster, notes, progress).await,
             None => Ok(plan),
         }
     }
@@ -96,22 +95,22 @@ impl Remote {
 
 #[cfg(not(feature = "cluster"))]
 impl Remote {
-    pub(in crate::engine) fn is_set(&self) -> bool {
+    pub(crate) fn is_set(&self) -> bool {
         false
     }
 
-    pub(in crate::engine) fn as_executed(
+    pub(crate) fn as_executed(
         &self,
         plan: Arc<dyn ExecutionPlan>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(plan)
     }
 
-    pub(in crate::engine) async fn planning(&self, state: SessionState) -> Result<SessionState> {
+    pub(crate) async fn planning(&self, state: SessionState) -> Result<SessionState> {
         Ok(state)
     }
 
-    pub(in crate::engine) fn stages(
+    pub(crate) fn stages(
         &self,
         _plan: &Arc<dyn ExecutionPlan>,
         _options: &ConfigOptions,
@@ -119,7 +118,7 @@ impl Remote {
         Ok(None)
     }
 
-    pub(in crate::engine) async fn submit(
+    pub(crate) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         _options: &ConfigOptions,

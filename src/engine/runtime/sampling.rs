@@ -5,16 +5,16 @@
 
 use datafusion::arrow::array::RecordBatch;
 use futures::{FutureExt, StreamExt, stream};
+use swath_common::error::Result;
+use swath_dataset::file_selection::FileSelection;
 
 use super::batches::Batches;
-use crate::common::error::Result;
-use crate::dataset::file_selection::FileSelection;
 
 /// How much of a result is held back. A larger one is streamed, after a complete inspection.
 const HELD_LEN_MAX_BYTES: usize = 16 << 20;
 
 /// The same batches, of which the first comes only after the layouts are confirmed.
-pub(in crate::engine) fn hold_until_confirmed(batches: Batches, files: FileSelection) -> Batches {
+pub(crate) fn hold_until_confirmed(batches: Batches, files: FileSelection) -> Batches {
     if files.check_confirmed().is_ok() {
         return batches;
     }
@@ -40,7 +40,7 @@ pub(in crate::engine) fn hold_until_confirmed(batches: Batches, files: FileSelec
 }
 
 /// The same batches, followed by an error if the layouts are not confirmed at their end.
-pub(in crate::engine) fn fail_unless_confirmed(batches: Batches, files: FileSelection) -> Batches {
+pub(crate) fn fail_unless_confirmed(batches: Batches, files: FileSelection) -> Batches {
     let end = std::iter::once_with(move || files.check_confirmed().err().map(Err));
     batches.chain(stream::iter(end.flatten())).boxed()
 }

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use datafusion::execution::runtime_env::RuntimeEnv;
+use swath_exec::session_pool::SessionPool;
 
 use super::shared::Inner;
-use crate::exec::session_pool::SessionPool;
 
 /// What a session may do; see [`crate::Engine::session_with`]. The default restricts nothing.
 #[derive(Debug, Clone, Default)]
 pub struct SessionOptions {
-    pub(in crate::engine) is_read_only: bool,
-    pub(in crate::engine) is_restricted: bool,
+    pub(crate) is_read_only: bool,
+    pub(crate) is_restricted: bool,
     memory_bytes: Option<usize>,
 }
 
@@ -39,11 +39,11 @@ impl SessionOptions {
         self
     }
 
-    pub(in crate::engine) fn memory_within(&self, engine: &Inner) -> usize {
+    pub(crate) fn memory_within(&self, engine: &Inner) -> usize {
         self.memory_bytes.unwrap_or(usize::MAX).min(engine.options.memory_bytes())
     }
 
-    pub(in crate::engine) fn environment(&self, engine: &Inner) -> Arc<RuntimeEnv> {
+    pub(crate) fn environment(&self, engine: &Inner) -> Arc<RuntimeEnv> {
         if self.memory_bytes.is_none() {
             return Arc::clone(&engine.environment);
         }

@@ -9,6 +9,14 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{DiskManager, TaskContext};
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::scan_budget::ScanBudget;
+use swath_common::units::format_bytes;
+use swath_dataset::listing::StorageContext;
+use swath_dataset::transaction::FileTransaction;
+use swath_exec::resources::{SpillDirectory, spill_to};
+use swath_exec::spill::LowMemoryMode;
+use swath_functions::bounds::Bounds;
 
 use super::borrowed_state::{BorrowedState, SpareState};
 use super::config::{limit_sort_reservation, session_state};
@@ -17,16 +25,8 @@ use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::shared::Inner;
 use super::watchdog::held_max_bytes;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::scan_budget::ScanBudget;
-use crate::common::units::format_bytes;
-use crate::dataset::listing::StorageContext;
-use crate::dataset::transaction::FileTransaction;
-use crate::exec::resources::{SpillDirectory, spill_to};
-use crate::exec::spill::LowMemoryMode;
-use crate::functions::bounds::Bounds;
 
-pub(in crate::engine) struct SessionRuntime {
+pub(crate) struct SessionRuntime {
     /// Dropped before the engine, whose files it may still hold.
     context: SessionContext,
     spare_state: SpareState,
@@ -43,15 +43,15 @@ pub(in crate::engine) struct SessionRuntime {
     preserves_insertion_order: AtomicBool,
     /// See `Session::set_read_only`.
     refuses_writes: AtomicBool,
-    pub(in crate::engine) lock_timeout: Mutex<Option<std::time::Duration>>,
+    pub(crate) lock_timeout: Mutex<Option<std::time::Duration>>,
     remote: Mutex<Remote>,
-    pub(in crate::engine) transaction: Mutex<Option<Arc<FileTransaction>>>,
+    pub(crate) transaction: Mutex<Option<Arc<FileTransaction>>>,
 }
 
 type SpillLocation = (Arc<SpillDirectory>, Arc<DiskManager>);
 
 impl SessionRuntime {
-    pub(in crate::engine) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
+    pub(crate) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
         let context = SessionContext::new_with_state(session_state(&engine, &options));
         let remote = Mutex::new(engine.options.remote.clone());
         let storage = StorageContext {
@@ -75,7 +75,7 @@ impl SessionRuntime {
         }
     }
 
-    pub(in crate::engine) fn copy_settings(&self, other: &SessionRuntime) {
+    pub(crate) fn copy_settings(&self, other: &SessionRuntime) {
         let options = other.context.copied_config().options().as_ref().clone();
         *self.context.state_ref().write().config_mut().options_mut() = options;
         self.lowered_memory.lock().clone_from(&other.lowered_memory.lock());
@@ -86,7 +86,7 @@ impl SessionRuntime {
         self.set_preserves_insertion_order(other.preserves_insertion_order());
     }
 
-    pub(in crate::engine) fn context(&self) -> &SessionContext {
+    pub(crate) fn context(&self) -> &SessionContext {
         &self.context
     }
 
@@ -94,55 +94,55 @@ impl SessionRuntime {
         self.spare_state.borrow(&self.context, bounds)
     }
 
-    pub(in crate::engine) fn engine(&self) -> &Arc<Inner> {
+    pub(crate) fn engine(&self) -> &Arc<Inner> {
         &self.engine
     }
 
-    pub(in crate::engine) fn options(&self) -> &SessionOptions {
+    pub(crate) fn options(&self) -> &SessionOptions {
         &self.options
     }
 
-    pub(in crate::engine) fn is_read_only(&self) -> bool {
+    pub(crate) fn is_read_only(&self) -> bool {
         self.options.is_read_only || self.refuses_writes.load(Ordering::Relaxed)
     }
 
-    pub(in crate::engine) fn set_read_only(&self, is_on: bool) {
+    pub(crate) fn set_read_only(&self, is_on: bool) {
         self.refuses_writes.store(is_on, Ordering::Relaxed);
     }
 
     /// Where statements run.
-    pub(in crate::engine) fn remote(&self) -> Remote {
+    pub(crate) fn remote(&self) -> Remote {
         self.remote.lock().clone()
     }
 
     /// Returns where statements ran before.
     #[cfg(feature = "cluster")]
-    pub(in crate::engine) fn replace_remote(&self, remote: Remote) -> Remote {
+    pub(crate) fn replace_remote(&self, remote: Remote) -> Remote {
         std::mem::replace(&mut *self.remote.lock(), remote)
     }
 
-    pub(in crate::engine) fn preserves_insertion_order(&self) -> bool {
+    pub(crate) fn preserves_insertion_order(&self) -> bool {
         self.preserves_insertion_order.load(Ordering::Relaxed)
     }
 
-    pub(in crate::engine) fn set_preserves_insertion_order(&self, is_on: bool) {
+    pub(crate) fn set_preserves_insertion_order(&self, is_on: bool) {
         self.preserves_insertion_order.store(is_on, Ordering::Relaxed);
     }
 
-    pub(in crate::engine) fn memory_limit_bytes(&self) -> usize {
+    pub(crate) fn memory_limit_bytes(&self) -> usize {
         let lowered = self.lowered_memory.lock().as_ref().map(|(bytes, _)| *bytes);
         lowered.unwrap_or_else(|| self.options.memory_within(&self.engine))
     }
 
     /// The requested number of tasks, or as many as the memory limit has room for. Each needs some
     /// batches and buffers that it cannot spill.
-    pub(in crate::engine) fn fit_task_count(&self, count: usize) -> usize {
+    pub(crate) fn fit_task_count(&self, count: usize) -> usize {
         const TASK_BYTES_MIN: usize = 32 << 20;
         count.min((self.memory_limit_bytes() / TASK_BYTES_MIN).max(2))
     }
 
     /// Lowers the memory limit of the session, or restores it. No statement can raise it.
-    pub(in crate::engine) fn set_memory_limit(
+    pub(crate) fn set_memory_limit(
         &self,
         bytes: Option<usize>,
         commit: impl FnOnce() -> Result<()>,
@@ -164,7 +164,7 @@ impl SessionRuntime {
     }
 
     /// Makes later statements spill below a directory, or again where the engine does.
-    pub(in crate::engine) fn set_temp_directory(
+    pub(crate) fn set_temp_directory(
         &self,
         parent: Option<&Path>,
         commit: impl FnOnce() -> Result<()>,
@@ -188,7 +188,7 @@ impl SessionRuntime {
     }
 
     /// The directory below which statements spill.
-    pub(in crate::engine) fn temp_directory(&self) -> PathBuf {
+    pub(crate) fn temp_directory(&self) -> PathBuf {
         let chosen = self.spill_location();
         let path =
             chosen.as_ref().map_or(self.engine.spill_directory.path(), |(chosen, _)| chosen.path());
@@ -196,13 +196,13 @@ impl SessionRuntime {
     }
 
     /// The size limit of kernels. It has the same margin as the limit of the process.
-    pub(in crate::engine) fn bounds(&self) -> Bounds {
+    pub(crate) fn bounds(&self) -> Bounds {
         let limit = self.memory_limit_bytes();
         Bounds::new(limit, held_max_bytes(limit))
     }
 
     /// The memory, disk and settings of the session, for work that looks up no function.
-    pub(in crate::engine) fn task_context(&self) -> Arc<TaskContext> {
+    pub(crate) fn task_context(&self) -> Arc<TaskContext> {
         self.task_context_within(self.bounds(), Arc::default(), false)
     }
 
@@ -246,7 +246,7 @@ impl SessionRuntime {
     }
 
     /// Checks that the setting with this lower-case name may be changed.
-    pub(in crate::engine) fn check_setting_access(&self, name: &str) -> Result<()> {
+    pub(crate) fn check_setting_access(&self, name: &str) -> Result<()> {
         let is_locked = name == "swath.planning_limit"
             || name.starts_with("datafusion.") && name != "datafusion.execution.time_zone";
         match is_locked {
@@ -255,7 +255,7 @@ impl SessionRuntime {
         }
     }
 
-    pub(in crate::engine) fn check_unrestricted(&self, action: &str) -> Result<()> {
+    pub(crate) fn check_unrestricted(&self, action: &str) -> Result<()> {
         match self.options.is_restricted {
             true => Err(Error::sql(format!("permission denied to {action}"))
                 .with_code(ErrorCode::InsufficientPrivilege)),
@@ -263,27 +263,27 @@ impl SessionRuntime {
         }
     }
 
-    pub(in crate::engine) fn row_group_len_max_bytes(&self) -> usize {
+    pub(crate) fn row_group_len_max_bytes(&self) -> usize {
         (self.memory_limit_bytes() / 8).max(1 << 20)
     }
 
-    pub(in crate::engine) fn thread_count(&self) -> usize {
+    pub(crate) fn thread_count(&self) -> usize {
         self.engine.options.thread_count()
     }
 
     /// Where locations are looked up outside a transaction. A statement uses those of its executor.
-    pub(in crate::engine) fn storage(&self) -> &StorageContext {
+    pub(crate) fn storage(&self) -> &StorageContext {
         &self.storage
     }
 
-    pub(in crate::engine) fn settings(&self) -> Settings {
+    pub(crate) fn settings(&self) -> Settings {
         let config = self.context.copied_config();
         config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
     }
 
     /// The value of `current_user`. A restricted session serves a client whose name only the server
     /// knows, so a fixed name would be wrong there.
-    pub(in crate::engine) fn user_name(&self) -> Option<&'static str> {
+    pub(crate) fn user_name(&self) -> Option<&'static str> {
         (!self.options.is_restricted).then_some("swath")
     }
 }

@@ -7,40 +7,40 @@ use datafusion::arrow::array::timezone::Tz;
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::SetVariable;
+use swath_common::error::{Error, ErrorCode, nearest};
+use swath_common::zone::canonical_name;
+use swath_sql::macros::{DefaultOrder, NullOrder};
 
 use super::shared::Inner;
-use crate::common::error::{Error, ErrorCode, nearest};
-use crate::common::zone::canonical_name;
-use crate::sql::macros::{DefaultOrder, NullOrder};
 
-pub(in crate::engine) const TIME_ZONE: &str = "datafusion.execution.time_zone";
+pub(crate) const TIME_ZONE: &str = "datafusion.execution.time_zone";
 
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Settings {
+pub(crate) struct Settings {
     /// Whether partial aggregates of files are cached and reused.
-    pub(in crate::engine) reuse: bool,
+    pub(crate) reuse: bool,
     /// Whether file layouts, and columns that are read more than once, stay in memory.
-    pub(in crate::engine) column_cache: bool,
+    pub(crate) column_cache: bool,
     /// Whether operators spill without waiting for memory to run out.
-    pub(in crate::engine) low_memory: bool,
+    pub(crate) low_memory: bool,
     /// Whether the rows of a statement and their order are independent of the number of tasks, at
     /// some cost in speed.
-    pub(in crate::engine) repeatable: bool,
+    pub(crate) repeatable: bool,
     /// How long planning a statement may take.
-    pub(in crate::engine) planning_limit: Option<Duration>,
+    pub(crate) planning_limit: Option<Duration>,
     /// How many bytes a statement may read from files.
-    pub(in crate::engine) max_scan_bytes: Option<u64>,
+    pub(crate) max_scan_bytes: Option<u64>,
     /// The limit of the engine, which a session can lower but not raise.
     engine_scan_bytes: Option<u64>,
     /// The order of sort keys that specify none.
-    pub(in crate::engine) default_order: DefaultOrder,
+    pub(crate) default_order: DefaultOrder,
     /// Whether notes name the rules and the operators of each plan.
-    pub(in crate::engine) trace: bool,
+    pub(crate) trace: bool,
     /// Whether JSON output embeds JSON values instead of quoting them.
-    pub(in crate::engine) embed_json: bool,
+    pub(crate) embed_json: bool,
     /// Whether a transaction may change directories and Delta tables, which it cannot roll back.
-    pub(in crate::engine) immediate_file_writes: bool,
+    pub(crate) immediate_file_writes: bool,
 }
 
 impl Default for Settings {
@@ -77,7 +77,7 @@ const NAMES: [&str; 11] = [
 
 impl Settings {
     /// The settings of a new session.
-    pub(in crate::engine) fn new(engine: &Inner) -> Self {
+    pub(crate) fn new(engine: &Inner) -> Self {
         let (reuse, limit) = (engine.options.reuse, engine.options.max_scan_bytes);
         Settings {
             reuse,
@@ -90,16 +90,16 @@ impl Settings {
 }
 
 /// The SET that resets a setting with this lower-case name. DataFusion resets only its own.
-pub(in crate::engine) fn reset(name: &str, engine: &Inner) -> Option<SetVariable> {
+pub(crate) fn reset(name: &str, engine: &Inner) -> Option<SetVariable> {
     let entry = Settings::new(engine).entries().into_iter().find(|entry| entry.key == name)?;
     Some(SetVariable { variable: entry.key, value: entry.value? })
 }
 
 /// Parses a value of `swath.max_scan_bytes`. `None` is no limit.
-pub(in crate::engine) fn parse_scan_limit(value: &str) -> crate::Result<Option<u64>> {
+pub(crate) fn parse_scan_limit(value: &str) -> crate::Result<Option<u64>> {
     match value.to_lowercase().as_str() {
         "off" | "none" => Ok(None),
-        size => Ok(Some(crate::common::units::parse_bytes(size)? as u64)),
+        size => Ok(Some(swath_common::units::parse_bytes(size)? as u64)),
     }
 }
 
@@ -151,7 +151,7 @@ impl ExtensionOptions for Settings {
                 }
             }
             ("planning_limit", "off" | "none") => self.planning_limit = None,
-            ("planning_limit", text) => match crate::common::units::parse_duration(text) {
+            ("planning_limit", text) => match swath_common::units::parse_duration(text) {
                 Ok(limit) => self.planning_limit = Some(limit),
                 Err(error) => return fail(error),
             },
@@ -227,7 +227,7 @@ impl ExtensionOptions for Settings {
     }
 }
 
-pub(in crate::engine) fn parse_switch(value: &str) -> Option<bool> {
+pub(crate) fn parse_switch(value: &str) -> Option<bool> {
     match value.to_lowercase().as_str() {
         "on" | "true" | "1" => Some(true),
         "off" | "false" | "0" => Some(false),
@@ -235,14 +235,14 @@ pub(in crate::engine) fn parse_switch(value: &str) -> Option<bool> {
     }
 }
 
-pub(in crate::engine) fn invalid_value(key: &str, value: &str, valid: &str) -> Error {
+pub(crate) fn invalid_value(key: &str, value: &str, valid: &str) -> Error {
     Error::sql(format!("{key} must be {valid}, got {value}"))
         .with_code(ErrorCode::InvalidParameterValue)
 }
 
 /// Rejects the invalid values that DataFusion would accept: an unknown time zone, and too large a
 /// value for a setting by which it sizes allocations up front, which could end the process.
-pub(in crate::engine) fn check_value(name: &str, value: &str) -> Result<(), Error> {
+pub(crate) fn check_value(name: &str, value: &str) -> Result<(), Error> {
     let most: u64 = match name {
         TIME_ZONE if canonical_name(value).parse::<Tz>().is_err() => {
             let valid = "a name such as 'Asia/Tokyo' or an offset such as '+09:00'";
@@ -262,9 +262,10 @@ pub(in crate::engine) fn check_value(name: &str, value: &str) -> Result<(), Erro
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::generated_docs::check_section;
+    use swath_testing::generated_docs::table;
+
     use super::*;
-    use crate::common::generated_docs::check_section;
-    use crate::common::generated_docs::table;
 
     #[test]
     fn the_manual_lists_the_settings() {

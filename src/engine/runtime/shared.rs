@@ -4,48 +4,45 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use datafusion::execution::runtime_env::RuntimeEnv;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_dataset::metadata_cache::MetadataCache;
+use swath_exec::aggregate_cache::AggregateCache;
+use swath_exec::resources::SpillDirectory;
+use swath_formats::column_cache::ColumnCache;
+use swath_storage::disk_cache::DiskCache;
 use tokio::task::JoinHandle;
 
 use super::allocations::spawn_blocking;
 use super::builder::EngineBuilder;
 use super::workers::Workers;
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::dataset::metadata_cache::MetadataCache;
-use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::resources::SpillDirectory;
-use crate::formats::column_cache::ColumnCache;
-use crate::storage::disk_cache::DiskCache;
 
 #[derive(Debug)]
-pub(in crate::engine) struct Inner {
-    pub(in crate::engine) workers: Workers,
-    pub(in crate::engine) environment: Arc<RuntimeEnv>,
+pub(crate) struct Inner {
+    pub(crate) workers: Workers,
+    pub(crate) environment: Arc<RuntimeEnv>,
     /// Decoded columns that statements have read more than once.
-    pub(in crate::engine) column_cache: ColumnCache,
+    pub(crate) column_cache: ColumnCache,
     /// Numbers the datasets of all sessions, so that the column cache can tell scans apart.
-    pub(in crate::engine) next_id: AtomicU64,
-    pub(in crate::engine) options: EngineBuilder,
+    pub(crate) next_id: AtomicU64,
+    pub(crate) options: EngineBuilder,
     /// Dropped after the environment, whose spill files are in it.
-    pub(in crate::engine) spill_directory: SpillDirectory,
+    pub(crate) spill_directory: SpillDirectory,
 }
 
 impl Inner {
-    pub(in crate::engine) fn flush_caches(&self) {
+    pub(crate) fn flush_caches(&self) {
         self.disk_caches().for_each(DiskCache::flush);
     }
 
     /// The metadata and aggregate caches.
-    pub(in crate::engine) fn disk_caches(&self) -> impl Iterator<Item = &DiskCache> {
+    pub(crate) fn disk_caches(&self) -> impl Iterator<Item = &DiskCache> {
         let cache = self.options.cache.as_ref().map(MetadataCache::store);
         let aggregate_cache = self.options.aggregate_cache.as_ref().map(AggregateCache::store);
         cache.into_iter().chain(aggregate_cache)
     }
 
     /// Runs a future on the engine's threads; await it from anywhere.
-    pub(in crate::engine) fn spawn<T, F>(
-        &self,
-        future: F,
-    ) -> impl Future<Output = Result<T>> + use<T, F>
+    pub(crate) fn spawn<T, F>(&self, future: F) -> impl Future<Output = Result<T>> + use<T, F>
     where
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
@@ -63,7 +60,7 @@ impl Inner {
 }
 
 /// The output of a task, or an error if it panicked.
-pub(in crate::engine) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
+pub(crate) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
     match task {
         Some(task) => task.await.map_err(|error| {
             Error::internal(format!("a task failed: {error}"))
@@ -74,7 +71,7 @@ pub(in crate::engine) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T>
 }
 
 /// Runs work that blocks, without stalling other tasks.
-pub(in crate::engine) async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     done(Some(spawn_blocking(work))).await?

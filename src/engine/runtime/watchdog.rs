@@ -4,6 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use swath_common::error::{Error, ErrorCode, ErrorKind};
+use swath_common::platform::usage::resident_bytes;
+use swath_common::units::format_bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use super::allocations::{Account, RELEASE_FREE_MEMORY};
@@ -11,9 +14,6 @@ use super::batches::Message;
 use super::cancel::Cancellation;
 use super::shared::Inner;
 use super::workers::Lease;
-use crate::common::error::{Error, ErrorCode, ErrorKind};
-use crate::common::platform::usage::resident_bytes;
-use crate::common::units::format_bytes;
 
 /// How often the memory of the process is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -26,7 +26,7 @@ const UNCOUNTED_POLLS: usize = 100;
 const SMALL_BYTES: usize = 32 << 20;
 
 /// Sends an error to the reader of a result if its statement does not stop when it should.
-pub(in crate::engine) async fn run_watchdog(
+pub(crate) async fn run_watchdog(
     sender: mpsc::Sender<Message>,
     cancellation: Cancellation,
     ended: oneshot::Receiver<()>,
@@ -48,7 +48,7 @@ pub(in crate::engine) async fn run_watchdog(
 }
 
 /// Waits until a statement has to fail for memory that no operator counts.
-pub(in crate::engine) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
+pub(crate) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
     let message = tokio::select! {
         message = resident_memory_exceeded(engine, &lease.account) => message,
         bytes = lease.account.wait_for_rejection() => {
@@ -118,6 +118,6 @@ fn blamed_bytes(engine: &Inner, suspect: &Arc<Account>, limit: usize) -> Option<
 }
 
 /// A memory limit plus a margin for the program itself, and for what operators count too late.
-pub(in crate::engine) fn held_max_bytes(limit: usize) -> usize {
+pub(crate) fn held_max_bytes(limit: usize) -> usize {
     limit.saturating_add(limit / 3 + (150 << 20))
 }

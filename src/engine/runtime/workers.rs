@@ -10,12 +10,12 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorKind, Result};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
 use super::allocations::{Account, RELEASE_FREE_MEMORY, charge_task, follow_tasks};
 use super::planning_timeout::GRACE;
-use crate::common::error::{Error, ErrorKind, Result};
 
 /// The stack size of each thread. Planning is recursive.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -24,9 +24,9 @@ const SHUTDOWN_WAIT: Duration = Duration::from_millis(500);
 const IDLE_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub(in crate::engine) struct Workers {
+pub(crate) struct Workers {
     thread_count: usize,
-    pub(in crate::engine) pool_count_max: usize,
+    pub(crate) pool_count_max: usize,
     pools: Arc<Mutex<Vec<Pool>>>,
     /// Runs nothing that computes, so that its timers are on time.
     watchdog: Option<Runtime>,
@@ -49,14 +49,14 @@ struct Load {
 
 /// The use of a pool by one statement.
 #[derive(Debug)]
-pub(in crate::engine) struct Lease {
+pub(crate) struct Lease {
     runtime: Handle,
-    pub(in crate::engine) account: Arc<Account>,
+    pub(crate) account: Arc<Account>,
     failure: OnceLock<Error>,
 }
 
 impl Workers {
-    pub(in crate::engine) fn new(
+    pub(crate) fn new(
         thread_count: usize,
         pool_count_max: usize,
         is_whole_process: bool,
@@ -78,7 +78,7 @@ impl Workers {
     }
 
     /// An idle pool for a statement if there can be one, or else the least busy.
-    pub(in crate::engine) fn lease(&self) -> Result<Lease> {
+    pub(crate) fn lease(&self) -> Result<Lease> {
         let mut pools = self.pools.lock();
         let is_full = pools.len() >= self.pool_count_max;
         if let Some(pool) = pools.iter_mut().min_by_key(|pool| (pool.load(), pool.has_tasks()))
@@ -93,7 +93,7 @@ impl Workers {
     }
 
     /// Runs work that only waits.
-    pub(in crate::engine) fn wait<F>(&self, work: F) -> Option<JoinHandle<F::Output>>
+    pub(crate) fn wait<F>(&self, work: F) -> Option<JoinHandle<F::Output>>
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
@@ -101,7 +101,7 @@ impl Workers {
     }
 
     /// Blocks until the tasks of stopped statements have ended, unless they are overdue.
-    pub(in crate::engine) fn wait_for_stopped(&self) {
+    pub(crate) fn wait_for_stopped(&self) {
         let is_stopping = |account: &&Arc<Account>| !account.is_overdue();
         let stopping =
             Vec::from_iter(self.accounts().iter().filter(is_stopping).map(Arc::downgrade));
@@ -112,7 +112,7 @@ impl Workers {
     }
 
     /// The accounts of all statements that still have tasks.
-    pub(in crate::engine) fn accounts(&self) -> Vec<Arc<Account>> {
+    pub(crate) fn accounts(&self) -> Vec<Arc<Account>> {
         self.pools.lock().iter().flat_map(Pool::accounts).collect()
     }
 }
@@ -182,7 +182,7 @@ impl Pool {
 
 impl Lease {
     /// Runs work on the threads of the pool.
-    pub(in crate::engine) fn spawn<F>(&self, work: F) -> JoinHandle<F::Output>
+    pub(crate) fn spawn<F>(&self, work: F) -> JoinHandle<F::Output>
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
@@ -190,17 +190,13 @@ impl Lease {
     }
 
     /// An estimate of what the statement holds.
-    pub(in crate::engine) fn allocated_bytes(&self) -> isize {
+    pub(crate) fn allocated_bytes(&self) -> isize {
         self.account.allocated_bytes.load(Relaxed)
     }
 
     /// Waits for the reader of a result. The reader frees batches on a thread that is not counted,
     /// so the estimate is set back to at most `kept_bytes`.
-    pub(in crate::engine) async fn pause<T>(
-        &self,
-        kept_bytes: isize,
-        wait: impl Future<Output = T>,
-    ) -> T {
+    pub(crate) async fn pause<T>(&self, kept_bytes: isize, wait: impl Future<Output = T>) -> T {
         self.account.allocated_bytes.fetch_min(kept_bytes, Relaxed);
         self.account.is_paused.store(true, Relaxed);
         let output = wait.await;
@@ -209,14 +205,14 @@ impl Lease {
     }
 
     /// Records that the watchdog ends the statement. Returns the first reason for that.
-    pub(in crate::engine) fn fail(&self, error: Error) -> Error {
+    pub(crate) fn fail(&self, error: Error) -> Error {
         self.account.gone_by.get_or_init(Instant::now);
         self.failure.get_or_init(|| error.clone());
         self.explain(error)
     }
 
     /// The watchdog stops a statement by canceling it, so the statement does not know the reason.
-    pub(in crate::engine) fn explain(&self, error: Error) -> Error {
+    pub(crate) fn explain(&self, error: Error) -> Error {
         let failure = self.failure.get().filter(|_| error.kind() == ErrorKind::Interrupted);
         failure.cloned().unwrap_or(error)
     }
@@ -269,7 +265,7 @@ mod tests {
     fn a_refused_allocation_spares_the_other_statements_of_its_thread() {
         let workers = Workers::new(1, 1, false).expect("threads");
         let [greedy, other] = [(); 2].map(|()| workers.lease().expect("a pool"));
-        let allocate = async { crate::engine::granted(1 << 30, 0, std::ptr::null_mut).is_null() };
+        let allocate = async { crate::granted(1 << 30, 0, std::ptr::null_mut).is_null() };
         drop(greedy.spawn(allocate));
         assert_eq!(pollster::block_on(greedy.account.wait_for_rejection()), 1 << 30);
         assert_eq!(pollster::block_on(other.spawn(async { 7 })).ok(), Some(7));

@@ -2,26 +2,27 @@
 //!
 //! A unique index is a named UNIQUE constraint, and other indexes are not recorded.
 
-use super::view::{rename_view, undefined_view};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::engine::catalog::ddl::redeclare_stored;
-use crate::engine::catalog::memory_tables::all_declarations;
-use crate::engine::catalog::names::{DEFAULT_SCHEMA, qualified_name, relation_key};
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::catalog::stored::lock_table;
-use crate::engine::catalog::temporary_tables::HIDING_SCHEMA;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::table::{find_table, not_a_table};
-use crate::sql::ast::inspect::as_identifier;
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::identifiers::{
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+use swath_sql::ast::inspect::as_identifier;
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::identifiers::{
     is_same_name, name_parts, normalize, table_reference, view_key,
 };
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::alter::{AlterOperation, Comment, CreateIndex, Rename};
-use crate::sql::statement::declarations::find_column;
-use crate::sql::statement::table_names::{as_location, other_schema};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::alter::{AlterOperation, Comment, CreateIndex, Rename};
+use swath_sql::statement::declarations::find_column;
+use swath_sql::statement::table_names::{as_location, other_schema};
+
+use super::view::{rename_view, undefined_view};
+use crate::catalog::ddl::redeclare_stored;
+use crate::catalog::memory_tables::all_declarations;
+use crate::catalog::names::{DEFAULT_SCHEMA, qualified_name, relation_key};
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::catalog::stored::lock_table;
+use crate::catalog::temporary_tables::HIDING_SCHEMA;
+use crate::planner::{Planned, Planner, Request};
+use crate::table::{find_table, not_a_table};
 
 pub(super) async fn alter_table(planner: &Planner<'_>, request: Request<'_>) -> Result<Planned> {
     let mut statement = request.statement.parsed.clone();

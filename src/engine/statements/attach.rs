@@ -1,15 +1,16 @@
 //! ATTACH, DETACH and SHOW TABLES FROM, and the refusal of writes to an attached database.
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::planner::{Planned, Planner};
-use crate::engine::runtime::shared::blocking;
-use crate::engine::table::files::read_only_iceberg;
-use crate::sql::ast::{Ident, ObjectName};
-use crate::sql::binder::identifiers::{name_parts, normalize};
-use crate::sql::statement::Statement;
-use crate::sql::statement::attach::{AttachOptions, Attachment};
-use crate::sql::statement::maintain::MaintainedTable;
-use crate::sql::statement::table_names::is_database_name;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::{Ident, ObjectName};
+use swath_sql::binder::identifiers::{name_parts, normalize};
+use swath_sql::statement::Statement;
+use swath_sql::statement::attach::{AttachOptions, Attachment};
+use swath_sql::statement::maintain::MaintainedTable;
+use swath_sql::statement::table_names::is_database_name;
+
+use crate::planner::{Planned, Planner};
+use crate::runtime::shared::blocking;
+use crate::table::files::read_only_iceberg;
 
 pub(super) async fn run_attachment(
     planner: &Planner<'_>,

@@ -7,19 +7,19 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::TryStreamExt;
+use swath_common::error::{Error, Result};
+use swath_exec::spool::SpoolWriter;
+use swath_sql::ast::{Ident, Query, TableFactor, build};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::change::Change;
+use swath_sql::statement::merge::{Side, first_visible_name, visible_name};
+use swath_sql::types::logical::LogicalTypes;
 
-use crate::common::error::{Error, Result};
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::runtime::remote::Remote;
-use crate::engine::table::definition::{Definition, TableKind};
-use crate::engine::table::validator::conform;
-use crate::engine::write::writer::counted;
-use crate::exec::spool::SpoolWriter;
-use crate::sql::ast::{Ident, Query, TableFactor, build};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::change::Change;
-use crate::sql::statement::merge::{Side, first_visible_name, visible_name};
-use crate::sql::types::logical::LogicalTypes;
+use crate::planner::{Planned, Planner, Request};
+use crate::runtime::remote::Remote;
+use crate::table::definition::{Definition, TableKind};
+use crate::table::validator::conform;
+use crate::write::writer::counted;
 
 /// The column for `merge_action`.
 const ACTION: &str = "__swath_action";

@@ -4,18 +4,19 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::dataset::listing::canonical_address;
-use crate::engine::planner::Planner;
-use crate::engine::write::Target;
-use crate::engine::write::load::{path_of, read_record_at};
-use crate::sql::ast::Query;
-use crate::sql::ast::inspect::has_wildcard;
-use crate::sql::locations::sources::Purpose;
-use crate::sql::locations::view_location::{find_location, only_table};
-use crate::storage::load_record::{Load, LoadRecord, concurrent_load};
-use crate::storage::object_store::is_url;
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_dataset::listing::canonical_address;
+use swath_sql::ast::Query;
+use swath_sql::ast::inspect::has_wildcard;
+use swath_sql::locations::sources::Purpose;
+use swath_sql::locations::view_location::{find_location, only_table};
+use swath_storage::load_record::{Load, LoadRecord, concurrent_load};
+use swath_storage::object_store::is_url;
+
+use crate::planner::Planner;
+use crate::write::Target;
+use crate::write::load::{path_of, read_record_at};
 
 /// The record of the table that a query copies.
 pub(super) struct CopiedRecord {

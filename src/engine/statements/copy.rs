@@ -5,22 +5,22 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use swath_common::error::Result;
+use swath_sql::ast::Query;
+use swath_sql::ast::inspect::passes_columns_on;
+use swath_sql::statement::copy::CopyTo;
 
 use super::copied_record::CopiedRecord;
-use crate::common::error::Result;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::results::answer::AnswerKind;
-use crate::engine::runtime::read_set::ReadSet;
-use crate::engine::runtime::sampling::{fail_unless_confirmed, hold_until_confirmed};
-use crate::engine::runtime::shared::blocking;
-use crate::engine::table::definition::Definition;
-use crate::engine::table::files::copy_constraints::{open_existing, stage_checked};
-use crate::engine::write::Target;
-use crate::engine::write::options::OptionValue;
-use crate::engine::write::writer::StagedWrite;
-use crate::sql::ast::Query;
-use crate::sql::ast::inspect::passes_columns_on;
-use crate::sql::statement::copy::CopyTo;
+use crate::planner::{Planned, Planner, Request};
+use crate::results::answer::AnswerKind;
+use crate::runtime::read_set::ReadSet;
+use crate::runtime::sampling::{fail_unless_confirmed, hold_until_confirmed};
+use crate::runtime::shared::blocking;
+use crate::table::definition::Definition;
+use crate::table::files::copy_constraints::{open_existing, stage_checked};
+use crate::write::Target;
+use crate::write::options::OptionValue;
+use crate::write::writer::StagedWrite;
 
 pub(super) async fn run_copy(
     planner: &mut Planner<'_>,

@@ -4,33 +4,33 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::logical_expr::{DdlStatement, LogicalPlan};
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_common::units::quote_literal;
+use swath_optimizer::logical::tie_break;
+use swath_sql::ast::build;
+use swath_sql::binder::identifiers::{table_reference, view_key};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::copy::CopyTo;
+use swath_sql::statement::create::{CreateTable, IfExists, is_generated};
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::statement::table_names::as_location;
+use swath_storage::catalog::Kind;
 
 use super::copy::PlannedWrite;
 use super::identity;
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::common::units::quote_literal;
-use crate::engine::catalog::ddl::{creates, stored_name};
-use crate::engine::catalog::memory_tables::TableDetails;
-use crate::engine::catalog::names::relation_key;
-use crate::engine::catalog::temporary_tables::shown_name;
-use crate::engine::planner::materialized_view::discard_view_store;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::table::create::{NewTable, plan_new_rows};
-use crate::engine::table::definition::{Definition, TableKind};
-use crate::engine::table::files::check_not_generated;
-use crate::engine::table::memory::create_in_memory;
-use crate::engine::table::stored::create_stored;
-use crate::engine::write::Target;
-use crate::optimizer::logical::tie_break;
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::{table_reference, view_key};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::copy::CopyTo;
-use crate::sql::statement::create::{CreateTable, IfExists, is_generated};
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::statement::table_names::as_location;
-use crate::storage::catalog::Kind;
+use crate::catalog::ddl::{creates, stored_name};
+use crate::catalog::memory_tables::TableDetails;
+use crate::catalog::names::relation_key;
+use crate::catalog::temporary_tables::shown_name;
+use crate::planner::materialized_view::discard_view_store;
+use crate::planner::{Planned, Planner, Request};
+use crate::table::create::{NewTable, plan_new_rows};
+use crate::table::definition::{Definition, TableKind};
+use crate::table::files::check_not_generated;
+use crate::table::memory::create_in_memory;
+use crate::table::stored::create_stored;
+use crate::write::Target;
 
 pub(super) async fn create_table(
     planner: &mut Planner<'_>,

@@ -9,24 +9,24 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::ScalarValue;
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::listing::STDIN;
+use swath_sql::ast::build;
+use swath_sql::params::{Param, Params};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::change::{ChangeKind, Verb};
+use swath_sql::statement::prepare::PreparedAction;
 
 use super::dispatch;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::listing::STDIN;
-use crate::engine::catalog::stored::enter_catalog;
-use crate::engine::planner::open::reads_pipe;
-use crate::engine::planner::parameter_types::infer_parameter_types;
-use crate::engine::planner::statement::{Mode, ParameterTypes, Statement};
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::results::answer::AnswerKind;
-use crate::engine::runtime::remote::Remote;
-use crate::engine::table::names_files;
-use crate::engine::write::writer::result_schema;
-use crate::sql::ast::build;
-use crate::sql::params::{Param, Params};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::change::{ChangeKind, Verb};
-use crate::sql::statement::prepare::PreparedAction;
+use crate::catalog::stored::enter_catalog;
+use crate::planner::open::reads_pipe;
+use crate::planner::parameter_types::infer_parameter_types;
+use crate::planner::statement::{Mode, ParameterTypes, Statement};
+use crate::planner::{Planned, Planner, Request};
+use crate::results::answer::AnswerKind;
+use crate::runtime::remote::Remote;
+use crate::table::names_files;
+use crate::write::writer::result_schema;
 
 /// A plan without rows that has the schema of a statement's result.
 pub(super) async fn plan_description(

@@ -4,17 +4,17 @@
 //! renamed. All stored objects of a statement are dropped in one commit.
 
 use datafusion::catalog::information_schema::INFORMATION_SCHEMA;
+use swath_common::error::{Error, Result};
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::{table_reference, view_key};
+use swath_sql::locations::sources::nested_queries;
+use swath_sql::statement::table_names::{as_location, change_references};
+use swath_sql::statement::{Dependents, DropObjects, ObjectKind};
 
 use super::view::undefined_view;
-use crate::common::error::{Error, Result};
-use crate::engine::catalog::ddl::drop_stored;
-use crate::engine::planner::materialized_view::discard_view_store;
-use crate::engine::planner::{Planned, Planner};
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers::{table_reference, view_key};
-use crate::sql::locations::sources::nested_queries;
-use crate::sql::statement::table_names::{as_location, change_references};
-use crate::sql::statement::{Dependents, DropObjects, ObjectKind};
+use crate::catalog::ddl::drop_stored;
+use crate::planner::materialized_view::discard_view_store;
+use crate::planner::{Planned, Planner};
 
 pub(super) fn drop_relations(planner: &Planner<'_>, drop: &DropObjects) -> Result<Planned> {
     let DropObjects { kind, names, if_exists, dependents } = drop;

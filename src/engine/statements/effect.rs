@@ -2,14 +2,15 @@
 //!
 //! Read-only sessions depend on it, so a statement that is not known to be harmless is a write.
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::parser::with_stack;
+use swath_sql::statement::delegated::DelegatedKind;
+use swath_sql::statement::prepare::PreparedAction;
+use swath_sql::statement::{ObjectKind, Statement as SqlStatement};
+
 use super::macros::dropped_macros;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::runtime::session_runtime::SessionRuntime;
-use crate::sql::parser::with_stack;
-use crate::sql::statement::delegated::DelegatedKind;
-use crate::sql::statement::prepare::PreparedAction;
-use crate::sql::statement::{ObjectKind, Statement as SqlStatement};
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::runtime::session_runtime::SessionRuntime;
 
 /// What a statement can change; see [`crate::Session::effect`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub enum Effect {
     Write,
 }
 
-pub(in crate::engine) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> Effect {
+pub(crate) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> Effect {
     let unless_stored =
         |is_temporary: bool| if is_temporary { Effect::Temporary } else { Effect::Write };
     match statement {

@@ -7,19 +7,19 @@ use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::StreamExt;
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_exec::explain::stages;
+use swath_exec::progress::RemoteProgress;
+use swath_exec::stage_graph::{Exchange, Run};
+use swath_optimizer::logical::tie_break;
+use swath_optimizer::passes::with_partitions;
+use swath_sql::binder::explain_plan;
+use swath_sql::statement::explain::{Explain, ExplainView};
 
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::results::answer::AnswerKind;
-use crate::engine::runtime::executor::Executor;
-use crate::exec::progress::RemoteProgress;
-use crate::exec::stage_graph::{Exchange, Run};
-use crate::explain::stages;
-use crate::optimizer::logical::tie_break;
-use crate::optimizer::passes::with_partitions;
-use crate::sql::binder::explain_plan;
-use crate::sql::statement::explain::{Explain, ExplainView};
+use crate::planner::{Planned, Planner, Request};
+use crate::results::answer::AnswerKind;
+use crate::runtime::executor::Executor;
 
 pub(super) async fn plan_explain(
     planner: &mut Planner<'_>,
@@ -99,7 +99,7 @@ async fn render_plan(
         stages
     };
     let text = match view {
-        ExplainView::Tree if !analyze => crate::explain::draw(
+        ExplainView::Tree if !analyze => swath_exec::explain::draw(
             &executor.remote.as_executed(Arc::clone(&physical))?,
             written.as_deref(),
         ),

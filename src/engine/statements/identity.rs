@@ -5,22 +5,22 @@ use std::cell::RefCell;
 use std::collections::HashSet;
 
 use datafusion::common::TableReference;
+use swath_common::error::{Error, Result};
+use swath_sql::ast::visit::has;
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::identifiers::{normalize, table_reference};
+use swath_sql::macros::type_key;
+use swath_sql::statement::create::{CreateSequence, CreateTable, IfExists};
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::statement::identity;
+use swath_sql::statement::table_names::as_location;
 
 use super::sequences::{create_sequence, drop_sequences};
-use crate::common::error::{Error, Result};
-use crate::engine::catalog::memory_tables::all_declarations;
-use crate::engine::catalog::names::{DEFAULT_SCHEMA, qualified_name, relation_key};
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::catalog::temporary_tables::HIDING_SCHEMA;
-use crate::engine::planner::Planner;
-use crate::sql::ast::visit::has;
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::identifiers::{normalize, table_reference};
-use crate::sql::macros::type_key;
-use crate::sql::statement::create::{CreateSequence, CreateTable, IfExists};
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::statement::identity;
-use crate::sql::statement::table_names::as_location;
+use crate::catalog::memory_tables::all_declarations;
+use crate::catalog::names::{DEFAULT_SCHEMA, qualified_name, relation_key};
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::catalog::temporary_tables::HIDING_SCHEMA;
+use crate::planner::Planner;
 
 fn has_type(catalog: &SessionCatalog, name: &str) -> bool {
     catalog.has_temporary_macro(&type_key(name)) || catalog.has_stored_macro(&type_key(name))

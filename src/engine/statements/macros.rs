@@ -3,23 +3,23 @@
 use std::collections::HashSet;
 
 use datafusion::common::ScalarValue;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::{Expr as SqlExpr, build};
+use swath_sql::binder::identifiers::written_name;
+use swath_sql::desugar;
+use swath_sql::macros::{self, Macro};
+use swath_sql::parser::markers;
+use swath_sql::statement::create::{CreateMacro, CreateType, IfExists};
+use swath_sql::statement::{DropObjects, ObjectKind, Statement as SqlStatement};
+use swath_storage::catalog::Kind;
 
 use super::stored_definitions::store_macros;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::catalog::ddl::{creates, drop_stored};
-use crate::engine::catalog::session_catalog::{SessionCatalog, check_room_for_definition};
-use crate::engine::planner::statement::Statement;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::results::answer::Answer;
-use crate::engine::runtime::executor::Executor;
-use crate::sql::ast::{Expr as SqlExpr, build};
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::desugar;
-use crate::sql::macros::{self, Macro};
-use crate::sql::parser::markers;
-use crate::sql::statement::create::{CreateMacro, CreateType, IfExists};
-use crate::sql::statement::{DropObjects, ObjectKind, Statement as SqlStatement};
-use crate::storage::catalog::Kind;
+use crate::catalog::ddl::{creates, drop_stored};
+use crate::catalog::session_catalog::{SessionCatalog, check_room_for_definition};
+use crate::planner::statement::Statement;
+use crate::planner::{Planned, Planner, Request};
+use crate::results::answer::Answer;
+use crate::runtime::executor::Executor;
 
 pub(super) fn create_macro(
     planner: &Planner<'_>,

@@ -16,7 +16,7 @@ mod identity;
 mod insert;
 mod load;
 mod macros;
-pub(in crate::engine) mod maintain;
+pub(crate) mod maintain;
 mod outcome;
 mod query;
 mod schemas;
@@ -30,6 +30,16 @@ mod view;
 
 use std::sync::Arc;
 
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_sql::ast::Query;
+use swath_sql::locations::external_table;
+use swath_sql::params::Params;
+use swath_sql::statement::change::ChangeKind;
+use swath_sql::statement::delegated::Delegated;
+use swath_sql::statement::prepare::PreparedAction;
+use swath_sql::statement::{Dependents, DropObjects, ObjectKind, Statement as SqlStatement};
+
 use self::effect::check_read_only;
 use super::catalog::session_catalog::check_room_for_definition;
 use super::catalog::stored::{enter_catalog, lock_written_table};
@@ -37,15 +47,6 @@ use super::planner::materialized_view::{plan_refresh, refresh_view};
 use super::planner::statement::{Mode, Statement};
 use super::planner::{Planned, Planner, Request};
 use super::write::immediate::report_immediate_write;
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::sql::ast::Query;
-use crate::sql::locations::external_table;
-use crate::sql::params::Params;
-use crate::sql::statement::change::ChangeKind;
-use crate::sql::statement::delegated::Delegated;
-use crate::sql::statement::prepare::PreparedAction;
-use crate::sql::statement::{Dependents, DropObjects, ObjectKind, Statement as SqlStatement};
 
 /// Plans a statement. One that writes, or changes the session, also takes effect here.
 pub(super) async fn dispatch(
@@ -171,8 +172,8 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         #[cfg(feature = "iceberg")]
         SqlStatement::Attachment(action) => Box::pin(attach::run_attachment(planner, action)).await,
         #[cfg(not(feature = "iceberg"))]
-        SqlStatement::Attachment(_) => Err(crate::dataset::snapshot::missing_feature(
-            crate::storage::table_format::TableFormat::Iceberg,
+        SqlStatement::Attachment(_) => Err(swath_dataset::snapshot::missing_feature(
+            swath_storage::table_format::TableFormat::Iceberg,
         )),
         SqlStatement::Prepared(action) => Box::pin(plan_prepared(planner, action, request)).await,
         // Statistics are read when a query is planned, so this only checks the names.

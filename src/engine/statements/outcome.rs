@@ -3,18 +3,18 @@
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, UInt64Type};
+use swath_common::units::{format_counted, quote_literal};
+use swath_sql::ast::ObjectName;
+use swath_sql::ast::inspect::text_in;
+use swath_sql::statement::change::Verb;
+use swath_sql::statement::create::IfExists;
+use swath_sql::statement::maintain::{Command, MaintainedTable, Maintenance};
+use swath_sql::statement::table_names::as_location;
+use swath_sql::statement::{ObjectKind, Statement};
+use swath_storage::object_store::shown;
 
-use crate::common::units::{format_counted, quote_literal};
-use crate::engine::catalog::temporary_tables::shown_name;
-use crate::engine::planner::Planned;
-use crate::sql::ast::ObjectName;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::create::IfExists;
-use crate::sql::statement::maintain::{Command, MaintainedTable, Maintenance};
-use crate::sql::statement::table_names::as_location;
-use crate::sql::statement::{ObjectKind, Statement};
-use crate::storage::object_store::shown;
+use crate::catalog::temporary_tables::shown_name;
+use crate::planner::Planned;
 
 /// The name of a table, or its location in quotes and without credentials.
 pub(super) fn shown_table(name: &ObjectName) -> String {

@@ -2,24 +2,24 @@
 
 use datafusion::arrow::datatypes::Schema;
 use datafusion::logical_expr::{LogicalPlan, Statement as LogicalStatement};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::format_bytes;
+use swath_common::zone::canonical_name;
+use swath_optimizer::logical::tie_break;
+use swath_optimizer::passes::with_partitions;
+use swath_sql::statement::Statement as SqlStatement;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::format_bytes;
-use crate::common::zone::canonical_name;
-use crate::engine::catalog::schema::SessionSchema;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::planner::expected_schema::conform_result;
-use crate::engine::planner::logical::is_query;
-use crate::engine::planner::statement::Mode;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::results::answer::AnswerKind;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::settings;
-use crate::optimizer::logical::tie_break;
-use crate::optimizer::passes::with_partitions;
-use crate::sql::statement::Statement as SqlStatement;
+use crate::catalog::schema::SessionSchema;
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::planner::expected_schema::conform_result;
+use crate::planner::logical::is_query;
+use crate::planner::statement::Mode;
+use crate::planner::{Planned, Planner, Request};
+use crate::results::answer::AnswerKind;
+use crate::runtime::executor::Executor;
+use crate::runtime::settings;
 
 /// What remains to be done once a statement is planned.
 enum Action {

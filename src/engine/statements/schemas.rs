@@ -1,19 +1,20 @@
 //! CREATE SCHEMA and DROP SCHEMA.
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::{is_same_name, name_parts, normalize};
+use swath_sql::statement::table_names::{MAIN_SCHEMA, quote_name};
+use swath_storage::catalog::{Change, FileId, Kind};
+
 use super::sequences::check_unused;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::engine::catalog::names::relation_key;
-use crate::engine::catalog::names::{DATABASE, DEFAULT_SCHEMA, undefined_schema};
-use crate::engine::catalog::sequences::Sequence;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::planner::Planned;
-use crate::engine::planner::materialized_view::discard_view_store;
-use crate::engine::runtime::executor::Executor;
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers::{is_same_name, name_parts, normalize};
-use crate::sql::statement::table_names::{MAIN_SCHEMA, quote_name};
-use crate::storage::catalog::{Change, FileId, Kind};
+use crate::catalog::names::relation_key;
+use crate::catalog::names::{DATABASE, DEFAULT_SCHEMA, undefined_schema};
+use crate::catalog::sequences::Sequence;
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::planner::Planned;
+use crate::planner::materialized_view::discard_view_store;
+use crate::runtime::executor::Executor;
 
 pub(super) fn create_schema(
     catalog: &SessionCatalog,

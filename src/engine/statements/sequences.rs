@@ -1,16 +1,17 @@
 //! CREATE SEQUENCE and DROP SEQUENCE.
 
-use crate::common::error::{Error, Result};
-use crate::engine::catalog::ddl::creates;
-use crate::engine::catalog::memory_tables::all_declarations;
-use crate::engine::catalog::names::relation_key;
-use crate::engine::catalog::sequences::{Sequence, undefined_sequence};
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::planner::{Planned, Planner};
-use crate::sql::ast::visit::has;
-use crate::sql::ast::{Expr as SqlExpr, ObjectName};
-use crate::sql::statement::create::CreateSequence;
-use crate::storage::catalog::{Change, FileId, Kind};
+use swath_common::error::{Error, Result};
+use swath_sql::ast::visit::has;
+use swath_sql::ast::{Expr as SqlExpr, ObjectName};
+use swath_sql::statement::create::CreateSequence;
+use swath_storage::catalog::{Change, FileId, Kind};
+
+use crate::catalog::ddl::creates;
+use crate::catalog::memory_tables::all_declarations;
+use crate::catalog::names::relation_key;
+use crate::catalog::sequences::{Sequence, undefined_sequence};
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::planner::{Planned, Planner};
 
 pub(super) async fn create_sequence(
     planner: &Planner<'_>,

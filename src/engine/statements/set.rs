@@ -6,19 +6,19 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 
 use datafusion::logical_expr::{LogicalPlan, SetVariable, Statement as LogicalStatement};
+use swath_common::error::Result;
+use swath_common::time_zone::UTC;
+use swath_common::units::parse_bytes;
+use swath_common::zone::canonical_name;
+use swath_dataset::listing;
+use swath_sql::binder::identifiers::name_parts;
+use swath_sql::statement::setting::{StandardSetting, parse_schema_names};
 
-use crate::common::error::Result;
-use crate::common::time_zone::UTC;
-use crate::common::units::parse_bytes;
-use crate::common::zone::canonical_name;
-use crate::dataset::listing;
-use crate::engine::catalog::names::{DEFAULT_SCHEMA, undefined_schema};
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::planner::Planned;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::settings::{TIME_ZONE, check_value, invalid_value, parse_switch};
-use crate::sql::binder::identifiers::name_parts;
-use crate::sql::statement::setting::{StandardSetting, parse_schema_names};
+use crate::catalog::names::{DEFAULT_SCHEMA, undefined_schema};
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::planner::Planned;
+use crate::runtime::executor::Executor;
+use crate::runtime::settings::{TIME_ZONE, check_value, invalid_value, parse_switch};
 
 const TARGET_PARTITIONS: &str = "datafusion.execution.target_partitions";
 

@@ -1,15 +1,16 @@
 //! SHOW TABLES, SHOW CREATE, and SHOW followed by a table name. DataFusion shows most settings.
 
+use swath_common::error::Result;
+use swath_sql::ast::{Ident, ObjectName, build};
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::statement::delegated::Delegated;
+use swath_sql::statement::setting::StandardSetting;
+use swath_sql::statement::{Statement as SqlStatement, filtered_show_tables};
+
 use super::query::plan_query;
-use crate::common::error::Result;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::planner::definitions::{create_statement, standard_setting};
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::sql::ast::{Ident, ObjectName, build};
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::statement::delegated::Delegated;
-use crate::sql::statement::setting::StandardSetting;
-use crate::sql::statement::{Statement as SqlStatement, filtered_show_tables};
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::planner::definitions::{create_statement, standard_setting};
+use crate::planner::{Planned, Planner, Request};
 
 pub(super) fn show_tables(catalog: &SessionCatalog) -> Result<Planned> {
     let mut names = names_in_path(catalog).unwrap_or_else(|| catalog.listed_table_names());

@@ -1,17 +1,18 @@
 //! Stores views and macros in a catalog, as SQL that a later process reads with the same meaning.
 
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
+use swath_sql::parser::markers::without_markers;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::create::{CreateView, IfExists};
+use swath_storage::catalog::{Kind, Store};
+
 use super::macros::NewMacro;
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::engine::catalog::ddl::{creates, not_storable, reload};
-use crate::engine::catalog::definitions::{Object, base_line};
-use crate::engine::planner::Planner;
-use crate::engine::planner::resolve::Resolver;
-use crate::sql::locations::relative::{BaseDirectory, anchor_locations};
-use crate::sql::parser::markers::without_markers;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::create::{CreateView, IfExists};
-use crate::storage::catalog::{Kind, Store};
+use crate::catalog::ddl::{creates, not_storable, reload};
+use crate::catalog::definitions::{Object, base_line};
+use crate::planner::Planner;
+use crate::planner::resolve::Resolver;
 
 /// `source` is the text of the statement.
 pub(super) fn store_view(

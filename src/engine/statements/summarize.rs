@@ -1,13 +1,14 @@
 //! SUMMARIZE: a query that computes statistics of each column of another query.
 
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::engine::planner::rebind::Planning;
-use crate::engine::planner::{Bound, Planned, Planner, Request};
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::Query;
-use crate::sql::ast::inspect::called_functions;
-use crate::sql::statement::{Statement as SqlStatement, summarize};
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_functions::registry::{Property, has_property};
+use swath_sql::ast::Query;
+use swath_sql::ast::inspect::called_functions;
+use swath_sql::statement::{Statement as SqlStatement, summarize};
+
+use crate::planner::rebind::Planning;
+use crate::planner::{Bound, Planned, Planner, Request};
 
 /// Quantiles are exact for files up to this size, because they keep all values in memory.
 const EXACT_LEN_MAX_BYTES: u64 = 32 << 20;

@@ -2,23 +2,24 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{NoteKind, NoteTag};
+use swath_dataset::transaction::FileTransaction;
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::transaction::TransactionControl;
+
 use super::effect::{Effect, effect_of};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, NoteTag};
-use crate::dataset::transaction::FileTransaction;
-use crate::engine::catalog::pending::Prepared;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::catalog::stored::lock_tables;
-use crate::engine::catalog::transaction::{Modes, TransactionStatus};
-use crate::engine::planner::statement::{Mode, Statement};
-use crate::engine::planner::{Planned, Planner};
-use crate::engine::table::memory::MemoryTable;
-use crate::engine::table::names_files;
-use crate::engine::table::stored::merge_small_files;
-use crate::engine::write::immediate::check_immediate_write;
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::transaction::TransactionControl;
+use crate::catalog::pending::Prepared;
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::catalog::stored::lock_tables;
+use crate::catalog::transaction::{Modes, TransactionStatus};
+use crate::planner::statement::{Mode, Statement};
+use crate::planner::{Planned, Planner};
+use crate::table::memory::MemoryTable;
+use crate::table::names_files;
+use crate::table::stored::merge_small_files;
+use crate::write::immediate::check_immediate_write;
 
 pub(super) async fn run_control(
     planner: &mut Planner<'_>,
@@ -147,10 +148,7 @@ fn commit(
 }
 
 /// Checks that a statement may start. Returns whether its failure would fail a transaction.
-pub(in crate::engine) fn enter_transaction(
-    catalog: &SessionCatalog,
-    statement: &Statement,
-) -> Result<bool> {
+pub(crate) fn enter_transaction(catalog: &SessionCatalog, statement: &Statement) -> Result<bool> {
     use TransactionControl::{Commit, Rollback, RollbackTo};
     match (catalog.transaction_status(), &statement.parsed) {
         (TransactionStatus::Idle, _) => Ok(false),

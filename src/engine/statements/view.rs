@@ -8,26 +8,26 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::provider::file_bytes;
+use swath_optimizer::logical::tie_break;
+use swath_sql::ast::{ObjectName, Query};
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::locations::sources::check_no_nested_statement;
+use swath_sql::parser::markers::without_markers;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::create::{CreateView, IfExists};
+use swath_sql::statement::rename_view::replace_view_name;
+use swath_storage::catalog::Kind;
 
 use super::stored_definitions::store_view;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::provider::file_bytes;
-use crate::engine::catalog::ddl::rename_stored_view;
-use crate::engine::catalog::session_catalog::{
+use crate::catalog::ddl::rename_stored_view;
+use crate::catalog::session_catalog::{
     SessionCatalog, UnexpandedView, View, check_room_for_definition,
 };
-use crate::engine::planner::materialized_view::{discard_view_store, populate_view};
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::runtime::executor::Executor;
-use crate::optimizer::logical::tie_break;
-use crate::sql::ast::{ObjectName, Query};
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::locations::sources::check_no_nested_statement;
-use crate::sql::parser::markers::without_markers;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::create::{CreateView, IfExists};
-use crate::sql::statement::rename_view::replace_view_name;
-use crate::storage::catalog::Kind;
+use crate::planner::materialized_view::{discard_view_store, populate_view};
+use crate::planner::{Planned, Planner, Request};
+use crate::runtime::executor::Executor;
 
 pub(super) async fn create_view(
     planner: &mut Planner<'_>,

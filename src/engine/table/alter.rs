@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use swath_common::error::Result;
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::identifiers::name_parts;
+use swath_sql::statement::alter::AlterOperation;
+use swath_sql::statement::alteration::Alteration;
+use swath_sql::statement::table_names::{as_location, other_schema};
 
 use super::create::NewTable;
 use super::definition::Definition;
-use crate::common::error::Result;
-use crate::engine::planner::Planner;
-use crate::engine::runtime::remote::Remote;
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::identifiers::name_parts;
-use crate::sql::statement::alter::AlterOperation;
-use crate::sql::statement::alteration::Alteration;
-use crate::sql::statement::table_names::{as_location, other_schema};
+use crate::planner::Planner;
+use crate::runtime::remote::Remote;
 
 impl Definition {
     pub(super) fn begin_alteration(&self) -> Alteration {

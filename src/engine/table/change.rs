@@ -4,24 +4,24 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;
+use swath_common::error::{Error, Result};
+use swath_common::row_edits::RowEdits;
 
 use super::Staged;
 use super::definition::Definition;
-use crate::common::error::{Error, Result};
-use crate::common::row_edits::RowEdits;
 
 /// One version of a table that a statement changes.
-pub(in crate::engine) struct ChangeTarget {
+pub(crate) struct ChangeTarget {
     /// The caller enforces its constraints.
-    pub(in crate::engine) definition: Definition,
+    pub(crate) definition: Definition,
     /// The rows, with the columns of the table and then their row IDs.
-    pub(in crate::engine) rows: Arc<dyn TableProvider>,
-    pub(in crate::engine) writer: Box<dyn ChangeWriter>,
+    pub(crate) rows: Arc<dyn TableProvider>,
+    pub(crate) writer: Box<dyn ChangeWriter>,
 }
 
 /// Applies the changes of one statement, on a thread that may block. It writes nothing until it
 /// gets the first change.
-pub(in crate::engine) trait ChangeWriter: Send {
+pub(crate) trait ChangeWriter: Send {
     /// Updates or deletes rows of a file. Row IDs ascend from call to call.
     fn edit(&mut self, file: usize, edits: RowEdits) -> Result<()>;
 
@@ -46,7 +46,7 @@ pub(in crate::engine) trait ChangeWriter: Send {
     fn stage(self: Box<Self>) -> Result<Staged>;
 }
 
-pub(in crate::engine) fn lossy_move_error(reason: &str) -> Error {
+pub(crate) fn lossy_move_error(reason: &str) -> Error {
     Error::data(format!("cannot move rows to another partition: {reason}"))
         .hint("to accept that, INSERT the changed rows and DELETE the old ones")
 }

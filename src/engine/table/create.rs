@@ -6,30 +6,30 @@ use datafusion::arrow::datatypes::Schema;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::error::Result;
+use swath_common::traverse::Traverse;
+use swath_common::units::unique_names;
+use swath_optimizer::logical::tie_break::Ties;
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::types::logical::LogicalTypes;
 
 use super::NewRows;
 use super::definition::{Definition, TableKind};
 use super::unique::OldRows;
 use super::validator::Validator;
-use crate::common::error::Result;
-use crate::common::traverse::Traverse;
-use crate::common::units::unique_names;
-use crate::engine::planner::Planner;
-use crate::engine::planner::rebind::Planning;
-use crate::optimizer::logical::tie_break::Ties;
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::types::logical::LogicalTypes;
+use crate::planner::Planner;
+use crate::planner::rebind::Planning;
 
 /// A table that does not exist yet.
-pub(in crate::engine) struct NewTable {
-    pub(in crate::engine) definition: Definition,
+pub(crate) struct NewTable {
+    pub(crate) definition: Definition,
     /// `None` if it has no rows.
-    pub(in crate::engine) rows: Option<Arc<dyn ExecutionPlan>>,
+    pub(crate) rows: Option<Arc<dyn ExecutionPlan>>,
 }
 
 impl NewTable {
     /// `schema` has the columns of the rows, whose names need not be unique.
-    pub(in crate::engine) fn new(
+    pub(crate) fn new(
         name: String,
         kind: TableKind,
         (schema, types): (&Schema, &LogicalTypes),
@@ -77,7 +77,7 @@ impl NewTable {
 }
 
 /// The plan of the rows that a query adds to a table. Its ties are broken already.
-pub(in crate::engine) async fn plan_new_rows(
+pub(crate) async fn plan_new_rows(
     planner: &Planner<'_>,
     query: &LogicalPlan,
     kind: TableKind,
@@ -91,7 +91,7 @@ pub(in crate::engine) async fn plan_new_rows(
 }
 
 /// Whether the rows of a query come in another order than those of its input.
-pub(in crate::engine) fn reorders_rows(query: &LogicalPlan) -> Result<bool> {
+pub(crate) fn reorders_rows(query: &LogicalPlan) -> Result<bool> {
     Ok(query.exists(|node| {
         Ok(matches!(
             node,

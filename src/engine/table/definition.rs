@@ -5,40 +5,40 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
 use datafusion::logical_expr::{DdlStatement, Expr, LogicalPlan};
+use swath_common::error::{Error, Result, nearest};
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::types::assignment::TargetColumn;
+use swath_sql::types::logical::{LogicalType, LogicalTypes};
 
-use crate::common::error::{Error, Result, nearest};
-use crate::engine::planner::Planner;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::types::assignment::TargetColumn;
-use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::planner::Planner;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum TableKind {
+pub(crate) enum TableKind {
     Memory,
     Catalog,
     Files,
 }
 
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Definition {
+pub(crate) struct Definition {
     /// As messages show it.
-    pub(in crate::engine) name: String,
-    pub(in crate::engine) kind: TableKind,
+    pub(crate) name: String,
+    pub(crate) kind: TableKind,
     /// The columns as queries see them. Those that are NOT NULL are not nullable.
-    pub(in crate::engine) schema: SchemaRef,
+    pub(crate) schema: SchemaRef,
     /// The same columns, as the targets of assignments.
-    pub(in crate::engine) columns: Vec<TargetColumn>,
-    pub(in crate::engine) declared: Declarations,
+    pub(crate) columns: Vec<TargetColumn>,
+    pub(crate) declared: Declarations,
     /// A row in which one of these columns changes is deleted and inserted again.
-    pub(in crate::engine) partition_columns: Vec<usize>,
+    pub(crate) partition_columns: Vec<usize>,
     /// The columns whose CSV files have decimal commas.
-    pub(in crate::engine) decimal_comma_columns: Vec<usize>,
+    pub(crate) decimal_comma_columns: Vec<usize>,
 }
 
 impl Definition {
     /// A definition whose defaults are not bound yet.
-    pub(in crate::engine) fn new(
+    pub(crate) fn new(
         name: String,
         kind: TableKind,
         schema: &Schema,
@@ -65,7 +65,7 @@ impl Definition {
         }
     }
 
-    pub(in crate::engine) async fn bind_defaults(mut self, planner: &Planner<'_>) -> Result<Self> {
+    pub(crate) async fn bind_defaults(mut self, planner: &Planner<'_>) -> Result<Self> {
         let Some(statement) = self.declared.table_of_defaults(&self.schema) else {
             return Ok(self);
         };
@@ -78,33 +78,33 @@ impl Definition {
     }
 
     /// Sets the defaults of the columns with these names.
-    pub(in crate::engine) fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) -> Result<()> {
+    pub(crate) fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) -> Result<()> {
         let mut defaults: HashMap<String, Expr> = defaults.into_iter().collect();
         self.columns
             .iter_mut()
             .try_for_each(|column| column.set_default(defaults.remove(column.field.name())))
     }
 
-    pub(in crate::engine) fn logical_types(&self) -> LogicalTypes {
+    pub(crate) fn logical_types(&self) -> LogicalTypes {
         self.columns.iter().map(|column| column.logical_type.clone()).collect()
     }
 
     /// The schema of new rows before they are checked.
-    pub(in crate::engine) fn nullable_schema(&self) -> SchemaRef {
+    pub(crate) fn nullable_schema(&self) -> SchemaRef {
         Arc::new(Declarations::default().with_nullability(&self.schema))
     }
 
-    pub(in crate::engine) fn generated_columns(&self) -> Vec<usize> {
+    pub(crate) fn generated_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|idx| self.declared.is_generated(*idx)).collect()
     }
 
     /// The columns that are not generated.
-    pub(in crate::engine) fn assignable_columns(&self) -> Vec<usize> {
+    pub(crate) fn assignable_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|idx| !self.declared.is_generated(*idx)).collect()
     }
 
     /// The column with exactly this name, or else one that differs in case.
-    pub(in crate::engine) fn find_column(&self, name: &str) -> Result<usize> {
+    pub(crate) fn find_column(&self, name: &str) -> Result<usize> {
         let names = || self.schema.fields().iter().map(|field| field.name().as_str());
         let found = names().position(|candidate| candidate == name);
         found.or_else(|| names().position(|candidate| is_same_name(candidate, name))).ok_or_else(
@@ -118,7 +118,7 @@ impl Definition {
     }
 
     /// The columns that a statement assigns by these names.
-    pub(in crate::engine) fn find_assigned(&self, names: &[String]) -> Result<Vec<usize>> {
+    pub(crate) fn find_assigned(&self, names: &[String]) -> Result<Vec<usize>> {
         let mut positions = Vec::with_capacity(names.len());
         for name in names {
             let position = self.find_column(name)?;

@@ -5,6 +5,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
+use swath_common::error::{Error, Result};
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::table_reference;
+use swath_sql::statement::alter::AlterOperation;
+use swath_sql::statement::change::Verb;
 
 use super::change::ChangeTarget;
 use super::create::NewTable;
@@ -13,23 +18,18 @@ use super::memory_writer::MemoryWriter;
 use super::unique::OldRows;
 use super::validator::Validator;
 use super::{AppendTarget, Staged, Table, not_a_table};
-use crate::common::error::{Error, Result};
-use crate::engine::catalog::memory_tables::TableDetails;
-use crate::engine::catalog::zoned_table::ZonedTable;
-use crate::engine::planner::Planner;
-use crate::engine::runtime::batches::relabel;
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers::table_reference;
-use crate::sql::statement::alter::AlterOperation;
-use crate::sql::statement::change::Verb;
+use crate::catalog::memory_tables::TableDetails;
+use crate::catalog::zoned_table::ZonedTable;
+use crate::planner::Planner;
+use crate::runtime::batches::relabel;
 
-pub(in crate::engine) struct MemoryTable {
+pub(crate) struct MemoryTable {
     name: ObjectName,
     provider: Arc<dyn TableProvider>,
 }
 
 impl MemoryTable {
-    pub(in crate::engine) async fn find(planner: &Planner<'_>, name: &ObjectName) -> Result<Self> {
+    pub(crate) async fn find(planner: &Planner<'_>, name: &ObjectName) -> Result<Self> {
         let reference = table_reference(name)?;
         let provider = planner.catalog.context().table_provider(reference.clone()).await;
         let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
@@ -37,11 +37,11 @@ impl MemoryTable {
     }
 
     /// The table of a program that stores its rows itself.
-    pub(in crate::engine) fn as_foreign(&self) -> Option<&Arc<dyn TableProvider>> {
+    pub(crate) fn as_foreign(&self) -> Option<&Arc<dyn TableProvider>> {
         as_mem_table(&self.provider).is_none().then_some(&self.provider)
     }
 
-    pub(in crate::engine) fn definition(&self, planner: &Planner<'_>) -> Definition {
+    pub(crate) fn definition(&self, planner: &Planner<'_>) -> Definition {
         let session = planner.catalog.default_schema();
         let (types, declared) = (
             session.logical_types.get(&self.provider),
@@ -102,7 +102,7 @@ impl Table for MemoryTable {
 }
 
 /// Stages a table, which replaces any other of its name. `details` get its declarations.
-pub(in crate::engine) async fn create_in_memory(
+pub(crate) async fn create_in_memory(
     planner: &Planner<'_>,
     name: TableReference,
     table: NewTable,

@@ -9,20 +9,20 @@ use datafusion::arrow::compute::{concat_batches, filter_record_batch, interleave
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use futures::TryStreamExt;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::row_edits::{ColumnEdits, RowEdits};
+use swath_common::string_view::release_unused_buffers;
+use swath_exec::spool::Spool;
+use swath_storage::load_record::Load;
 
 use super::change::ChangeWriter;
 use super::memory::as_mem_table;
 use super::validator::conform;
 use super::{Appender, NewRows, Staged, not_a_table};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::row_edits::{ColumnEdits, RowEdits};
-use crate::common::string_view::release_unused_buffers;
-use crate::engine::catalog::schema::SessionSchema;
-use crate::engine::catalog::zoned_table::ZonedTable;
-use crate::engine::planner::Planner;
-use crate::exec::spool::Spool;
-use crate::storage::load_record::Load;
+use crate::catalog::schema::SessionSchema;
+use crate::catalog::zoned_table::ZonedTable;
+use crate::planner::Planner;
 
 /// A longer batch is split, so that a change of one row copies little.
 const BATCH_ROWS_MAX: usize = 65_536;
@@ -37,11 +37,11 @@ pub(super) struct EditedBatches {
 }
 
 impl EditedBatches {
-    pub(in crate::engine) fn push(&mut self, batch: RecordBatch) {
+    pub(crate) fn push(&mut self, batch: RecordBatch) {
         self.batches.push(batch);
     }
 
-    pub(in crate::engine) fn edit(&mut self, idx: usize, edits: &RowEdits) -> Result<()> {
+    pub(crate) fn edit(&mut self, idx: usize, edits: &RowEdits) -> Result<()> {
         let (schema, mut columns, len) = self.batches[idx].clone().into_parts();
         for row in edits.is_deleted.set_indices() {
             let is_kept = self.is_kept.entry(idx).or_insert_with(|| vec![true; len]);
@@ -55,7 +55,7 @@ impl EditedBatches {
     }
 
     /// Removes and returns the batches that have rows.
-    pub(in crate::engine) fn take(&mut self) -> Result<Vec<RecordBatch>> {
+    pub(crate) fn take(&mut self) -> Result<Vec<RecordBatch>> {
         let EditedBatches { mut batches, is_kept } = std::mem::take(self);
         for (idx, is_kept) in is_kept {
             batches[idx] = filter_record_batch(&batches[idx], &is_kept.into())?;

@@ -23,18 +23,18 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use futures::stream::LocalBoxStream;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::{table_reference, view_key};
+use swath_sql::statement::alter::AlterOperation;
+use swath_sql::statement::change::Verb;
+use swath_sql::statement::table_names::as_location;
+use swath_storage::load_record::Load;
 
 use self::change::ChangeTarget;
 use self::definition::Definition;
 use super::planner::Planner;
 use super::runtime::shared::blocking;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers::{table_reference, view_key};
-use crate::sql::statement::alter::AlterOperation;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::table_names::as_location;
-use crate::storage::load_record::Load;
 
 /// The rows that a statement writes.
 pub(super) type NewRows<'a> = LocalBoxStream<'a, Result<RecordBatch>>;

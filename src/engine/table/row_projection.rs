@@ -14,14 +14,14 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_expr::PhysicalExpr;
+use swath_common::error::{Error, Result};
+use swath_sql::ast::inspect::is_subquery;
+use swath_sql::ast::visit::has;
+use swath_sql::ast::{Expr as SqlExpr, build};
+use swath_sql::binder::has_columns;
 
 use super::definition::Definition;
-use crate::common::error::{Error, Result};
-use crate::engine::planner::Planner;
-use crate::sql::ast::inspect::is_subquery;
-use crate::sql::ast::visit::has;
-use crate::sql::ast::{Expr as SqlExpr, build};
-use crate::sql::binder::has_columns;
+use crate::planner::Planner;
 
 #[derive(Debug)]
 pub(super) struct RowProjection {

@@ -13,22 +13,22 @@ use datafusion::functions_aggregate::count::count;
 use datafusion::logical_expr::{
     Expr, JoinType, LogicalPlan, LogicalPlanBuilder, Operator, binary_expr, ident, lit,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::row_edits::ROW_ID;
+use swath_exec::spool::SpoolWriter;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::statement::declarations::UniqueKey;
 
 use super::definition::Definition;
 use super::validator::conform;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::row_edits::ROW_ID;
-use crate::engine::planner::Planner;
-use crate::engine::planner::rebind::Unplanned;
-use crate::exec::spool::SpoolWriter;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::statement::declarations::UniqueKey;
+use crate::planner::Planner;
+use crate::planner::rebind::Unplanned;
 
 const SHOWN_CHARS_MAX: usize = 60;
 const REMOVED_ID: &str = "__swath_removed_id";
 
 /// The keys that a statement writes, and the rows that it removes.
-pub(in crate::engine) struct KeyCheck {
+pub(crate) struct KeyCheck {
     table: String,
     schema: SchemaRef,
     keys: Vec<UniqueKey>,
@@ -41,7 +41,7 @@ pub(in crate::engine) struct KeyCheck {
 }
 
 /// The rows of a table before a statement. Their columns are found by name.
-pub(in crate::engine) enum OldRows {
+pub(crate) enum OldRows {
     None,
     /// With row IDs, if the statement removes some.
     All(Arc<dyn TableProvider>),
@@ -66,11 +66,11 @@ impl KeyCheck {
         }
     }
 
-    pub(in crate::engine) fn has_keys(&self) -> bool {
+    pub(crate) fn has_keys(&self) -> bool {
         !self.keys.is_empty()
     }
 
-    pub(in crate::engine) fn add_rows(&mut self, rows: &RecordBatch) -> Result<()> {
+    pub(crate) fn add_rows(&mut self, rows: &RecordBatch) -> Result<()> {
         if self.has_keys() {
             let schema = Arc::new(self.schema.project(&self.spooled)?);
             self.added.push(&conform(rows.project(&self.spooled)?.columns(), &schema)?)?;
@@ -79,7 +79,7 @@ impl KeyCheck {
     }
 
     /// Records rows that are deleted, or added again with other keys.
-    pub(in crate::engine) fn remove_rows(&mut self, row_ids: ArrayRef) -> Result<()> {
+    pub(crate) fn remove_rows(&mut self, row_ids: ArrayRef) -> Result<()> {
         if self.has_keys() {
             self.removed.push(&RecordBatch::try_new(Arc::new(removed_schema()), vec![row_ids])?)?;
         }
@@ -87,7 +87,7 @@ impl KeyCheck {
     }
 
     /// Fails with the duplicate values if a new row has the key of another row.
-    pub(in crate::engine) async fn run(self, planner: &Planner<'_>, old: OldRows) -> Result<()> {
+    pub(crate) async fn run(self, planner: &Planner<'_>, old: OldRows) -> Result<()> {
         let added = self.added.to_table(&self.schema.project(&self.spooled)?);
         if added.batch_lens().next().is_none() {
             return Ok(());

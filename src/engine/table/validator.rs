@@ -6,32 +6,29 @@ use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
 use datafusion::execution::SessionState;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::logical_type::LogicalType;
+use swath_sql::ast::{Expr as SqlExpr, build};
+use swath_sql::parser::markers::as_written;
+use swath_sql::types::assignment::TargetColumn;
+use swath_sql::types::type_names::parse_sql_type;
 
 use super::definition::Definition;
 use super::row_projection::RowProjection;
 use super::unique::{KeyCheck, format_row};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::logical_type::LogicalType;
-use crate::engine::planner::Planner;
-use crate::sql::ast::{Expr as SqlExpr, build};
-use crate::sql::parser::markers::as_written;
-use crate::sql::types::assignment::TargetColumn;
-use crate::sql::types::type_names::parse_sql_type;
+use crate::planner::Planner;
 
-pub(in crate::engine) struct Validator {
+pub(crate) struct Validator {
     schema: SchemaRef,
     /// The positions of the generated columns, and what computes them.
     generated: Option<(Vec<usize>, RowProjection)>,
     /// How errors name each CHECK constraint, and what evaluates them.
     checks: Option<(Vec<String>, RowProjection)>,
-    pub(in crate::engine) keys: KeyCheck,
+    pub(crate) keys: KeyCheck,
 }
 
 impl Validator {
-    pub(in crate::engine) async fn compile(
-        planner: &Planner<'_>,
-        table: &Definition,
-    ) -> Result<Self> {
+    pub(crate) async fn compile(planner: &Planner<'_>, table: &Definition) -> Result<Self> {
         let (mut generated, mut checks) = (None, None);
         let positions = table.generated_columns();
         if !positions.is_empty() {
@@ -67,7 +64,7 @@ impl Validator {
     }
 
     /// Computes the generated columns of rows that start with the columns of the table.
-    pub(in crate::engine) fn complete(&self, rows: RecordBatch) -> Result<RecordBatch> {
+    pub(crate) fn complete(&self, rows: RecordBatch) -> Result<RecordBatch> {
         let Some((positions, projection)) = &self.generated else { return Ok(rows) };
         let mut columns = rows.columns().to_vec();
         for (position, values) in positions.iter().zip(projection.evaluate(&rows)?) {
@@ -78,7 +75,7 @@ impl Validator {
 
     /// Fails if one of these complete rows violates NOT NULL or CHECK. A condition that is NULL
     /// passes.
-    pub(in crate::engine) fn check(&self, rows: &RecordBatch) -> Result<()> {
+    pub(crate) fn check(&self, rows: &RecordBatch) -> Result<()> {
         self.schema
             .fields()
             .iter()
@@ -98,12 +95,12 @@ impl Validator {
     }
 
     /// All steps for inserted rows. Their keys are checked at the end, by [`KeyCheck::run`].
-    pub(in crate::engine) fn validate(&mut self, rows: RecordBatch) -> Result<RecordBatch> {
+    pub(crate) fn validate(&mut self, rows: RecordBatch) -> Result<RecordBatch> {
         self.accept(self.complete(rows)?)
     }
 
     /// The same for rows that have their generated columns.
-    pub(in crate::engine) fn accept(&mut self, rows: RecordBatch) -> Result<RecordBatch> {
+    pub(crate) fn accept(&mut self, rows: RecordBatch) -> Result<RecordBatch> {
         self.check(&rows)?;
         self.keys.add_rows(&rows)?;
         Ok(rows)
@@ -120,7 +117,7 @@ fn cast_to_column(value: SqlExpr, column: &TargetColumn, state: &SessionState) -
     }
 }
 
-pub(in crate::engine) fn check_not_null(field: &Field, column: &ArrayRef) -> Result<()> {
+pub(crate) fn check_not_null(field: &Field, column: &ArrayRef) -> Result<()> {
     if field.is_nullable() || column.logical_null_count() == 0 {
         return Ok(());
     }
@@ -130,7 +127,7 @@ pub(in crate::engine) fn check_not_null(field: &Field, column: &ArrayRef) -> Res
 }
 
 /// Converts columns to the representation that a table has, and checks its NOT NULL constraints.
-pub(in crate::engine) fn conform(columns: &[ArrayRef], schema: &SchemaRef) -> Result<RecordBatch> {
+pub(crate) fn conform(columns: &[ArrayRef], schema: &SchemaRef) -> Result<RecordBatch> {
     let columns = schema.fields().iter().zip(columns).map(|(field, column)| {
         check_not_null(field, column)?;
         cast_exactly(column, field.data_type())

@@ -6,26 +6,26 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::error::{Error, Result};
+use swath_common::nested_types::map_scalar_types;
+use swath_common::platform::paths::path_text;
+use swath_common::sql_type::sql_type_name;
+use swath_common::values::parse::{DateOrder, Notation};
+use swath_dataset::listing::is_hidden;
+use swath_dataset::schema_merge::widen;
+use swath_dataset::{Dataset, hive_partitions};
+use swath_formats::compression::Compression;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::parquet;
+use swath_formats::source_file::SourceFile;
+use swath_output::commit::DirectoryChanges;
+use swath_output::{FileOptions, OutputFormat, ParquetTemplate, StoreDirectory, has_nanoseconds};
+use swath_sql::locations::sources::Source;
+use swath_storage::object_store::Objects;
+use swath_storage::sandbox::Sandbox;
 
-use crate::common::error::{Error, Result};
-use crate::common::nested_types::map_scalar_types;
-use crate::common::platform::paths::path_text;
-use crate::common::sql_type::sql_type_name;
-use crate::dataset::listing::is_hidden;
-use crate::dataset::schema_merge::widen;
-use crate::dataset::{Dataset, hive_partitions};
-use crate::engine::planner::Planner;
-use crate::engine::planner::column_use::decimal_comma_error;
-use crate::formats::compression::Compression;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::parquet;
-use crate::formats::source_file::SourceFile;
-use crate::output::commit::DirectoryChanges;
-use crate::output::{FileOptions, OutputFormat, ParquetTemplate, StoreDirectory, has_nanoseconds};
-use crate::sql::locations::sources::Source;
-use crate::storage::object_store::Objects;
-use crate::storage::sandbox::Sandbox;
-use crate::values::parse::{DateOrder, Notation};
+use crate::planner::Planner;
+use crate::planner::column_use::decimal_comma_error;
 
 /// The format of the first file with rows in a directory, by its name.
 pub(crate) fn format(directory: &Path, changes: &DirectoryChanges) -> Option<OutputFormat> {

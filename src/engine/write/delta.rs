@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::listing::StorageContext;
+use swath_output::commit::{IfExists, contains_files};
+use swath_output::delta::DeltaWrite;
+use swath_output::{OutputFormat, PartitionedWriteOptions};
+use swath_storage::delta::DeltaLog;
+use swath_storage::delta::write::{DeltaTable, Operation};
+use swath_storage::object_store;
+use swath_storage::table_format::check_outside_table;
+
 use super::options::CopyOptions;
 use super::{Directory, DirectoryKind, Target, append_check};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::listing::StorageContext;
-use crate::output::commit::{IfExists, contains_files};
-use crate::output::delta::DeltaWrite;
-use crate::output::{OutputFormat, PartitionedWriteOptions};
-use crate::storage::delta::DeltaLog;
-use crate::storage::delta::write::{DeltaTable, Operation};
-use crate::storage::object_store;
-use crate::storage::table_format::check_outside_table;
 
 /// Whether a COPY without FORMAT goes to an existing Delta table.
 pub(super) fn is_table(path: &Path, storage: &StorageContext) -> Result<bool> {
@@ -57,7 +58,7 @@ impl Target {
         Ok(Target { file, returns_stats, ..Target::for_delta(path, directory, storage) })
     }
 
-    pub(in crate::engine) fn for_delta_insert(
+    pub(crate) fn for_delta_insert(
         path: PathBuf,
         table: DeltaTable,
         storage: &StorageContext,
@@ -75,7 +76,7 @@ impl Target {
         }
     }
 
-    pub(in crate::engine) fn as_delta(&self) -> Option<&DeltaWrite> {
+    pub(crate) fn as_delta(&self) -> Option<&DeltaWrite> {
         match &self.directory.as_ref()?.kind {
             DirectoryKind::Delta(write) => Some(write),
             _ => None,
@@ -88,7 +89,7 @@ impl Target {
 
     /// Adapts a COPY to a Delta table to its session. `CREATE OR REPLACE TABLE`, which `replaces`
     /// the table, has no PARTITION_BY.
-    pub(in crate::engine) fn configure_delta(&mut self, zone: String, replaces: bool) {
+    pub(crate) fn configure_delta(&mut self, zone: String, replaces: bool) {
         let Some(Directory { kind: DirectoryKind::Delta(write), keys, .. }) = &mut self.directory
         else {
             return;

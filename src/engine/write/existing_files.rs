@@ -5,8 +5,9 @@
 
 use std::path::{Path, PathBuf};
 
+use swath_output::key_and_value;
+
 use super::{DirectoryKind, Target};
-use crate::output::key_and_value;
 
 /// A directory that has data files.
 #[derive(Debug, Clone)]

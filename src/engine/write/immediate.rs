@@ -1,15 +1,13 @@
 //! Writes that have no rollback: to plain files in an object store, and to the tables of a program.
 
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::engine::catalog::transaction::TransactionStatus;
-use crate::engine::planner::Planner;
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+
+use crate::catalog::transaction::TransactionStatus;
+use crate::planner::Planner;
 
 /// Whether such a write to `target` is in a transaction. Fails unless the session allows that.
-pub(in crate::engine) fn check_immediate_write(
-    planner: &Planner<'_>,
-    target: &str,
-) -> Result<bool> {
+pub(crate) fn check_immediate_write(planner: &Planner<'_>, target: &str) -> Result<bool> {
     if planner.catalog.transaction_status() == TransactionStatus::Idle {
         return Ok(false);
     }
@@ -21,7 +19,7 @@ pub(in crate::engine) fn check_immediate_write(
         .hint("to let it commit at once: SET swath.immediate_file_writes = on"))
 }
 
-pub(in crate::engine) fn report_immediate_write(planner: &Planner<'_>) {
+pub(crate) fn report_immediate_write(planner: &Planner<'_>) {
     planner.catalog.record_immediate_write();
     let message = "the statement is already committed: ROLLBACK cannot undo it";
     planner.executor.notes.add(NoteKind::Committed, message.to_string());

@@ -7,34 +7,34 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::Notes;
+use swath_common::platform::paths::path_text;
+use swath_dataset::hive_partitions;
+use swath_dataset::listing::{self, StorageContext};
+use swath_formats::InputFormat;
+use swath_output::OutputFormat;
+use swath_output::commit::{DirectoryChanges, DirectoryVersion};
+use swath_output::partition::names::is_varchar_key;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::locations::sources::Source;
+use swath_sql::statement::copy::{CopyValue, WrittenOptions};
+use swath_storage::load_record::Load;
+use swath_storage::object_store::is_url;
+use swath_storage::table_format::TableFormat;
 
 use super::append_check::first_data_file;
 use super::{Directory, DirectoryKind, Target};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::Notes;
-use crate::common::platform::paths::path_text;
-use crate::dataset::hive_partitions;
-use crate::dataset::listing::{self, StorageContext};
-use crate::engine::planner::Planner;
-use crate::engine::planner::load_columns::Widening;
-use crate::engine::planner::load_source::Selection;
-use crate::formats::InputFormat;
-use crate::output::OutputFormat;
-use crate::output::commit::{DirectoryChanges, DirectoryVersion};
-use crate::output::partition::names::is_varchar_key;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::locations::sources::Source;
-use crate::sql::statement::copy::{CopyValue, WrittenOptions};
-use crate::storage::load_record::Load;
-use crate::storage::object_store::is_url;
-use crate::storage::table_format::TableFormat;
+use crate::planner::Planner;
+use crate::planner::load_columns::Widening;
+use crate::planner::load_source::Selection;
 
 /// The columns that the rows of a load may have.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct LoadedColumns {
+pub(crate) struct LoadedColumns {
     /// Empty if the target is new.
-    pub(in crate::engine) stored: Vec<Field>,
-    pub(in crate::engine) allows_new: bool,
+    pub(crate) stored: Vec<Field>,
+    pub(crate) allows_new: bool,
 }
 
 impl LoadedColumns {
@@ -88,7 +88,7 @@ impl LoadedColumns {
 
     /// Orders the columns of a query as in the target. A directory takes its order from whichever
     /// file sorts first.
-    pub(in crate::engine) fn put_in_order(
+    pub(crate) fn put_in_order(
         &self,
         query: LogicalPlan,
         names: &mut Vec<String>,
@@ -108,7 +108,7 @@ impl LoadedColumns {
 }
 
 /// The path or URL that a location means.
-pub(in crate::engine) fn path_of(location: &str, storage: &StorageContext) -> PathBuf {
+pub(crate) fn path_of(location: &str, storage: &StorageContext) -> PathBuf {
     listing::resolve(location, storage).unwrap_or_else(|_| location.to_string()).into()
 }
 
@@ -125,7 +125,7 @@ fn existing_keys(path: &Path, changes: &DirectoryChanges) -> Option<Vec<String>>
 
 impl Target {
     /// `stored` is how the target is read. It has one location.
-    pub(in crate::engine) fn for_load(
+    pub(crate) fn for_load(
         stored: &Source,
         mut options: WrittenOptions,
         storage: &StorageContext,
@@ -156,7 +156,7 @@ impl Target {
     }
 
     /// Returns the parts of the record.
-    pub(in crate::engine) fn begin_load(&mut self, reads_target: bool) -> Result<HashSet<String>> {
+    pub(crate) fn begin_load(&mut self, reads_target: bool) -> Result<HashSet<String>> {
         self.depend_on_columns();
         let path = &self.path;
         // The directory may have been replaced in the meantime.
@@ -175,7 +175,7 @@ impl Target {
         }
     }
 
-    pub(in crate::engine) fn set_load(&mut self, load: Load) {
+    pub(crate) fn set_load(&mut self, load: Load) {
         let Some(directory) = &mut self.directory else { return };
         directory.options.load = Some(Arc::new(load));
         directory.options.skips_empty_file = self.is_insert;
@@ -186,7 +186,7 @@ impl Target {
     }
 
     /// The columns of the target; none if it is new.
-    pub(in crate::engine) async fn stored_fields(
+    pub(crate) async fn stored_fields(
         &self,
         planner: &Planner<'_>,
         stored: &Source,
@@ -195,7 +195,7 @@ impl Target {
         if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &self.directory {
             let Some(layout) = write.table.layout()? else { return Ok(Vec::new()) };
             let zone = planner.catalog.time_zone();
-            let schema = crate::common::time_zone::schema_in_time_zone(&layout.logical, &zone);
+            let schema = swath_common::time_zone::schema_in_time_zone(&layout.logical, &zone);
             return Ok(schema.fields().iter().map(|field| field.as_ref().clone()).collect());
         }
         if !self.path.is_dir() {
@@ -218,7 +218,7 @@ impl Target {
         Ok(fields.collect())
     }
 
-    pub(in crate::engine) fn widening(&self) -> Widening {
+    pub(crate) fn widening(&self) -> Widening {
         let keys = if self.is_delta() { &[] } else { self.partition_keys() };
         match self.format {
             OutputFormat::Parquet => Widening::Alter { fixed_keys: keys.to_vec() },
@@ -226,7 +226,7 @@ impl Target {
         }
     }
 
-    pub(in crate::engine) fn is_delta(&self) -> bool {
+    pub(crate) fn is_delta(&self) -> bool {
         #[cfg(feature = "delta")]
         if self.as_delta().is_some() {
             return true;
@@ -235,7 +235,7 @@ impl Target {
     }
 
     /// Whether the write creates or replaces a table that can have a load record.
-    pub(in crate::engine) fn can_replace_record(&self) -> bool {
+    pub(crate) fn can_replace_record(&self) -> bool {
         let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
         self.format == OutputFormat::Parquet
             && self.directory.as_ref().is_some_and(has_record)
@@ -254,13 +254,13 @@ impl Target {
     /// Adds the columns of the query that an existing Delta table lacks. A directory gets them with
     /// its new files.
     #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
-    pub(in crate::engine) fn add_new_columns(&mut self, given: &Schema) -> Result<()> {
+    pub(crate) fn add_new_columns(&mut self, given: &Schema) -> Result<()> {
         #[cfg(feature = "delta")]
         if let Some(load) = self.load.as_ref().filter(|it| !it.stored.is_empty())
             && let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.directory
         {
             let new = given.fields().iter().filter(|field| !load.has(field.name())).cloned();
-            let new = crate::output::delta::storable_schema(&Schema::new(Vec::from_iter(new)))?;
+            let new = swath_output::delta::storable_schema(&Schema::new(Vec::from_iter(new)))?;
             return write.table.add_columns_on_write(&new);
         }
         Ok(())
@@ -268,10 +268,7 @@ impl Target {
 }
 
 /// The parts of the record of a table that is only read. Other locations have none.
-pub(in crate::engine) fn read_record_at(
-    path: &Path,
-    storage: &StorageContext,
-) -> Result<HashSet<String>> {
+pub(crate) fn read_record_at(path: &Path, storage: &StorageContext) -> Result<HashSet<String>> {
     let location = path.to_string_lossy();
     let is_local = !is_url(&location);
     if is_local && !(storage.sandbox.allows(path) && path.is_dir()) {

@@ -22,36 +22,35 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
-
-use self::existing_files::ExistingFiles;
-use self::options::CopyOptions;
-#[cfg(feature = "shell")]
-pub(crate) use self::options::OPTION_DOCS;
-use self::type_guard::TypeGuard;
-use super::catalog::logical_types::with_embedded_json;
-use super::runtime::read_set::ReadSet;
-use super::runtime::session_runtime::SessionRuntime;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::files::is_stdout;
-use crate::common::platform::paths::{path_text, portable_path};
-use crate::common::units::quote_literal;
-use crate::dataset::listing::{self, StorageContext};
-use crate::dataset::{Dataset, hive_partitions};
-use crate::formats::InputFormat;
-use crate::output::commit::{
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::files::is_stdout;
+use swath_common::platform::paths::{path_text, portable_path};
+use swath_common::units::quote_literal;
+use swath_dataset::listing::{self, StorageContext};
+use swath_dataset::{Dataset, hive_partitions};
+use swath_formats::InputFormat;
+use swath_output::commit::{
     DeclarationsChange, DirectoryChanges, DirectorySchema, DirectoryVersion, IfExists, JOURNAL,
     check_outside_declared, contains_files,
 };
 #[cfg(feature = "delta")]
-use crate::output::delta::DeltaWrite;
-use crate::output::{
+use swath_output::delta::DeltaWrite;
+use swath_output::{
     FileOptions, OutputFormat, ParquetTemplate, PartitionedWriteOptions, StoreDirectory,
 };
-use crate::sql::statement::copy::WrittenOptions;
-use crate::sql::statement::table_names::quote_name;
-use crate::sql::types::logical::LogicalType;
-use crate::storage::object_store::{self, Objects};
-use crate::storage::table_format;
+use swath_sql::statement::copy::WrittenOptions;
+use swath_sql::statement::table_names::quote_name;
+use swath_sql::types::logical::LogicalType;
+use swath_storage::object_store::{self, Objects};
+use swath_storage::table_format;
+
+use self::existing_files::ExistingFiles;
+use self::options::CopyOptions;
+pub use self::options::OPTION_DOCS;
+use self::type_guard::TypeGuard;
+use super::catalog::logical_types::with_embedded_json;
+use super::runtime::read_set::ReadSet;
+use super::runtime::session_runtime::SessionRuntime;
 
 /// Where the rows of a statement are written.
 #[derive(Debug, Clone)]
@@ -419,7 +418,7 @@ impl Target {
     pub(super) fn declarations(&self) -> Option<&str> {
         #[cfg(feature = "delta")]
         if let Some(write) = self.as_delta() {
-            return write.table.property(crate::storage::delta::write::DECLARATIONS);
+            return write.table.property(swath_storage::delta::write::DECLARATIONS);
         }
         self.directory.as_ref()?.options.declarations.as_ref()?.after.as_deref()
     }

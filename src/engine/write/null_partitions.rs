@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::Path;
 
+use swath_output::commit::IfExists;
+use swath_output::null_word_key;
+
 use super::append_check::open_stored;
 use super::{Directory, DirectoryKind, Target};
-use crate::engine::planner::Planner;
-use crate::output::commit::IfExists;
-use crate::output::null_word_key;
+use crate::planner::Planner;
 
 /// The keys in lowercase. The dataset is opened only if it has such a directory.
 pub(super) async fn find_null_word_keys(

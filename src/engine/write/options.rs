@@ -1,13 +1,13 @@
 //! The options of COPY: parsing, and checks that they fit each other and the format.
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::options::is_time_format;
-use crate::output::commit::IfExists;
-use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
-use crate::sql::statement::copy::{CopyValue, WrittenOptions};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::options::is_time_format;
+use swath_output::commit::IfExists;
+use swath_output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
+use swath_sql::statement::copy::{CopyValue, WrittenOptions};
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 25] = [
+pub const OPTION_DOCS: [(&str, &str, &str); 25] = [
     (
         "FORMAT",
         "name",
@@ -176,22 +176,22 @@ impl CopyOptions {
 }
 
 /// One option of COPY.
-pub(in crate::engine) struct OptionValue<'a> {
-    pub(in crate::engine) name: &'a str,
-    pub(in crate::engine) value: &'a CopyValue,
+pub(crate) struct OptionValue<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) value: &'a CopyValue,
 }
 
 impl OptionValue<'_> {
-    pub(in crate::engine) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         self.value.text().to_string()
     }
 
-    pub(in crate::engine) fn wrong(&self, wanted: &str) -> Error {
+    pub(crate) fn wrong(&self, wanted: &str) -> Error {
         Error::sql(format!("{} must be {wanted}, got {}", self.name, self.text()))
             .with_code(ErrorCode::InvalidParameterValue)
     }
 
-    pub(in crate::engine) fn flag(&self) -> Result<bool> {
+    pub(crate) fn flag(&self) -> Result<bool> {
         match self.text().to_lowercase().as_str() {
             "true" | "1" | "on" => Ok(true),
             "false" | "0" | "off" => Ok(false),
@@ -209,7 +209,7 @@ impl OptionValue<'_> {
     }
 
     fn len_bytes(&self) -> Result<u64> {
-        crate::common::units::parse_bytes(&self.text())
+        swath_common::units::parse_bytes(&self.text())
             .map_err(|_| self.wrong("a size such as 256MB"))
             .map(|len| len as u64)
     }
@@ -269,8 +269,8 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
 
 #[cfg(test)]
 mod tests {
-    use crate::common::generated_docs::check_section;
-    use crate::common::generated_docs::table;
+    use swath_testing::generated_docs::check_section;
+    use swath_testing::generated_docs::table;
 
     #[test]
     fn the_manual_lists_the_options() {

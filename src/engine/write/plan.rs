@@ -6,23 +6,23 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::error::Result;
+use swath_optimizer::logical::tie_break;
+use swath_output::OutputFormat;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::types::assignment::TargetColumn;
 
 use super::Target;
 use super::append_check::check_appended_numbers;
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
-use crate::common::error::Result;
-use crate::engine::planner::assignment::{self, AssignedQuery, Conversion, Writes};
-use crate::engine::planner::rebind::Planning;
-use crate::engine::planner::{Bound, Planned, Planner};
-use crate::optimizer::logical::tie_break;
-use crate::output::OutputFormat;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::types::assignment::TargetColumn;
+use crate::planner::assignment::{self, AssignedQuery, Conversion, Writes};
+use crate::planner::rebind::Planning;
+use crate::planner::{Bound, Planned, Planner};
 
 impl Target {
     /// The rows to write. `defaults` has columns that they get if the query lacks them.
-    pub(in crate::engine) async fn plan_rows(
+    pub(crate) async fn plan_rows(
         &self,
         planner: &Planner<'_>,
         bound: &Bound<'_>,

@@ -5,22 +5,22 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_common::values::parse::Notation;
+use swath_dataset::stray_value::StrayValue;
+use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use swath_formats::text::type_inference::Evidence;
+use swath_output::commit::IfExists;
+use swath_sql::statement::table_names::quote_name;
+use swath_storage::object_store::shown;
 
 use super::type_guard::{is_string, widen_without_strings};
 use super::{Directory, Target};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::dataset::stray_value::StrayValue;
-use crate::engine::planner::column_use::has_options;
-use crate::engine::runtime::read_set::{ReadDataset, ReadSet};
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::text::type_inference::Evidence;
-use crate::output::commit::IfExists;
-use crate::sql::statement::table_names::quote_name;
-use crate::storage::object_store::shown;
-use crate::values::parse::Notation;
+use crate::planner::column_use::has_options;
+use crate::runtime::read_set::{ReadDataset, ReadSet};
 
 /// In a larger input, only the columns that are likely to hold the value are searched.
 const SEARCHED_LEN_MAX_BYTES: u64 = 16 << 20;

@@ -9,19 +9,18 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Schema;
 use parking_lot::Mutex;
-
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::ErrorCode;
-use crate::common::notes::Notes;
-use crate::common::parallel::in_parallel;
-use crate::common::replaced::Replaced;
-use crate::dataset::REQUESTS_MAX;
-use crate::dataset::listing::{self, StorageContext};
-use crate::formats::csv::Depth;
-use crate::formats::csv::reject::Rejects;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{self, FilePart, FormatOptions, InputFormat, ReadRequest};
-use crate::output::RemovalObserver;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::ErrorCode;
+use swath_common::notes::Notes;
+use swath_common::parallel::in_parallel;
+use swath_common::replaced::Replaced;
+use swath_dataset::REQUESTS_MAX;
+use swath_dataset::listing::{self, StorageContext};
+use swath_formats::csv::Depth;
+use swath_formats::csv::reject::Rejects;
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FilePart, FormatOptions, InputFormat, ReadRequest};
+use swath_output::RemovalObserver;
 
 /// The most that is read of files that have no row count, on a disk and in an object store.
 const READ_LEN_MAX_BYTES: [u64; 2] = [64_000_000, 8_000_000];
@@ -121,7 +120,7 @@ fn estimate_read_len(file: &SourceFile) -> u64 {
 }
 
 fn count_rows(file: &Arc<SourceFile>) -> Option<u64> {
-    let layout = formats::inspect(file, &FormatOptions::default(), Depth::Deep).ok()?;
+    let layout = swath_formats::inspect(file, &FormatOptions::default(), Depth::Deep).ok()?;
     if let Some(footer) = layout.parquet() {
         return Some(footer.row_count());
     }

@@ -4,11 +4,11 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Column;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
+use swath_common::error::Result;
+use swath_functions::cast::table::decoded;
 
 use super::Target;
-use crate::common::error::Result;
-use crate::engine::planner::Planner;
-use crate::functions::cast::table::decoded;
+use crate::planner::Planner;
 
 /// The rows with their dates and timestamps formatted. `names` are those of the columns. Partition
 /// keys stay as they are, because readers expect ISO dates in the names of directories.

@@ -8,15 +8,15 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, FieldRef, TimeUnit};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast};
+use swath_common::error::Result;
+use swath_common::nested_types::find_counterpart;
+use swath_common::nested_types::list_item;
+use swath_common::time_zone::UTC;
+use swath_dataset::Dataset;
 
 use super::Target;
 use super::append_check::open_stored;
-use crate::common::error::Result;
-use crate::common::nested_types::find_counterpart;
-use crate::common::nested_types::list_item;
-use crate::common::time_zone::UTC;
-use crate::dataset::Dataset;
-use crate::engine::planner::Planner;
+use crate::planner::Planner;
 
 /// The rows that a COPY adds to a directory, with the casts. `names` are those of its columns.
 pub(super) async fn cast_appended_times(

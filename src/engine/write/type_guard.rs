@@ -14,32 +14,32 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::array_value_to_string;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, Result};
+use swath_common::nested_types::list_item;
+use swath_common::platform::paths::path_text;
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_common::values::parse::DateOrder;
+use swath_dataset::hive_partitions::keys_in;
+use swath_dataset::schema_merge::widen;
+use swath_dataset::{Dataset, infer_key_type};
+use swath_formats::Found;
+use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use swath_formats::csv::dialect::CsvOptions;
+use swath_formats::json::shape_of;
+use swath_formats::text::type_inference::Evidence;
+use swath_functions::cast::table::TypeClass;
+use swath_output::partition::names::{is_null_word, is_varchar_key};
+use swath_output::{OutputFormat, is_embedded_json, is_formula};
+use swath_storage::object_store::shown;
 
 use super::Target;
 use super::append_check::open_stored;
 use super::existing_files::ExistingFiles;
 use super::refused_value::{RefusedValues, refusal_error};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, Result};
-use crate::common::nested_types::list_item;
-use crate::common::platform::paths::path_text;
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::dataset::hive_partitions::keys_in;
-use crate::dataset::schema_merge::widen;
-use crate::dataset::{Dataset, infer_key_type};
-use crate::engine::planner::Planner;
-use crate::engine::runtime::read_set::ReadSet;
-use crate::formats::Found;
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::json::shape_of;
-use crate::formats::text::type_inference::Evidence;
-use crate::functions::cast::table::TypeClass;
-use crate::output::partition::names::{is_null_word, is_varchar_key};
-use crate::output::{OutputFormat, is_embedded_json, is_formula};
-use crate::storage::object_store::shown;
-use crate::values::parse::DateOrder;
+use crate::planner::Planner;
+use crate::runtime::read_set::ReadSet;
 
 /// Checks the rows of one write. Only columns whose type in the query is in doubt are checked.
 #[derive(Debug, Clone)]
@@ -296,10 +296,7 @@ fn becomes_string(stored: &DataType, common: &DataType) -> bool {
 }
 
 /// The type of a stored column once it has values of another type, unless that is VARCHAR.
-pub(in crate::engine) fn widen_without_strings(
-    stored: &DataType,
-    added: &DataType,
-) -> Option<DataType> {
+pub(crate) fn widen_without_strings(stored: &DataType, added: &DataType) -> Option<DataType> {
     widen(stored, added).filter(|common| !becomes_string(stored, common))
 }
 

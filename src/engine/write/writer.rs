@@ -7,6 +7,16 @@ use std::sync::atomic::Ordering;
 use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::{Stream, StreamExt, TryStreamExt};
+use swath_common::commit_point::{CommitPoint, interrupted};
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::notes::{NoteKind, NoteTag, Notes};
+use swath_common::platform::paths::path_text;
+use swath_exec::external_sort::BlockingSortFactory;
+use swath_output::commit::IfExists;
+use swath_output::partition::writer::StagedFiles;
+use swath_output::{
+    OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
+};
 use tokio::sync::mpsc;
 
 use super::immediate::{check_immediate_write, report_immediate_write};
@@ -14,27 +24,17 @@ use super::null_partitions::find_null_word_keys;
 use super::replaced_rows::ReplacedRows;
 use super::type_guard::{TypeGuard, check_path_keys, plan_type_guard};
 use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
-use crate::common::commit_point::{CommitPoint, interrupted};
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::notes::{NoteKind, NoteTag, Notes};
-use crate::common::platform::paths::path_text;
-use crate::engine::planner::Planner;
-use crate::engine::runtime::allocations::spawn_blocking;
-use crate::engine::runtime::builder::OpenOutput;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::shared::{blocking, done};
-use crate::exec::external_sort::BlockingSortFactory;
-use crate::output::commit::IfExists;
-use crate::output::partition::writer::StagedFiles;
-use crate::output::{
-    OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
-};
+use crate::planner::Planner;
+use crate::runtime::allocations::spawn_blocking;
+use crate::runtime::builder::OpenOutput;
+use crate::runtime::executor::Executor;
+use crate::runtime::shared::{blocking, done};
 
 /// Batches that may wait for the disk.
 const BATCHES_WAITING_MAX: usize = 4;
 
 /// A complete write that no reader sees yet. Dropping it leaves the target as it was.
-pub(in crate::engine) struct StagedWrite {
+pub(crate) struct StagedWrite {
     files: Unpublished,
     returns_stats: bool,
     batch: Option<String>,
@@ -53,7 +53,7 @@ enum Unpublished {
 impl Target {
     /// Writes all rows. It prepares before it asks for the first, whose query must not have
     /// started.
-    pub(in crate::engine) async fn stage(
+    pub(crate) async fn stage(
         mut self,
         planner: &Planner<'_>,
         schema: SchemaRef,
@@ -126,7 +126,7 @@ impl Target {
 }
 
 impl StagedWrite {
-    pub(in crate::engine) fn row_count(&self) -> u64 {
+    pub(crate) fn row_count(&self) -> u64 {
         match &self.files {
             Unpublished::Nothing | Unpublished::Duplicate => 0,
             Unpublished::File(_, written) => written.row_count,
@@ -136,7 +136,7 @@ impl StagedWrite {
 
     /// Publishes the files, and returns the count of their rows or the statistics of each. It
     /// blocks.
-    pub(in crate::engine) fn commit(self) -> Result<RecordBatch> {
+    pub(crate) fn commit(self) -> Result<RecordBatch> {
         let Executor { notes, cancellation, runtime, .. } = &self.executor;
         let written = match self.files {
             Unpublished::Nothing => Some(Vec::new()),
@@ -237,7 +237,7 @@ impl Directory {
 
 /// Writes rows, and completes its files only if it receives the end of the stream.
 enum Writer {
-    File { file: OutputFile, format: OutputFormat, rows: Box<dyn crate::output::RowWriter> },
+    File { file: OutputFile, format: OutputFormat, rows: Box<dyn swath_output::RowWriter> },
     Directory { files: Box<PartitionedWriter>, guard: Option<TypeGuard>, commit_point: CommitPoint },
 }
 
@@ -320,14 +320,12 @@ enum Part {
 }
 
 /// The columns that a COPY returns.
-pub(in crate::engine) fn result_schema(
-    returns_stats: bool,
-) -> Result<datafusion::arrow::datatypes::Schema> {
+pub(crate) fn result_schema(returns_stats: bool) -> Result<datafusion::arrow::datatypes::Schema> {
     let result = if returns_stats { statistics(&[])? } else { counted(0)? };
     Ok(result.schema().as_ref().clone())
 }
 
-pub(in crate::engine) fn counted(row_count: i64) -> Result<RecordBatch> {
+pub(crate) fn counted(row_count: i64) -> Result<RecordBatch> {
     let counts: ArrayRef = Arc::new(Int64Array::from(vec![row_count]));
     result_batch(vec![("count", counts)])
 }

@@ -16,11 +16,11 @@ use datafusion::physical_expr::expressions::{
     LambdaVariable, LikeExpr, Literal, NegativeExpr, NotExpr, TryCastExpr,
 };
 use datafusion::physical_expr::{HigherOrderFunctionExpr, PhysicalExpr, ScalarFunctionExpr};
+use swath_common::traverse::Traverse;
+use swath_functions::registry::is_cacheable;
 use twox_hash::XxHash64;
 
-use crate::common::traverse::Traverse;
-use crate::exec::expr::is_wrapper;
-use crate::functions::registry::is_cacheable;
+use crate::expr::is_wrapper;
 
 /// Increment this when the same plan over the same files may give other rows, or when the
 /// serialized form of our aggregate states changes.
@@ -45,14 +45,16 @@ const SETTINGS_IGNORED: [&str; 13] = [
 ];
 
 /// A hasher of 128 bits that gives the same result in every process.
-pub(crate) struct Digest([XxHash64; 2]);
+pub struct Digest([XxHash64; 2]);
 
-impl Digest {
-    pub(crate) fn new() -> Self {
+impl Default for Digest {
+    fn default() -> Self {
         Digest([XxHash64::with_seed(0), XxHash64::with_seed(1)])
     }
+}
 
-    pub(crate) fn to_hex(&self) -> String {
+impl Digest {
+    pub fn to_hex(&self) -> String {
         format!("{:016x}{:016x}", self.0[0].finish(), self.0[1].finish())
     }
 }
@@ -67,15 +69,15 @@ impl Hasher for Digest {
     }
 }
 
-pub(crate) fn digest(value: &impl Hash) -> String {
-    let mut digest = Digest::new();
+pub fn digest(value: &impl Hash) -> String {
+    let mut digest = Digest::default();
     value.hash(&mut digest);
     digest.to_hex()
 }
 
 /// What every cached result depends on: the settings and the versions of the code. Most aggregate
 /// states come from DataFusion, which may change them in any release without changing their types.
-pub(crate) fn environment_key(options: &ConfigOptions) -> String {
+pub fn environment_key(options: &ConfigOptions) -> String {
     let entries = options.entries().into_iter();
     let settings: Vec<_> = entries
         .filter(|entry| !SETTINGS_IGNORED.contains(&entry.key.as_str()))
@@ -87,7 +89,7 @@ pub(crate) fn environment_key(options: &ConfigOptions) -> String {
 /// The digest of an expression that gives the same value for the same row in any process. For any
 /// other expression, the reason why it cannot be cached.
 pub(super) fn digest_expr(expr: &Arc<dyn PhysicalExpr>) -> Result<String, String> {
-    let mut digest = Digest::new();
+    let mut digest = Digest::default();
     let has_unknown_node = expr.exists(|node| {
         // The hash of a constant covers its value, but not its type.
         if let Some(literal) = node.downcast_ref::<Literal>() {

@@ -16,18 +16,18 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
 use datafusion::physical_plan::joins::HashJoinExec;
+use swath_common::notes::Notes;
+use swath_formats::file_source::RowSource;
+use swath_storage::disk_cache::DiskCache;
 
 use super::is_exchange;
 use super::join::as_file_scan;
 use super::key::CacheKey;
 use super::multi_file::Index;
-use crate::common::notes::Notes;
-use crate::exec::hash_aggregate;
-use crate::formats::file_source::RowSource;
-use crate::storage::disk_cache::DiskCache;
+use crate::hash_aggregate;
 
 /// Replaces DataFusion's operators in a plan with swath's.
-pub(crate) type OperatorPasses = fn(Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>>;
+pub type OperatorPasses = fn(Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>>;
 
 /// What the tasks of a statement share.
 pub(super) struct Fragment {

@@ -12,15 +12,14 @@ use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::traverse::Traverse;
 use twox_hash::XxHash64;
 
-use crate::common::traverse::Traverse;
-
 /// The size limit of the other input of a join, which is read for every refresh.
-pub(crate) const SMALL_INPUT_LEN_MAX_BYTES: u64 = 32 << 20;
+pub const SMALL_INPUT_LEN_MAX_BYTES: u64 = 32 << 20;
 
 /// Whether the output of a join is the union of its outputs for each row of one input.
-pub(crate) fn is_row_by_row(join_type: JoinType, is_left_input: bool) -> bool {
+pub fn is_row_by_row(join_type: JoinType, is_left_input: bool) -> bool {
     use JoinType::*;
     match join_type {
         Inner => true,
@@ -44,7 +43,7 @@ pub(super) fn memory_row_count(scan: &DataSourceExec) -> Option<usize> {
 }
 
 /// A 128-bit hash of the rows of a scan in memory; `None` for any other scan.
-pub(crate) fn hash_memory_scan(scan: &DataSourceExec, is_ordered: bool) -> Option<String> {
+pub fn hash_memory_scan(scan: &DataSourceExec, is_ordered: bool) -> Option<String> {
     let source = scan.data_source().downcast_ref::<MemorySourceConfig>()?;
     let schema = scan.schema();
     let fields = schema.fields().iter().map(|field| SortField::new(field.data_type().clone()));

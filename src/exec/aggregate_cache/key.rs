@@ -27,6 +27,9 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
+use swath_common::values::canonical_nan;
+use swath_formats::FileLayout;
+use swath_formats::file_source::{FilePlan, RowSource};
 
 use super::digest::{digest, digest_expr, digest_exprs};
 use super::is_exchange;
@@ -34,11 +37,8 @@ use super::join::{as_file_scan, hash_memory_scan, is_row_by_row, memory_row_coun
 use super::obstacle::{
     GROUPING_SETS, NOT_EQUI_JOIN, OTHER_OPERATOR, check_function, join_obstacle,
 };
-use crate::exec::expr::adaptive_filter::strip_adaptive_filters;
-use crate::exec::expr::conjunction::written;
-use crate::formats::FileLayout;
-use crate::formats::file_source::{FilePlan, RowSource};
-use crate::values::canonical_nan;
+use crate::expr::adaptive_filter::strip_adaptive_filters;
+use crate::expr::conjunction::written;
 
 /// A cached join tests all pairs of rows with equal keys. Beyond this, a range join is faster.
 const FILTERED_JOIN_ROWS_MAX: usize = 1000;

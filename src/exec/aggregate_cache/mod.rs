@@ -43,23 +43,23 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
 };
-use futures::TryStreamExt;
-use parking_lot::Mutex;
-
-use super::phase;
-use crate::common::notes::Notes;
-use crate::common::traverse::Traverse;
-use crate::formats::file_source::{FilePlan, READ_BYTES, SkippedRanges};
-use crate::formats::parquet::ParquetReaderFactory;
-use crate::storage::disk_cache::DiskCache;
-pub(crate) use digest::{Digest, digest, environment_key};
+pub use digest::{Digest, digest, environment_key};
 use fragment::Fragment;
-pub(crate) use fragment::OperatorPasses;
-pub(crate) use join::{SMALL_INPUT_LEN_MAX_BYTES, hash_memory_scan, is_row_by_row};
+pub use fragment::OperatorPasses;
+use futures::TryStreamExt;
+pub use join::{SMALL_INPUT_LEN_MAX_BYTES, hash_memory_scan, is_row_by_row};
 use key::CacheKey;
 use multi_file::{Bundle, Index};
-pub(crate) use obstacle::{ReadsFiles, find_obstacle, predict_obstacles};
+pub use obstacle::{ReadsFiles, find_obstacle, predict_obstacles};
+use parking_lot::Mutex;
+use swath_common::notes::Notes;
+use swath_common::traverse::Traverse;
+use swath_formats::file_source::{FilePlan, READ_BYTES, SkippedRanges};
+use swath_formats::parquet::ParquetReaderFactory;
+use swath_storage::disk_cache::DiskCache;
 use task::{Queue, Task};
+
+use super::phase;
 
 /// The size limit of the whole cache.
 const LEN_MAX_BYTES: u64 = 1 << 30;
@@ -73,7 +73,7 @@ const BUNDLES_MIN: usize = 8;
 
 /// The disk cache of partial aggregates.
 #[derive(Debug, Clone)]
-pub(crate) struct AggregateCache {
+pub struct AggregateCache {
     store: DiskCache,
     is_by_file: bool,
     /// Whether caching matters more than keeping all tasks busy.
@@ -82,7 +82,7 @@ pub(crate) struct AggregateCache {
 
 impl AggregateCache {
     /// A cache in a directory, which is created when the first entry is stored.
-    pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
+    pub fn new(directory: impl Into<PathBuf>) -> Self {
         AggregateCache {
             store: DiskCache::new(directory.into().join("fragments"), LEN_MAX_BYTES),
             is_by_file: false,
@@ -92,21 +92,21 @@ impl AggregateCache {
 
     /// For files that are expected to change: each is read and cached individually, however large
     /// its states are.
-    pub(crate) fn by_file(self) -> Self {
+    pub fn by_file(self) -> Self {
         AggregateCache { is_by_file: true, ..self }
     }
 
     /// The cache as a materialized view uses it.
-    pub(crate) fn for_view(self) -> Self {
+    pub fn for_view(self) -> Self {
         AggregateCache { is_for_view: true, ..self }
     }
 
-    pub(crate) fn is_for_view(&self) -> bool {
+    pub fn is_for_view(&self) -> bool {
         self.is_for_view
     }
 
     /// The disk cache that holds the entries.
-    pub(crate) fn store(&self) -> &DiskCache {
+    pub fn store(&self) -> &DiskCache {
         &self.store
     }
 }
@@ -117,7 +117,7 @@ impl AggregateCache {
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn reuse(
+pub fn reuse(
     plan: Arc<dyn ExecutionPlan>,
     cache: &AggregateCache,
     environment: &str,
@@ -140,7 +140,7 @@ pub(crate) fn reuse(
 ///
 /// # Errors
 /// When traversing the plan fails.
-pub(crate) fn is_reused(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+pub fn is_reused(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     plan.exists(|node| Ok(node.is::<AggregateCacheExec>()))
 }
 

@@ -12,9 +12,9 @@ use std::collections::{HashMap, HashSet};
 
 use datafusion::datasource::listing::PartitionedFile;
 use parking_lot::Mutex;
+use swath_storage::disk_cache::{DiskCache, hash};
 
 use super::key::CacheKey;
-use crate::storage::disk_cache::{DiskCache, hash};
 
 /// The index drops the oldest bundles beyond this number.
 const BUNDLES_MAX: usize = 4096;

@@ -9,11 +9,11 @@ use datafusion::logical_expr::utils::find_aggregate_exprs;
 use datafusion::logical_expr::{Aggregate, Expr, Join, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
+use swath_common::units::format_bytes;
+use swath_functions::registry::{Property, has_property};
 
 use super::join::{SMALL_INPUT_LEN_MAX_BYTES, as_file_scan, is_row_by_row};
 use super::key::CacheKey;
-use crate::common::units::format_bytes;
-use crate::functions::registry::{Property, has_property};
 
 const NOT_AGGREGATED: &str = "it returns rows that are not aggregated";
 pub(super) const GROUPING_SETS: &str = "it has grouping sets";
@@ -23,7 +23,7 @@ pub(super) const OTHER_OPERATOR: &str =
 
 /// The first reason, as a clause such as "it joins two large inputs"; `None` if the cache covers
 /// every scan of files. The plan must have been through [`super::reuse`].
-pub(crate) fn find_obstacle(plan: &Arc<dyn ExecutionPlan>) -> Option<String> {
+pub fn find_obstacle(plan: &Arc<dyn ExecutionPlan>) -> Option<String> {
     find_below(plan, None)
 }
 
@@ -43,7 +43,7 @@ fn find_below(node: &Arc<dyn ExecutionPlan>, nearest: Option<&AggregateExec>) ->
 }
 
 /// Whether a table reads files.
-pub(crate) type ReadsFiles = fn(&dyn TableProvider) -> bool;
+pub type ReadsFiles = fn(&dyn TableProvider) -> bool;
 
 /// For each scan of files in an optimized logical plan, why it cannot be cached; `None` if that
 /// depends on the physical plan. This selects optimizations; [`CacheKey`] alone decides what is
@@ -51,7 +51,7 @@ pub(crate) type ReadsFiles = fn(&dyn TableProvider) -> bool;
 ///
 /// # Errors
 /// When traversing the plan fails.
-pub(crate) fn predict_obstacles(
+pub fn predict_obstacles(
     plan: &LogicalPlan,
     reads_files: ReadsFiles,
 ) -> Result<Vec<Option<String>>> {

@@ -20,13 +20,13 @@ use datafusion::physical_plan::{ExecutionPlan, collect};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
+use swath_common::notes::{Counts, NoteKind, Notes};
+use swath_formats::file_source::FilePlan;
 use zstd::bulk::{Compressor, Decompressor};
 
 use super::multi_file::Bundle;
 use super::{FILES_REUSED, Fragment};
-use crate::common::notes::{Counts, NoteKind, Notes};
-use crate::exec::phase;
-use crate::formats::file_source::FilePlan;
+use crate::phase;
 
 /// Compressed states are cached up to this size, however small their files are, ...
 const STATE_LEN_SMALL_BYTES: usize = 64 * 1024;

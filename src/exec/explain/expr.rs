@@ -4,10 +4,10 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use crate::functions::registry::{Property, has_property};
 use datafusion::arrow::array::types::{Decimal128Type, DecimalType};
 use datafusion::physical_expr::PhysicalSortExpr;
 use regex::{Captures, Regex};
+use swath_functions::registry::{Property, has_property};
 
 /// Column indices: `region@0`.
 static INDEXES: LazyLock<Regex> = LazyLock::new(|| regex("@[0-9]+"));
@@ -54,8 +54,8 @@ const REPLACEMENTS: [(&str, &str); 16] = [
     ("scalar_subquery(<pending>)", "(scalar subquery)"),
     ("DynamicFilter [ empty ]", "(dynamic filter)"),
     ("DynamicFilter [", "[dynamic filter:"),
-    (crate::common::units::HIDDEN, ""),
-    (crate::functions::comparison::keyed::PREFIX, ""),
+    (swath_common::units::HIDDEN, ""),
+    (swath_functions::comparison::keyed::PREFIX, ""),
 ];
 
 /// The name prefix of the functions with which optimizer rules replace SQL operators.

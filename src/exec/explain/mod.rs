@@ -14,16 +14,16 @@ use std::sync::Arc;
 
 use datafusion::physical_plan::ExecutionPlan;
 
-use crate::exec::aggregate_cache::AggregateCacheExec;
-use crate::exec::hash_aggregate::HashAggregateExec;
-use crate::exec::shared_subplan::SharedSubplanExec;
+use crate::aggregate_cache::AggregateCacheExec;
+use crate::hash_aggregate::HashAggregateExec;
+use crate::shared_subplan::SharedSubplanExec;
 
 pub(crate) mod expr;
 pub(crate) mod operator;
-pub(crate) mod stages;
+pub mod stages;
 
 /// Renders a plan as a tree, below the description of its write if it has one.
-pub(crate) fn draw(plan: &Arc<dyn ExecutionPlan>, write_description: Option<&str>) -> String {
+pub fn draw(plan: &Arc<dyn ExecutionPlan>, write_description: Option<&str>) -> String {
     let mut text = String::new();
     let (prefix, child_prefix) = match write_description {
         Some(write_description) => {

@@ -25,25 +25,23 @@ use datafusion::physical_plan::sorts::partial_sort::PartialSortExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
+use swath_common::units::{format_bytes, format_count, format_counted};
+use swath_formats::file_source::{FilePlan, SkippedRanges};
+use swath_plan::work_table::WorkTableScanExec;
 
 use super::expr;
-use crate::common::units::{format_bytes, format_count, format_counted};
-use crate::exec::aggregate_cache::AggregateCacheExec;
-use crate::exec::external_sort::{ExternalSortExec, SortedMergeExec};
-use crate::exec::hash_aggregate::{
-    AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec,
-};
-use crate::exec::hash_join::SharedHashJoinExec;
-use crate::exec::loop_join::LoopJoinExec;
-use crate::exec::parquet_scan::count_fallback_files;
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::range_join::{JoinSpec, RangeJoinExec};
-use crate::exec::recursive_cte::RecursiveCteExec;
-use crate::exec::shared_subplan::SharedSubplanExec;
-use crate::exec::stage_graph::Scan;
-use crate::exec::window::HashWindowExec;
-use crate::formats::file_source::{FilePlan, SkippedRanges};
-use crate::plan::work_table::WorkTableScanExec;
+use crate::aggregate_cache::AggregateCacheExec;
+use crate::external_sort::{ExternalSortExec, SortedMergeExec};
+use crate::hash_aggregate::{AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec};
+use crate::hash_join::SharedHashJoinExec;
+use crate::loop_join::LoopJoinExec;
+use crate::parquet_scan::count_fallback_files;
+use crate::property_barrier::PropertyBarrierExec;
+use crate::range_join::{JoinSpec, RangeJoinExec};
+use crate::recursive_cte::RecursiveCteExec;
+use crate::shared_subplan::SharedSubplanExec;
+use crate::stage_graph::Scan;
+use crate::window::HashWindowExec;
 
 /// How DataFusion displays a dynamic filter that has not been set yet.
 const EMPTY_DYNAMIC_FILTER: &str = "DynamicFilter [ empty ]";

@@ -26,26 +26,26 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
+use swath_common::traverse::Traverse;
+use swath_common::units::{format_bytes, format_counted};
+use swath_formats::file_source::READ_BYTES;
 
 use super::expr;
 use super::operator::{describe, file_fallback_mark, skip_wrappers, summarize_scan};
-use crate::common::traverse::Traverse;
-use crate::common::units::{format_bytes, format_counted};
-use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
-use crate::exec::external_sort::SortedMergeExec;
-use crate::exec::hash_aggregate::HashAggregateExec;
-use crate::exec::hash_join::SharedHashJoinExec;
-use crate::exec::ordered_coalesce;
-use crate::exec::parquet_scan::FALLBACK_FILES;
-use crate::exec::range_join::RangeJoinExec;
-use crate::exec::shared_subplan::SharedSubplanExec;
-use crate::exec::stage_graph::{Exchange, Measured, Scan, Stage, StageGraph};
-use crate::formats::file_source::READ_BYTES;
+use crate::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
+use crate::external_sort::SortedMergeExec;
+use crate::hash_aggregate::HashAggregateExec;
+use crate::hash_join::SharedHashJoinExec;
+use crate::ordered_coalesce;
+use crate::parquet_scan::FALLBACK_FILES;
+use crate::range_join::RangeJoinExec;
+use crate::shared_subplan::SharedSubplanExec;
+use crate::stage_graph::{Exchange, Measured, Scan, Stage, StageGraph};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// Splits a plan into stages at its exchanges. With `measured`, includes their metrics so far.
-pub(crate) fn split(plan: &Plan, measured: bool) -> StageGraph {
+pub fn split(plan: &Plan, measured: bool) -> StageGraph {
     let mut splitter =
         StageSplitter { graph: StageGraph::default(), measured, shared: HashMap::new() };
     splitter.stage(plan, Exchange::Answer);
@@ -155,7 +155,7 @@ fn row_len_bytes(node: &Plan) -> u64 {
 
 /// Describes a stage that Ballista has planned. `input` returns the ID of the stage that a node
 /// reads, if the node is a shuffle reader.
-pub(crate) fn describe_planned_stage(
+pub fn describe_planned_stage(
     top: &Plan,
     id: usize,
     exchange: Exchange,
@@ -199,12 +199,12 @@ fn walk_planned(node: &Plan, builder: &mut StageBuilder, input: &dyn Fn(&Plan) -
 }
 
 /// Formats the hash keys of an exchange as SQL.
-pub(crate) fn format_keys(keys: &[Arc<dyn PhysicalExpr>]) -> Vec<String> {
+pub fn format_keys(keys: &[Arc<dyn PhysicalExpr>]) -> Vec<String> {
     keys.iter().map(|key| expr::to_sql(&key.to_string())).collect()
 }
 
 /// Formats the sort order of a merge.
-pub(crate) fn format_merge_order(merge: &SortPreservingMergeExec) -> String {
+pub fn format_merge_order(merge: &SortPreservingMergeExec) -> String {
     expr::order(merge.expr())
 }
 
@@ -269,10 +269,7 @@ fn output_row_count(node: &Plan) -> Option<usize> {
 }
 
 /// Sums the metrics of a stage's operators. The row and task counts are left to the caller.
-pub(crate) fn summarize_metrics(
-    all: impl Iterator<Item = MetricsSet>,
-    task_count: usize,
-) -> Measured {
+pub fn summarize_metrics(all: impl Iterator<Item = MetricsSet>, task_count: usize) -> Measured {
     let mut seconds = vec![0.0; task_count];
     let (mut read_bytes, mut spilled_bytes, mut reused_file_count) = (0, 0, 0);
     for metrics in all {
@@ -319,7 +316,7 @@ fn finished_task_count(metrics: &MetricsSet, task_count: usize) -> usize {
 }
 
 /// Draws the stages as text, a few lines for each.
-pub(crate) fn draw(graph: &StageGraph) -> String {
+pub fn draw(graph: &StageGraph) -> String {
     let mut text = String::new();
     for stage in &graph.stages {
         let tasks = format_counted(stage.task_count as u64, "task");
@@ -345,7 +342,7 @@ pub(crate) fn draw(graph: &StageGraph) -> String {
 }
 
 /// Formats the metrics of a stage.
-pub(crate) fn show_measured(measured: &Measured) -> String {
+pub fn show_measured(measured: &Measured) -> String {
     let mut parts = vec![format_counted(measured.row_count, "row")];
     if measured.read_bytes > 0 {
         parts.push(format!("{} read", format_bytes(measured.read_bytes)));
@@ -361,7 +358,7 @@ pub(crate) fn show_measured(measured: &Measured) -> String {
 }
 
 /// Formats the exchange through which rows leave a stage.
-pub(crate) fn show_exchange(exchange: &Exchange) -> String {
+pub fn show_exchange(exchange: &Exchange) -> String {
     let tasks = |count: &usize| format_counted(*count as u64, "task");
     match exchange {
         Exchange::Answer => "output: query result".into(),

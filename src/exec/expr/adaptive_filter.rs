@@ -17,8 +17,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
-
-use crate::common::traverse::Traverse;
+use swath_common::traverse::Traverse;
 
 /// A filter that keeps more than this share of the rows is suspended. The share is low because
 /// DataFusion's Parquet source decodes scattered rows slowly.
@@ -71,14 +70,14 @@ impl SelectivityStats {
 
 /// An adaptive filter: true for all rows while it is switched off.
 #[derive(Debug)]
-pub(crate) struct AdaptiveFilterExpr {
+pub struct AdaptiveFilterExpr {
     filter: Arc<dyn PhysicalExpr>,
     stats: Arc<SelectivityStats>,
 }
 
 impl AdaptiveFilterExpr {
     /// Wraps a filter, which is initially switched on.
-    pub(crate) fn new(filter: Arc<dyn PhysicalExpr>) -> Self {
+    pub fn new(filter: Arc<dyn PhysicalExpr>) -> Self {
         AdaptiveFilterExpr { filter, stats: Arc::default() }
     }
 }

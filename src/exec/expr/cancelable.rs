@@ -9,9 +9,9 @@ use datafusion::arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::Result;
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
+use swath_functions::bounds::Bounds;
 
-use crate::exec::Expr;
-use crate::functions::bounds::Bounds;
+use crate::Expr;
 
 pub(crate) fn cancelable(inner: &Expr, bounds: &Bounds) -> Expr {
     Arc::new(CancelableExpr { inner: Arc::clone(inner), bounds: bounds.clone() })

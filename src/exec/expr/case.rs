@@ -12,12 +12,12 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::expressions::{CaseExpr, Literal};
+use swath_common::overlay::overwrite;
+use swath_common::string_view::overlay_strings;
 
 use super::conjunction::{Cost, cost};
 use super::kernel::Kernel;
-use crate::common::overlay::overwrite;
-use crate::common::string_view::overlay_strings;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// With more branches, it pays that each sees only the rows that are left.
 const BRANCHES_MAX: usize = 6;

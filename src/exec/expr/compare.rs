@@ -6,9 +6,9 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, Literal};
+use swath_common::cpu::with_best_instructions;
 
-use crate::common::cpu::with_best_instructions;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// The rows for which `column op constant` is true; `None` for any other expression.
 pub(super) fn compare_with_constant(expr: &Expr, batch: &RecordBatch) -> Option<BooleanBuffer> {

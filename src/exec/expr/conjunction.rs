@@ -23,13 +23,13 @@ use datafusion::physical_expr::expressions::{
 };
 use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
+use swath_common::values::canonical_nan;
 
 use super::compare::compare_with_constant;
 use super::field_usage::field_access;
 use super::memoize::MemoizedExpr;
 use super::substring_search::SubstringSearchExpr;
-use crate::exec::{column_indices, remap_columns};
-use crate::values::canonical_nan;
+use crate::{column_indices, remap_columns};
 
 /// A conjunct that cannot fail is evaluated for all rows if more than this share remains.
 const ALL_ROWS_SHARE_MIN: f64 = 0.7;
@@ -58,7 +58,7 @@ struct Condition {
 
 /// A filter that is a conjunction. It returns false instead of NULL.
 #[derive(Debug)]
-pub(crate) struct ConjunctionExpr {
+pub struct ConjunctionExpr {
     predicate: Arc<dyn PhysicalExpr>,
     schema: SchemaRef,
     conditions: Vec<Condition>,
@@ -70,10 +70,7 @@ impl ConjunctionExpr {
     ///
     /// # Errors
     /// When a column is not in the schema.
-    pub(crate) fn new(
-        predicate: &Arc<dyn PhysicalExpr>,
-        schema: &SchemaRef,
-    ) -> Result<Option<Self>> {
+    pub fn new(predicate: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Option<Self>> {
         let conjuncts = split_conjunction(predicate);
         if conjuncts.len() < 2 || is_volatile(predicate) {
             return Ok(None);
@@ -266,11 +263,12 @@ impl PhysicalExpr for ConjunctionExpr {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::arrow::array::{Int64Array, StringViewArray};
     use datafusion::arrow::datatypes::Field;
     use datafusion::common::ScalarValue;
     use datafusion::physical_expr::expressions::{binary, col, in_list, lit};
+
+    use super::*;
 
     fn batch() -> RecordBatch {
         let numbers = Int64Array::from_iter((0..100).map(|row| (row % 7 > 0).then_some(row % 10)));

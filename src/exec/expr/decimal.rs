@@ -14,7 +14,7 @@ use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Literal};
 
 use super::kernel::{Kernel, try_map_values, unary_kernel};
-use crate::exec::Expr;
+use crate::Expr;
 
 #[derive(Clone, Copy)]
 enum Rounding {

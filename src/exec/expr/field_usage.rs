@@ -7,12 +7,12 @@ use datafusion::physical_expr::expressions::{
     CastExpr, Column, IsNotNullExpr, IsNullExpr, LambdaExpr, LambdaVariable, Literal,
 };
 use datafusion::physical_expr::{HigherOrderFunctionExpr, ScalarFunctionExpr};
+use swath_common::nested_types::list_item;
+use swath_common::units::STRUCT_FIELD;
+use swath_formats::parquet::decode::Usage;
 
 use super::kernel::KernelExpr;
-use crate::common::nested_types::list_item;
-use crate::common::units::STRUCT_FIELD;
-use crate::exec::Expr;
-use crate::formats::parquet::decode::Usage;
+use crate::Expr;
 
 /// The value and the names in `value.a.b`. A name may also be the key of a map.
 pub(crate) fn field_access(expr: &Expr) -> Option<(&Expr, Vec<&str>)> {
@@ -24,26 +24,26 @@ pub(crate) fn field_access(expr: &Expr) -> Option<(&Expr, Vec<&str>)> {
 }
 
 /// What the expressions that were added use of the columns of a schema.
-pub(crate) struct FieldUsage<'a> {
+pub struct FieldUsage<'a> {
     schema: &'a Schema,
-    pub(crate) columns: Vec<Usage>,
+    pub columns: Vec<Usage>,
     /// The parameters of the enclosing lambdas that represent list elements.
     parameters: Vec<(String, Usage)>,
 }
 
 impl<'a> FieldUsage<'a> {
-    pub(crate) fn new(schema: &'a Schema) -> Self {
+    pub fn new(schema: &'a Schema) -> Self {
         let columns = vec![Usage::no_fields(); schema.fields().len()];
         FieldUsage { schema, columns, parameters: Vec::new() }
     }
 
     /// Adds expressions whose whole results are used.
-    pub(crate) fn add_all<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) {
+    pub fn add_all<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) {
         exprs.into_iter().for_each(|expr| self.add(expr, &Usage::All));
     }
 
     /// Adds an expression, with the usage of its result.
-    pub(crate) fn add(&mut self, expr: &Expr, usage: &Usage) {
+    pub fn add(&mut self, expr: &Expr, usage: &Usage) {
         if let Some(column) = expr.downcast_ref::<Column>() {
             self.columns[column.index()].add(usage);
         } else if let Some(variable) = expr.downcast_ref::<LambdaVariable>() {

@@ -18,7 +18,7 @@ use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::ScalarFunctionExpr;
 
 use super::kernel::Kernel;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// The kernel for an expression, if there is one.
 pub(super) fn find_kernel(expr: &Expr, data_type: &DataType) -> Option<Kernel> {

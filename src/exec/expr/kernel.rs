@@ -16,12 +16,12 @@ use datafusion::logical_expr::sort_properties::ExprProperties;
 use datafusion::physical_expr::expressions::{BinaryExpr, CaseExpr, CastExpr, Column, lit};
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
+use swath_common::cpu::with_best_instructions;
+use swath_common::traverse::Traverse;
 
 use super::memoize::MemoizedExpr;
 use super::{case, decimal, greatest_least, subscript, temporal};
-use crate::common::cpu::with_best_instructions;
-use crate::common::traverse::Traverse;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// Computes an expression from the values of its children, or declines.
 pub(super) type Kernel = Box<dyn Fn(&[ColumnarValue]) -> Option<ArrayRef> + Send + Sync>;
@@ -192,9 +192,9 @@ mod tests {
     use datafusion::functions::math;
     use datafusion::logical_expr::{self as logical, col};
     use datafusion::prelude::SessionContext;
+    use swath_functions::datetime::{add_zoned_interval, date_part, date_trunc};
 
     use super::*;
-    use crate::functions::datetime::{add_zoned_interval, date_part, date_trunc};
 
     /// Compares an expression of the column `x` with its kernel. Returns whether the kernel ran.
     fn compare(expr: &logical::Expr, column: &ArrayRef) -> bool {
@@ -364,7 +364,7 @@ mod tests {
         let cast_to = |target| logical::cast(col("x"), target);
         for expr in [
             math::round().call(vec![col("x")]),
-            crate::functions::math::round::round().call(vec![col("x"), logical::lit(2_i64)]),
+            swath_functions::math::round::round().call(vec![col("x"), logical::lit(2_i64)]),
             math::floor().call(vec![col("x")]),
             math::ceil().call(vec![col("x")]),
             cast_to(DataType::Decimal128(4, 1)),

@@ -7,10 +7,8 @@
 
 use std::fmt;
 use std::hash::BuildHasher;
-use std::sync::{Arc, Weak};
-
-use parking_lot::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, RecordBatch, StringViewArray, UInt32Array,
@@ -24,14 +22,15 @@ use datafusion::logical_expr::{ColumnarValue, Operator, Volatility};
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, LikeExpr, Literal};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
+use parking_lot::Mutex;
+use swath_common::traverse::Traverse;
+use swath_common::values::dictionary_codes::Codes;
+use swath_functions::registry::{Property, has_property, is_built_in};
 
 use super::conjunction::ConjunctionExpr;
 use super::substring_search::SubstringSearchExpr;
 use super::with_fast_parts;
-use crate::common::traverse::Traverse;
-use crate::exec::remap_columns;
-use crate::functions::registry::{Property, has_property, is_built_in};
-use crate::values::dictionary_codes::Codes;
+use crate::remap_columns;
 
 /// Smaller batches are not worth a hash table.
 const ROWS_MIN: usize = 64;
@@ -357,11 +356,12 @@ impl PhysicalExpr for MemoizedExpr {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::arrow::array::ArrayRef;
     use datafusion::arrow::datatypes::Field;
     use datafusion::common::ScalarValue;
     use datafusion::physical_expr::expressions::{binary, col, like, lit};
+
+    use super::*;
 
     fn batch(len: usize, text: impl Fn(usize) -> Option<String>) -> RecordBatch {
         let strings: ArrayRef = Arc::new(StringViewArray::from_iter((0..len).map(text)));

@@ -1,12 +1,12 @@
 //! Physical expressions that wrap other expressions to evaluate them faster.
 
-pub(crate) mod adaptive_filter;
+pub mod adaptive_filter;
 pub(crate) mod cancelable;
 mod case;
 mod compare;
-pub(crate) mod conjunction;
+pub mod conjunction;
 mod decimal;
-pub(crate) mod field_usage;
+pub mod field_usage;
 mod greatest_least;
 mod kernel;
 pub(crate) mod memoize;
@@ -20,11 +20,11 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::physical_expr::ScalarFunctionExpr;
+use swath_common::traverse::Traverse;
+use swath_functions::registry::{Property, has_property};
 
 use self::substring_search::SubstringSearchExpr;
 use super::Expr;
-use crate::common::traverse::Traverse;
-use crate::functions::registry::{Property, has_property};
 
 /// Whether an expression always has the value of its only child, and hashes as that does.
 pub(crate) fn is_wrapper(expr: &Expr) -> bool {
@@ -38,7 +38,7 @@ pub(crate) fn is_wrapper(expr: &Expr) -> bool {
 ///
 /// # Errors
 /// When a column is not in the schema.
-pub(crate) fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
+pub fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
     with_fast_parts(memoize::memoize_expensive_parts(expr, schema)?, schema)
 }
 
@@ -60,7 +60,7 @@ fn with_fast_parts(expr: Expr, schema: &SchemaRef) -> Result<Expr> {
 }
 
 /// Whether an expression calls a function that takes much longer than decoding its arguments.
-pub(crate) fn has_expensive_call(expr: &Expr) -> bool {
+pub fn has_expensive_call(expr: &Expr) -> bool {
     let is_expensive = |part: &Expr| {
         let call = part.downcast_ref::<ScalarFunctionExpr>();
         Ok(call.is_some_and(|call| has_property(call.name(), Property::Expensive)))

@@ -14,10 +14,10 @@ use datafusion::arrow::compute::{is_not_null, take};
 use datafusion::arrow::datatypes::{DataType, Int64Type, Schema};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::ScalarFunctionExpr;
+use swath_common::values::dictionary_codes::take_utf8_with_codes;
 
 use super::kernel::{Kernel, try_map_values, unary_kernel};
-use crate::exec::Expr;
-use crate::values::dictionary_codes::take_utf8_with_codes;
+use crate::Expr;
 
 /// The kernel for an expression, if there is one.
 pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {

@@ -18,9 +18,9 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, LikeExpr, Literal};
 use memchr::memmem::Finder;
 use regex::bytes::Regex;
+use swath_common::string_view::INLINE_LEN_MAX;
 
-use crate::common::string_view::INLINE_LEN_MAX;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// A search continues past its string by this much at most, and by less if that was wasted.
 const LOOKAHEAD_MAX_BYTES: usize = 16 * 1024;

@@ -21,16 +21,16 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Literal};
-
-use super::kernel::{Kernel, map_values, try_map_values, unary_kernel};
-use crate::common::calendar::{
+use swath_common::calendar::{
     SECONDS_PER_DAY, add_months, civil_from_days, days_from_civil, weekday,
 };
-use crate::common::time_zone::{is_utc, ticks_per_second};
-use crate::common::zone_offsets::ZoneOffsets;
-use crate::exec::Expr;
-use crate::functions::cast::from_string::CAST;
-use crate::functions::datetime::ADD_ZONED_INTERVAL;
+use swath_common::time_zone::{is_utc, ticks_per_second};
+use swath_common::zone_offsets::ZoneOffsets;
+use swath_functions::cast::from_string::CAST;
+use swath_functions::datetime::ADD_ZONED_INTERVAL;
+
+use super::kernel::{Kernel, map_values, try_map_values, unary_kernel};
+use crate::Expr;
 
 /// The seconds that the kernels accept: about the years 1020 to 10,200.
 const SECONDS: Range<i64> = -30_000_000_000..260_000_000_000;

@@ -8,16 +8,16 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
 use futures::TryStreamExt;
+use swath_common::commit_point::CommitPoint;
+use swath_common::disk_sort::{DiskSort, DiskSortFactory};
+use swath_common::error::{Error, Result};
 
 use super::keys::SortKeys;
 use super::sorter::Sorter;
-use crate::common::commit_point::CommitPoint;
-use crate::common::disk_sort::{DiskSort, DiskSortFactory};
-use crate::common::error::{Error, Result};
-use crate::exec::spill::LowMemoryMode;
+use crate::spill::LowMemoryMode;
 
 #[derive(Debug)]
-pub(crate) struct BlockingSortFactory(pub(crate) Arc<TaskContext>);
+pub struct BlockingSortFactory(pub Arc<TaskContext>);
 
 impl DiskSortFactory for BlockingSortFactory {
     fn create(

@@ -12,7 +12,7 @@ use datafusion::physical_expr::LexOrdering;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::metrics::Time;
 
-use crate::exec::Expr;
+use crate::Expr;
 
 /// The index of a column, and its order.
 pub(super) type KeyColumn = (usize, SortOptions);

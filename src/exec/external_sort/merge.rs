@@ -17,8 +17,8 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use super::Batches;
 use super::keys::{BoundComparator, KeyColumn, SortKeys, compare_last_rows};
 use super::run::{BATCH_BYTES_MAX, Run, working_bytes};
-use crate::exec::shared_subplan::finished;
-use crate::exec::spill::MemoryBudget;
+use crate::shared_subplan::finished;
+use crate::spill::MemoryBudget;
 
 /// With one batch, some input would always be near the end of its buffer, and rounds would be
 /// short.

@@ -20,8 +20,8 @@ use super::keys::SortKeys;
 use super::merge::{merge, merge_in_parallel};
 use super::run::BATCH_BYTES_MAX;
 use super::{Batches, Plan, downcast, output_stream};
-use crate::exec::Expr;
-use crate::exec::spill::MemoryBudget;
+use crate::Expr;
+use crate::spill::MemoryBudget;
 
 /// A round has rows of every partition, so its size grows with their number.
 const MERGE_TASKS_MAX: usize = 8;

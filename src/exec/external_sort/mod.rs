@@ -35,15 +35,15 @@ use datafusion::physical_plan::{
 };
 use futures::stream;
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
+use swath_common::string_view::compact_batch;
 
-pub(crate) use self::blocking::BlockingSortFactory;
+pub use self::blocking::BlockingSortFactory;
 use self::keys::SortKeys;
 pub(crate) use self::merge_exec::SortedMergeExec;
 use self::sorter::Sorter;
 use self::top_n::{SharedBound, TopN};
 use super::spill::Batches;
 use super::{Expr, YieldTimer};
-use crate::common::string_view::compact_batch;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -51,7 +51,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 ///
 /// # Errors
 /// When the orderings cannot be compared.
-pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
+pub fn replacement(plan: &Plan) -> Result<Option<Plan>> {
     if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
         return Ok(Some(SortedMergeExec::plan(merge.clone())));
     }

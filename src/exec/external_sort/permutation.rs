@@ -9,10 +9,10 @@ use datafusion::arrow::compute::{SortOptions, concat};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::Result;
+use swath_common::normalized_key::{self, leading_bytes, normalize, null_word};
 
 use super::keys::KeyColumn;
-use crate::common::normalized_key::{self, leading_bytes, normalize, null_word};
-use crate::exec::window::sort::sort_by_words;
+use crate::window::sort::sort_by_words;
 
 /// The working memory for each row that is being sorted.
 pub(super) const SCRATCH_BYTES_PER_ROW: usize = 48;

@@ -9,6 +9,7 @@ use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::metrics::SpillMetrics;
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::string_view::compact_batch;
 
 use super::Batches;
 use super::keys::SortKeys;
@@ -16,9 +17,8 @@ use super::merge::{BATCHES_PER_INPUT, merge};
 use super::permutation::SCRATCH_BYTES_PER_ROW;
 use super::run::{BATCH_BYTES_MAX, Position, Run, working_bytes};
 use super::top_n::TopN;
-use crate::common::string_view::compact_batch;
-use crate::exec::YieldTimer;
-use crate::exec::spill::{LowMemoryMode, MemoryBudget, RowWriter, SpilledRows};
+use crate::YieldTimer;
+use crate::spill::{LowMemoryMode, MemoryBudget, RowWriter, SpilledRows};
 
 const OPERATOR: &str = "ExternalSortExec";
 /// A longer run would miss the CPU caches more often, and delay a cancellation.

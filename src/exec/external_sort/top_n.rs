@@ -14,10 +14,10 @@ use datafusion::physical_expr::expressions::{
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use swath_common::string_view::compact_batch;
 
 use super::keys::{BoundComparator, KeyColumn, SortKeys, compare_last_rows};
-use crate::common::string_view::compact_batch;
-use crate::exec::Expr;
+use crate::Expr;
 
 #[derive(Debug)]
 struct Bound {

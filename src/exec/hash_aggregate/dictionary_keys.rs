@@ -7,8 +7,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, DictionaryArray, UInt16
 use datafusion::arrow::compute::{concat, take};
 use datafusion::arrow::datatypes::UInt16Type;
 use datafusion::common::Result;
-
-use crate::values::dictionary_codes::Codes;
+use swath_common::values::dictionary_codes::Codes;
 
 /// With fewer rows for each dictionary value, little is saved.
 const ROWS_PER_VALUE_MIN: usize = 4;

@@ -28,8 +28,8 @@ use super::shared_tables::{
 use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{FinishedGroups, Table};
 use super::top_keys::KeyBound;
-use crate::exec::YieldTimer;
-use crate::exec::spill::LowMemoryMode;
+use crate::YieldTimer;
+use crate::spill::LowMemoryMode;
 
 /// The approximate number of hash partitions if only partial states are handed over.
 const PARTITIONS_FOR_STATES: usize = 32;

@@ -9,12 +9,12 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
+use swath_common::values::dictionary_codes::cast_to_views;
+use swath_functions::aggregate::string_interner::StringInterner;
 
 use super::key_layout::{KeyColumn, Placement, compute_layout};
 use super::packed_table::PackedTable;
 use super::partitioning::KeyHasher;
-use crate::functions::aggregate::string_interner::StringInterner;
-use crate::values::dictionary_codes::cast_to_views;
 
 /// The number of groups whose keys are unpacked and hashed at once.
 const HASH_BATCH_GROUPS: usize = 8192;
@@ -156,7 +156,7 @@ impl GroupKeys {
     }
 
     /// Stops adding groups: a row with a new key gets the index
-    /// [`UNKNOWN`](crate::common::hash_index::UNKNOWN).
+    /// [`UNKNOWN`](swath_common::hash_index::UNKNOWN).
     pub(super) fn freeze(&mut self) {
         self.columns.iter_mut().for_each(|column| {
             if let Placement::StringId { strings, .. } = &mut column.placement {
@@ -216,10 +216,10 @@ mod tests {
         BooleanArray, Decimal128Array, Float64Array, Int64Array, StringViewArray,
     };
     use datafusion::arrow::util::display::array_value_to_string;
+    use swath_common::hash_index::UNKNOWN;
+    use swath_common::values::dictionary_codes::Codes;
 
     use super::*;
-    use crate::common::hash_index::UNKNOWN;
-    use crate::values::dictionary_codes::Codes;
 
     /// Columns with every kind of placement, most of them with NULLs.
     fn columns(start: u64, count: u64) -> Vec<ArrayRef> {

@@ -10,10 +10,10 @@ use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::Result;
+use swath_common::values::dictionary_codes::Codes;
+use swath_functions::aggregate::string_interner::StringInterner;
 
 use super::perfect_hash::BitField;
-use crate::functions::aggregate::string_interner::StringInterner;
-use crate::values::dictionary_codes::Codes;
 
 pub(super) const WORD_BITS: u32 = u64::BITS;
 /// Output strings carry dictionary codes if there are this many rows for each distinct one.

@@ -8,10 +8,10 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::execution::TaskContext;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_plan::metrics::SpillMetrics;
+use swath_functions::aggregate::{percentile_external, quantiles};
 
-use crate::exec::YieldTimer;
-use crate::exec::spill::{Partitioner, SpilledRows};
-use crate::functions::aggregate::{percentile_external, quantiles};
+use crate::YieldTimer;
+use crate::spill::{Partitioner, SpilledRows};
 
 /// Whether [`evaluate`] supports a call. Its state must be a list of its input values.
 pub(super) fn supports(call: &AggregateFunctionExpr, input: &Schema) -> bool {

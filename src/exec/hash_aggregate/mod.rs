@@ -46,7 +46,7 @@ mod ungrouped;
 
 pub(crate) use operator::{HashAggregateExec, PartialHashAggregateExec};
 pub(crate) use partial::partial_states;
-pub(crate) use planning::{replacement, replacement_in_task};
+pub use planning::{replacement, replacement_in_task};
 pub(crate) use single_phase::AggregatePhaseExec;
 
 type Plan = Arc<dyn ExecutionPlan>;

@@ -29,7 +29,7 @@ use super::spec::GroupingSpec;
 use super::spill::SpillContext;
 use super::top_keys::{KeyBound, TopKeys};
 use super::{Plan, with_new_input};
-use crate::exec::shared_subplan;
+use crate::shared_subplan;
 
 /// The DataFusion operators that a [`HashAggregateExec`] replaces. They still supply its
 /// properties, statistics and display.

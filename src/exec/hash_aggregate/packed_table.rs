@@ -9,13 +9,13 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
+use swath_common::cpu::{prefetch, with_best_instructions};
+use swath_common::hash_index::{
+    HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
+};
 
 use super::key_layout::{KeyColumn, Placement, WORD_BITS, bit_width};
 use super::perfect_hash::{BitField, PerfectHash};
-use crate::common::cpu::{prefetch, with_best_instructions};
-use crate::common::hash_index::{
-    HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
-};
 
 /// Perfect hashing is first tried after this many rows.
 const PERFECT_HASH_FIRST_ROWS: usize = 1 << 14;

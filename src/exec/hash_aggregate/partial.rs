@@ -12,6 +12,7 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt, TryStreamExt};
+use swath_functions::registry::{Property, has_property};
 
 use super::Plan;
 use super::input::Input;
@@ -19,8 +20,7 @@ use super::partitioning::KeyHasher;
 use super::planning::supports_table;
 use super::spec::GroupingSpec;
 use super::table::Table;
-use crate::exec::YieldTimer;
-use crate::functions::registry::{Property, has_property};
+use crate::YieldTimer;
 
 /// With fewer groups, it is too early to judge whether pre-aggregation reduces the rows.
 const BYPASS_GROUPS_MIN: usize = 1 << 17;

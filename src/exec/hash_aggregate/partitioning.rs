@@ -12,8 +12,7 @@ use datafusion::common::{Result, internal_datafusion_err};
 use datafusion::physical_expr::Partitioning;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::repartition::REPARTITION_RANDOM_STATE;
-
-use crate::common::hash_index::mix;
+use swath_common::hash_index::mix;
 
 /// Hashes group keys as the replaced `RepartitionExec` would.
 #[derive(Debug)]
@@ -91,7 +90,7 @@ impl HashPartitions {
 
     /// The row indices sorted by hash partition, and the offset at which each partition ends.
     pub(super) fn sort_indices(self, hashes: &[u64]) -> (UInt32Array, Vec<usize>) {
-        crate::exec::counting_sort::sort_by_partition(&self.assign(hashes), self.count())
+        crate::counting_sort::sort_by_partition(&self.assign(hashes), self.count())
     }
 
     /// The row indices of each hash partition.

@@ -4,8 +4,8 @@
 //! Such keys need neither a hash nor a comparison. The array layout is derived from the keys that a
 //! table has seen after a while; a key outside it falls back to the normal lookup.
 
-use crate::common::cpu::with_best_instructions;
-use crate::common::hash_index::STRIDE;
+use swath_common::cpu::with_best_instructions;
+use swath_common::hash_index::STRIDE;
 
 /// With positions of up to this many bits, the array stays in the CPU cache and has `u16` entries.
 const SMALL_BITS_MAX: u32 = 16;

@@ -10,24 +10,24 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, InputOrderMode};
+use swath_functions::aggregate::grouped;
+use swath_functions::aggregate::partial_state::is_combinator;
+use swath_functions::registry::{Property, has_property};
 
 use super::group_keys::GroupKeys;
 use super::input::GroupingSet;
 use super::operator::{HashAggregateExec, Phases};
 use super::single_phase::AggregatePhaseExec;
 use super::{Plan, large_group, merges_states, top_keys};
-use crate::exec::expr::accelerate;
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::{ordered_coalesce, phase};
-use crate::functions::aggregate::grouped;
-use crate::functions::aggregate::partial_state::is_combinator;
-use crate::functions::registry::{Property, has_property};
+use crate::expr::accelerate;
+use crate::property_barrier::PropertyBarrierExec;
+use crate::{ordered_coalesce, phase};
 
 /// The replacement for an aggregate, or for a top-N above a replaced one, if it is supported.
 ///
 /// # Errors
 /// If rebuilding a DataFusion operator fails.
-pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
+pub fn replacement(plan: &Plan) -> Result<Option<Plan>> {
     if let Some(sort) = plan.downcast_ref::<SortExec>() {
         return top_keys::push_down(plan, sort);
     }
@@ -49,7 +49,7 @@ pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
 ///
 /// # Errors
 /// If rebuilding the aggregate fails.
-pub(crate) fn replacement_in_task(plan: &Plan) -> Result<Option<Plan>> {
+pub fn replacement_in_task(plan: &Plan) -> Result<Option<Plan>> {
     let Some(aggregate) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
     let has_keys = !aggregate.group_expr().expr().is_empty();
     if has_keys && (merges_states(aggregate) || *aggregate.mode() == AggregateMode::Partial) {

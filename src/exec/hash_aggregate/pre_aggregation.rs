@@ -16,7 +16,7 @@ use super::driver::Aggregation;
 use super::input::Input;
 use super::rows::Rows;
 use super::table::Table;
-use crate::exec::YieldTimer;
+use crate::YieldTimer;
 
 /// A local table is first checked at this many groups, where it exceeds the CPU cache and each
 /// lookup waits for memory.

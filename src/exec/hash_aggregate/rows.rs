@@ -10,9 +10,9 @@ use datafusion::arrow::compute::{concat, take};
 use datafusion::common::cast::as_boolean_array;
 use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::ColumnarValue;
+use swath_common::values::dictionary_codes::take_with_codes;
 
 use super::dictionary_keys;
-use crate::values::dictionary_codes::take_with_codes;
 
 /// A long string keeps its whole data buffer alive, so it counts for more than its length.
 const LONG_STRING_WEIGHT: usize = 4;

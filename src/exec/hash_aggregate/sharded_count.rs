@@ -13,8 +13,7 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::Accumulator;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
-
-use crate::common::parallel::{map_in_parallel, split_rows};
+use swath_common::parallel::{map_in_parallel, split_rows};
 
 #[derive(Debug)]
 pub(super) struct ShardedCount {

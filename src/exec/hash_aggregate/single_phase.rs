@@ -23,7 +23,7 @@ use super::partitioning::KeyHasher;
 use super::spec::GroupingSpec;
 use super::spill::{self, SpillContext};
 use super::{Plan, merges_states, planning, ungrouped, with_new_input};
-use crate::exec::phase;
+use crate::phase;
 
 /// Runs one `AggregateExec` with our tables and spill files.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use super::filters::Filters;
 use super::input::GroupingSet;
 use super::partitioning::KeyHasher;
 use super::rows::Rows;
-use crate::exec::expr::accelerate;
+use crate::expr::accelerate;
 
 /// The group keys of an aggregation, and the arguments and filter of each aggregate.
 #[derive(Debug)]

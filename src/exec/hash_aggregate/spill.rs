@@ -20,6 +20,7 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::metrics::{SpillMetrics, Time};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
+use swath_functions::aggregate::grouped;
 
 use super::input::Input;
 use super::large_group;
@@ -28,9 +29,8 @@ use super::rows::Rows;
 use super::spec::GroupingSpec;
 use super::table::{FinishedGroups, Table};
 use super::table_keys::TableKeys;
-use crate::exec::YieldTimer;
-use crate::exec::spill::{LowMemoryMode, RowWriter, SpilledRows};
-use crate::functions::aggregate::grouped;
+use crate::YieldTimer;
+use crate::spill::{LowMemoryMode, RowWriter, SpilledRows};
 
 /// The minimum number of hash partitions that groups are spilled to.
 const PARTITIONS_MIN: usize = 64;

@@ -16,13 +16,13 @@ use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{ColumnarValue, EmitTo, GroupsAccumulator};
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use swath_common::hash_index::UNKNOWN;
+use swath_functions::aggregate::grouped;
 
 use super::filters::true_rows;
 use super::rows::Rows;
 use super::spec::GroupingSpec;
 use super::table_keys::{FinishedKeys, TableKeys};
-use crate::common::hash_index::UNKNOWN;
-use crate::functions::aggregate::grouped;
 
 /// A table that needs less memory than this is not worth spilling.
 const SPILL_MIN_BYTES: usize = 1 << 18;

@@ -25,12 +25,12 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use parking_lot::Mutex;
+use swath_common::traverse::Traverse;
 
 use super::filters::true_rows;
 use super::rows::Rows;
 use super::{HashAggregateExec, Plan};
-use crate::common::traverse::Traverse;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// The largest N for which keys are kept.
 const COUNT_MAX: usize = 20_000;

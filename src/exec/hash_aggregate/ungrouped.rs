@@ -13,13 +13,13 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use swath_functions::aggregate::grouped::{distinct_count_type, one_group};
 
 use super::sharded_count::ShardedCount;
 use super::spill::SpillContext;
 use super::{large_group, merges_states};
-use crate::exec::YieldTimer;
-use crate::exec::spill::{LowMemoryMode, MemoryBudget, SpilledRows};
-use crate::functions::aggregate::grouped::{distinct_count_type, one_group};
+use crate::YieldTimer;
+use crate::spill::{LowMemoryMode, MemoryBudget, SpilledRows};
 
 type Accumulators = Vec<Box<dyn Accumulator>>;
 

@@ -12,17 +12,17 @@ use datafusion::physical_expr::expressions::{BinaryExpr, IsNullExpr};
 use datafusion::physical_expr::{HigherOrderFunctionExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::utils::JoinFilter;
+use swath_common::traverse::Traverse;
 
-use crate::common::traverse::Traverse;
-use crate::exec::Expr;
-use crate::exec::range_join::over_input;
+use crate::Expr;
+use crate::range_join::over_input;
 
 /// Each alternative takes an index. This many cover the NULLs of a row with three fields.
 const COUNT_MAX: usize = 27;
 
 /// A conjunction of conditions. The default has none, so all pairs meet it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Alternative {
+pub struct Alternative {
     pub(super) build: Conditions,
     pub(super) probe: Conditions,
 }
@@ -36,7 +36,7 @@ pub(super) struct Conditions {
 }
 
 impl Alternative {
-    pub(crate) fn has_keys(&self) -> bool {
+    pub fn has_keys(&self) -> bool {
         !self.build.keys.is_empty()
     }
 
@@ -69,7 +69,7 @@ impl Alternative {
 }
 
 /// The alternatives of a filter, if it has several and an equality is among them.
-pub(crate) fn find_alternatives(filter: &JoinFilter) -> Option<Vec<Alternative>> {
+pub fn find_alternatives(filter: &JoinFilter) -> Option<Vec<Alternative>> {
     let expr = filter.expression();
     // The parameters of a lambda are numbered after the columns of the filter.
     if is_volatile(expr) || expr.exists(|part| Ok(part.is::<HigherOrderFunctionExpr>())).ok()? {

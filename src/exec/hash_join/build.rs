@@ -13,6 +13,7 @@ use datafusion::common::{JoinSide, NullEquality, Result};
 use datafusion::physical_expr::expressions::{Column, DynamicFilterPhysicalExpr, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::parallel::map_in_parallel;
 
 use super::index::JoinIndex;
 use super::key_filter::build_filter;
@@ -20,11 +21,10 @@ use super::keys::KeyEncoder;
 use super::secondary::SecondaryIndexes;
 use super::spill::{SpilledBuild, partition_build};
 use super::{JoinContext, Spec};
-use crate::common::parallel::map_in_parallel;
-use crate::exec::concat::concat_in_parallel;
-use crate::exec::parquet_scan;
-use crate::exec::shared_subplan::finished;
-use crate::exec::spill::{LowMemoryMode, MemoryBudget, SpilledRows};
+use crate::concat::concat_in_parallel;
+use crate::parquet_scan;
+use crate::shared_subplan::finished;
+use crate::spill::{LowMemoryMode, MemoryBudget, SpilledRows};
 
 /// The memory for each row while the index is built.
 const INDEX_BYTES_PER_ROW: usize = 36;

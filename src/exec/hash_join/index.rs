@@ -7,10 +7,10 @@ use std::hint::{black_box, select_unpredictable};
 use std::ops::Range;
 
 use datafusion::common::Result;
+use swath_common::cpu::with_best_instructions;
+use swath_common::parallel::{fill_in_parallel, map_in_parallel, split_rows};
 
 use super::keys::{NO_CODE, scramble};
-use crate::common::cpu::with_best_instructions;
-use crate::common::parallel::{fill_in_parallel, map_in_parallel, split_rows};
 
 /// The id of a key that the build side does not have.
 pub(super) const NO_KEY: u32 = u32::MAX;

@@ -14,11 +14,11 @@ use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr::expressions::{BinaryExpr, in_list, lit};
 use datafusion::physical_expr::{PhysicalExpr, conjunction};
 use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
+use swath_common::cpu::with_best_instructions;
 
 use super::index::Bitmap;
 use super::keys::{KeyEncoder, NO_CODE, scramble};
-use crate::common::cpu::with_best_instructions;
-use crate::exec::Expr;
+use crate::Expr;
 
 /// A filter for more rows takes too long to build, and rarely removes enough.
 const BUILD_ROWS_MAX: usize = 1 << 22;

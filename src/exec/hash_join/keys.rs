@@ -7,9 +7,8 @@ use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{NullEquality, Result, internal_err};
-
-use crate::common::cpu::with_best_instructions;
-use crate::common::parallel::fill_in_parallel;
+use swath_common::cpu::with_best_instructions;
+use swath_common::parallel::fill_in_parallel;
 
 /// The code of a row that can match nothing.
 pub(super) const NO_CODE: u64 = u64::MAX;

@@ -45,7 +45,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
-pub(crate) use self::alternatives::{Alternative, find_alternatives};
+pub use self::alternatives::{Alternative, find_alternatives};
 use self::build::Build;
 pub(crate) use self::key_filter::KeyFilterExpr;
 use self::keys::KeyEncoder;
@@ -206,7 +206,7 @@ pub(crate) struct SharedHashJoinExec {
 ///
 /// # Errors
 /// When the join cannot be rebuilt.
-pub(crate) fn replacement(plan: &Plan, runs_all_partitions: bool) -> Result<Option<Plan>> {
+pub fn replacement(plan: &Plan, runs_all_partitions: bool) -> Result<Option<Plan>> {
     let Some(join) = plan.downcast_ref::<HashJoinExec>() else { return Ok(None) };
     let (build, probe) = (join.left().schema(), join.right().schema());
     let is_supported = |(left, right): &(Expr, Expr)| {

@@ -17,15 +17,15 @@ use datafusion::logical_expr::Operator;
 use datafusion::physical_expr_common::datum::compare_op_for_nested;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::ColumnIndex;
+use swath_common::string_view::release_unused_buffers;
+use swath_common::values::dictionary_codes::{Codes, take_with_codes};
 
 use super::Spec;
 use super::build::BuildSide;
 use super::index::NO_KEY;
 use super::secondary::Candidates;
-use crate::common::string_view::release_unused_buffers;
-use crate::exec::expr::conjunction::holds;
-use crate::exec::set_indices;
-use crate::values::dictionary_codes::{Codes, take_with_codes};
+use crate::expr::conjunction::holds;
+use crate::set_indices;
 
 /// The strings of a build side up to this size serve as a dictionary for the output.
 const DICTIONARY_ROWS_MAX: usize = 1 << 17;

@@ -25,9 +25,9 @@ use super::Spec;
 use super::alternatives::{Alternative, Conditions};
 use super::index::{JoinIndex, NO_KEY};
 use super::keys::KeyEncoder;
-use crate::exec::expr::conjunction::holds;
-use crate::exec::set_indices;
-use crate::exec::spill::MemoryBudget;
+use crate::expr::conjunction::holds;
+use crate::set_indices;
+use crate::spill::MemoryBudget;
 
 /// The memory for each row while an index is built, and while duplicates are searched.
 const INDEX_BYTES_PER_ROW: usize = 60;

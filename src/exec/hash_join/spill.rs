@@ -19,9 +19,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::build::{BuildSide, ProbeSummary, loaded_bytes};
 use super::task::{ChunkMatches, ProbePass, Step};
 use super::{JoinContext, Spec};
-use crate::exec::YieldTimer;
-use crate::exec::shared_subplan::finished;
-use crate::exec::spill::{Batches, MemoryBudget, Partitioner, SpilledRows, merge_partitions};
+use crate::YieldTimer;
+use crate::shared_subplan::finished;
+use crate::spill::{Batches, MemoryBudget, Partitioner, SpilledRows, merge_partitions};
 
 /// Indexing more than this at once would delay a cancellation.
 const CHUNK_MAX_BYTES: usize = 512 << 20;

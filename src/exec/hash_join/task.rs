@@ -16,8 +16,8 @@ use super::JoinContext;
 use super::build::BuildSide;
 use super::probe::{self, Probe};
 use super::spill::SpilledJoin;
-use crate::exec::YieldTimer;
-use crate::exec::spill::Batches;
+use crate::YieldTimer;
+use crate::spill::Batches;
 
 /// Outputs with less than this part of a batch are merged.
 const SMALL_BATCH_RATIO: usize = 8;

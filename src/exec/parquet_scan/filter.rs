@@ -1,7 +1,7 @@
 //! The predicates of a scan: their order, and their evaluation on values or on a dictionary.
 //!
 //! Predicates that cannot fail run first, ordered by their cost for each row that they remove.
-//! Those that can fail run last, in the order written, as in [`crate::exec::expr::conjunction`]. An
+//! Those that can fail run last, in the order written, as in [`crate::expr::conjunction`]. An
 //! optional predicate is suspended while it removes few rows, and after an error.
 
 use std::sync::Arc;
@@ -14,14 +14,14 @@ use datafusion::physical_expr::{conjunction, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::{
     snapshot_generation, snapshot_physical_expr,
 };
+use swath_common::cpu::with_best_instructions;
+use swath_formats::parquet::decode::{Decoded, Dictionary};
 
 use super::program::Program;
-use crate::common::cpu::with_best_instructions;
-use crate::exec::expr::conjunction::{Cost, cost, holds};
-use crate::exec::expr::{accelerate, memoize::is_dictionary_due};
-use crate::exec::hash_join::KeyFilterExpr;
-use crate::exec::{Expr, column_indices, remap_columns};
-use crate::formats::parquet::decode::{Decoded, Dictionary};
+use crate::expr::conjunction::{Cost, cost, holds};
+use crate::expr::{accelerate, memoize::is_dictionary_due};
+use crate::hash_join::KeyFilterExpr;
+use crate::{Expr, column_indices, remap_columns};
 
 /// An optional predicate that keeps more than this share of the rows is suspended.
 const KEPT_SHARE_MAX: f64 = 0.7;
@@ -294,7 +294,7 @@ fn unpack_bits(bits: &BooleanBuffer) -> Vec<bool> {
 
 /// The indices of the set bits; `None` if all are set.
 fn true_indices(bits: &BooleanBuffer) -> Option<Vec<u32>> {
-    (bits.count_set_bits() < bits.len()).then(|| crate::exec::set_indices(bits))
+    (bits.count_set_bits() < bits.len()).then(|| crate::set_indices(bits))
 }
 
 #[cfg(test)]

@@ -12,12 +12,12 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::physical_expr::expressions::{CastExpr, Column};
+use swath_common::traverse::Traverse;
+use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::decode::{ColumnShape, FlatColumn, Usage};
 
-use crate::common::traverse::Traverse;
-use crate::exec::Expr;
-use crate::exec::expr::field_usage::field_access;
-use crate::formats::parquet::ParquetLayout;
-use crate::formats::parquet::decode::{ColumnShape, FlatColumn, Usage};
+use crate::Expr;
+use crate::expr::field_usage::field_access;
 
 /// Where the values of a column come from.
 #[derive(Debug)]

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! It replaces DataFusion's `ParquetSource`, and the filter above it, in a finished plan. A file
-//! with a column that [`crate::formats::parquet::decode`] does not support is still read by that
+//! with a column that [`swath_formats::parquet::decode`] does not support is still read by that
 //! source.
 
 mod fallback;
@@ -46,10 +46,14 @@ use datafusion_datasource::morsel::Morselizer;
 use futures::{FutureExt, StreamExt};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
+use swath_common::values::canonical_nan;
+use swath_formats::file_source::FilePlan;
+use swath_formats::parquet::ParquetReaderFactory;
+use swath_formats::parquet::decode::Usage;
 
 pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
 use self::filter::Filters;
-pub(crate) use self::morsels::divide_row_groups;
+pub use self::morsels::divide_row_groups;
 use self::program::Program;
 use self::pruning::Pruner;
 use self::read_ahead::ReadAhead;
@@ -61,14 +65,10 @@ use super::expr::field_usage::field_access;
 use super::expr::has_expensive_call;
 use super::spill::Batches;
 use super::{Expr, substitute_columns};
-use crate::formats::file_source::FilePlan;
-use crate::formats::parquet::ParquetReaderFactory;
-use crate::formats::parquet::decode::Usage;
-use crate::values::canonical_nan;
 
 /// The source. Its expressions refer to the columns of the table.
 #[derive(Clone)]
-pub(crate) struct SelectiveParquetSource {
+pub struct SelectiveParquetSource {
     fallback: Arc<dyn FileSource>,
     /// The filter that this source took over, with its projection, for the rows of `fallback`.
     fallback_filter: Option<(Expr, Option<Arc<[usize]>>)>,
@@ -93,7 +93,7 @@ impl SelectiveParquetSource {
     ///
     /// # Errors
     /// When the expressions of the scan cannot be rewritten.
-    pub(crate) fn new(config: &FileScanConfig) -> Result<Option<Self>> {
+    pub fn new(config: &FileScanConfig) -> Result<Option<Self>> {
         let fallback = config.file_source();
         let first = config.file_groups.iter().find_map(|group| group.files().first());
         let (true, Some(projection), Some(adapter), Some(first)) = (
@@ -135,7 +135,7 @@ impl SelectiveParquetSource {
     ///
     /// # Errors
     /// When the predicate cannot be rewritten.
-    pub(crate) fn with_filter(&self, filter: &FilterExec) -> Result<Option<Self>> {
+    pub fn with_filter(&self, filter: &FilterExec) -> Result<Option<Self>> {
         let predicate = written(filter.predicate());
         let columns: Vec<Expr> = self.projection.expr_iter().collect();
         let outputs: Vec<usize> = match filter.projection() {
@@ -175,22 +175,22 @@ impl SelectiveParquetSource {
     }
 
     /// The source that may return placeholders for the struct fields that are not used.
-    pub(crate) fn with_usage(&self, usage: Vec<Usage>) -> Self {
+    pub fn with_usage(&self, usage: Vec<Usage>) -> Self {
         SelectiveParquetSource { usage, ..self.clone() }
     }
 
     /// The dynamic filters that were pushed into the scan.
-    pub(crate) fn dynamic_filters(&self) -> impl Iterator<Item = &Expr> {
+    pub fn dynamic_filters(&self) -> impl Iterator<Item = &Expr> {
         self.optional.iter().filter(|filter| is_dynamic(filter))
     }
 
     /// Reads the row groups first that have the first values of a column, which suits a top-N.
-    pub(crate) fn prefer_order(&mut self, column: &str, is_descending: bool) {
+    pub fn prefer_order(&mut self, column: &str, is_descending: bool) {
         self.preferred_order = Some((column.to_string(), is_descending));
     }
 
     /// The files of a scan, in [`morsels`] if a dynamic filter may leave its tasks unequal shares.
-    pub(crate) fn balanced_groups(&self, config: &FileScanConfig) -> Vec<FileGroup> {
+    pub fn balanced_groups(&self, config: &FileScanConfig) -> Vec<FileGroup> {
         let needs_morsels = self.dynamic_filters().next().is_some()
             && self.preferred_order.is_none()
             && config.output_ordering.is_empty()
@@ -208,7 +208,7 @@ impl SelectiveParquetSource {
     }
 
     /// The same scan with this source.
-    pub(crate) fn into_config(self, config: &FileScanConfig) -> FileScanConfigBuilder {
+    pub fn into_config(self, config: &FileScanConfig) -> FileScanConfigBuilder {
         let is_filtered = self.fallback_filter.is_some();
         let builder = FileScanConfigBuilder::from(config.clone()).with_source(Arc::new(self));
         if is_filtered {

@@ -30,7 +30,7 @@ pub(super) struct RowGroupPart {
 }
 
 /// One part of a row group for each task, in the same order, if a scan has few row groups.
-pub(crate) fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
+pub fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
     let (task_count, mut row_groups) = (config.file_groups.len(), Vec::new());
     // Otherwise the plan relies on which rows each task has.
     if config.limit.is_some() || config.output_partitioning.is_some() || config.preserve_order {

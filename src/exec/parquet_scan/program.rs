@@ -7,16 +7,16 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
 use datafusion::datasource::physical_plan::FileSource;
 use datafusion::physical_expr::simplifier::PhysicalExprSimplifier;
+use swath_formats::file_source::FilePlan;
+use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::decode::{ColumnShape, FlatColumn, Usage};
 
 use super::SelectiveParquetSource;
 use super::inputs::{Input, Inputs};
-use crate::exec::expr::accelerate;
-use crate::exec::expr::conjunction::{Cost, cost};
-use crate::exec::expr::field_usage::FieldUsage;
-use crate::exec::{Expr, column_indices, remap_columns};
-use crate::formats::file_source::FilePlan;
-use crate::formats::parquet::ParquetLayout;
-use crate::formats::parquet::decode::{ColumnShape, FlatColumn, Usage};
+use crate::expr::accelerate;
+use crate::expr::conjunction::{Cost, cost};
+use crate::expr::field_usage::FieldUsage;
+use crate::{Expr, column_indices, remap_columns};
 
 /// All expressions refer to `inputs`.
 #[derive(Debug)]

@@ -9,11 +9,11 @@ use datafusion::datasource::physical_plan::FileSource;
 use datafusion::physical_expr::utils::{Guarantee, LiteralGuarantee};
 use datafusion::physical_expr_common::physical_expr::snapshot_generation;
 use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
+use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::decode::FlatColumn;
 
 use super::SelectiveParquetSource;
 use super::program::Program;
-use crate::formats::parquet::ParquetLayout;
-use crate::formats::parquet::decode::FlatColumn;
 
 /// A longer IN list is not looked up in Bloom filters.
 const BLOOM_VALUES_MAX: usize = 64;

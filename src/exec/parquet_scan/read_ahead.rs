@@ -12,14 +12,14 @@ use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_formats::parquet::ParquetLayout;
+use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::Lease;
 
 use super::program::Program;
 use super::pruning::{Pruner, Survivors, required_values};
 use super::reader::list_row_groups;
 use super::{SelectiveParquetSource, file_plan};
-use crate::formats::parquet::ParquetLayout;
-use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::Lease;
 
 /// What one task requests ahead.
 const WINDOW_BYTES: u64 = 32 << 20;

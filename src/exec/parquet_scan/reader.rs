@@ -13,6 +13,10 @@ use datafusion::datasource::physical_plan::FileSource;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use futures::StreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
+use swath_common::string_view;
+use swath_formats::parquet::decode::{Decoded, FlatColumn, ShapeReader};
+use swath_formats::parquet::{ParquetLayout, Reader};
+use swath_storage::object_store::Lease;
 
 use super::filter::Filters;
 use super::inputs::Input;
@@ -21,11 +25,7 @@ use super::program::Program;
 use super::pruning::{Survivors, required_values};
 use super::read_ahead::{FileCursor, chunk_ranges, has_bloom_filters};
 use super::{Batches, Task, file_plan};
-use crate::common::string_view;
-use crate::exec::YieldTimer;
-use crate::formats::parquet::decode::{Decoded, FlatColumn, ShapeReader};
-use crate::formats::parquet::{ParquetLayout, Reader};
-use crate::storage::object_store::Lease;
+use crate::YieldTimer;
 
 /// A window has at most this many batches.
 const WINDOW_BATCHES_MAX: usize = 8;

@@ -14,11 +14,11 @@ use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, lit};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::joins::utils::JoinFilter;
+use swath_common::values::canonical_nan;
+use swath_functions::math::checked_arithmetic;
 
 use super::condition::{Inequality, Operand, over_input};
-use crate::exec::Expr;
-use crate::functions::math::checked_arithmetic;
-use crate::values::canonical_nan;
+use crate::Expr;
 
 /// More than the relative error of a difference, which may be a FLOAT.
 const DISTANCE_ERROR: f64 = 1e-6;

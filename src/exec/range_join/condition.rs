@@ -18,25 +18,25 @@ use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
 use datafusion::physical_plan::joins::{HashJoinExec, JoinOnRef, NestedLoopJoinExec};
+use swath_common::comparison_key::sort_key;
+use swath_common::traverse::Traverse;
 
 use super::band::parse_band;
-use crate::common::comparison_key::sort_key;
-use crate::common::traverse::Traverse;
-use crate::exec::remap_columns;
+use crate::remap_columns;
 
 type Expr = Arc<dyn PhysicalExpr>;
 
 /// What a range join computes. The left input is the build side and the right one the probe side.
 #[derive(Debug)]
-pub(crate) struct JoinSpec {
-    pub(crate) join_type: JoinType,
+pub struct JoinSpec {
+    pub join_type: JoinType,
     pub(super) null_equality: NullEquality,
     /// The equality keys, as pairs of a build and a probe expression.
     pub(crate) on: Vec<(Expr, Expr)>,
     /// One or two. The index is sorted by the first.
     pub(super) inequalities: Vec<Inequality>,
     /// The whole filter, for batches in which the index may find too many pairs.
-    pub(crate) filter: JoinFilter,
+    pub filter: JoinFilter,
     /// The conjuncts that the index does not decide.
     pub(super) residual: Option<JoinFilter>,
     pub(super) columns: Vec<ColumnIndex>,
@@ -93,7 +93,7 @@ impl JoinSpec {
     ///
     /// # Errors
     /// When its expressions cannot be rebuilt.
-    pub(crate) fn from_join(plan: &Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
+    pub fn from_join(plan: &Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
         if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
             let filter = join.filter().filter(|_| !join.null_aware);
             let projection = join.projection.as_deref();
@@ -172,12 +172,12 @@ impl JoinSpec {
     }
 
     /// Whether two inequalities are indexed, as for an interval.
-    pub(crate) fn has_two_bounds(&self) -> bool {
+    pub fn has_two_bounds(&self) -> bool {
         self.inequalities.len() == 2
     }
 
     /// The equality keys of one side.
-    pub(crate) fn key_exprs(&self, side: JoinSide) -> impl Iterator<Item = &Expr> {
+    pub fn key_exprs(&self, side: JoinSide) -> impl Iterator<Item = &Expr> {
         self.on.iter().map(move |(build, probe)| if side == JoinSide::Left { build } else { probe })
     }
 

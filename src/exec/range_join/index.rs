@@ -13,12 +13,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::common::{JoinSide, JoinType, Result, resources_err};
+use swath_common::parallel::{map_in_parallel, split_into};
 
 use super::condition::JoinSpec;
 use super::key_groups::{KeyGroups, NO_GROUP, Shard};
 use super::min_tree::MinTree;
 use super::order_keys::Encoding;
-use crate::common::parallel::{map_in_parallel, split_into};
 
 /// What building an index takes for each row, at most, apart from encoded strings.
 pub(super) const BUILD_BYTES_PER_ROW: usize = 64;

@@ -10,10 +10,10 @@ use datafusion::arrow::compute::{SortOptions, take_arrays};
 use datafusion::arrow::datatypes::{Int64Type, StringViewType};
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{JoinSide, NullEquality, Result};
+use swath_common::hash_index::HashIndex;
+use swath_common::parallel::{map_in_parallel, split_rows};
 
 use super::condition::JoinSpec;
-use crate::common::hash_index::HashIndex;
-use crate::common::parallel::{map_in_parallel, split_rows};
 
 /// The group of a row that cannot match.
 pub(super) const NO_GROUP: u32 = u32::MAX;

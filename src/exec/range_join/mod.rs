@@ -49,16 +49,17 @@ mod probe;
 mod sort_key;
 mod spill;
 
-pub(crate) use condition::{JoinSpec, over_input};
+pub use condition::JoinSpec;
+pub(crate) use condition::over_input;
+use index::{BUILD_BYTES_PER_ROW, RangeIndex};
+use probe::{Probe, ProbeOptions, build_side_output};
+use swath_common::parallel::{map_in_parallel, split_rows};
+use swath_common::string_view::compact_batch;
 
 use super::YieldTimer;
 use super::shared_subplan::finished;
 use super::spill::{Batches, LowMemoryMode, MemoryBudget, SpilledRows, stream_source};
-use crate::common::parallel::{map_in_parallel, split_rows};
-use crate::common::string_view::compact_batch;
-use crate::exec::concat::concat_in_parallel;
-use index::{BUILD_BYTES_PER_ROW, RangeIndex};
-use probe::{Probe, ProbeOptions, build_side_output};
+use crate::concat::concat_in_parallel;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type SharedBuild = Shared<BoxFuture<'static, Result<Arc<BuildSide>, Arc<DataFusionError>>>>;
@@ -67,7 +68,7 @@ type SharedBuild = Shared<BoxFuture<'static, Result<Arc<BuildSide>, Arc<DataFusi
 const UNINDEXED_ROWS_PER_KEY_MAX: f64 = 4.0;
 
 /// The range join whose build side is in memory.
-pub(crate) struct RangeJoinExec {
+pub struct RangeJoinExec {
     /// The join that it replaces, which holds the inputs and the plan properties.
     original: Plan,
     spec: Arc<JoinSpec>,
@@ -91,7 +92,7 @@ enum BuildSide {
 
 impl RangeJoinExec {
     /// Replaces a hash join or nested loop join that `spec` describes.
-    pub(crate) fn plan(original: Plan, spec: Arc<JoinSpec>) -> Plan {
+    pub fn plan(original: Plan, spec: Arc<JoinSpec>) -> Plan {
         let (shared_build, metrics) = (Mutex::default(), ExecutionPlanMetricsSet::new());
         Arc::new(RangeJoinExec { original, spec, shared_build, metrics })
     }

@@ -9,9 +9,9 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::datatypes::Decimal128Type;
 use datafusion::arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::Result;
+use swath_common::normalized_key::fixed_width_words;
 
 use super::condition::Inequality;
-use crate::common::normalized_key::fixed_width_words;
 
 /// The keys of one side of an inequality.
 pub(super) struct OrderKeys {

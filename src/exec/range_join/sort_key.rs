@@ -12,9 +12,9 @@ use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::common::Result;
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
+use swath_functions::bounds::is_out_of_bounds;
 
-use crate::exec::Expr;
-use crate::functions::bounds::is_out_of_bounds;
+use crate::Expr;
 
 #[derive(Debug)]
 pub(super) struct SortKey {

@@ -22,8 +22,8 @@ use super::index::{BUILD_BYTES_PER_ROW, RangeIndex};
 use super::probe::{Probe, ProbeOptions, build_side_output, output_by_match, outputs_by_match};
 use super::sort_key::SortKey;
 use super::used_bytes;
-use crate::exec::Expr;
-use crate::exec::spill::{Batches, MemoryBudget, RowWriter, SpilledRows, sort_stream};
+use crate::Expr;
+use crate::spill::{Batches, MemoryBudget, RowWriter, SpilledRows, sort_stream};
 
 /// The size of a probe block, which is not accounted for.
 const BLOCK_LEN_BYTES: usize = 512 << 10;

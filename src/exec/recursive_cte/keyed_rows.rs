@@ -12,10 +12,10 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::Result;
 use datafusion::execution::memory_pool::MemoryReservation;
+use swath_common::comparison_key::{sort_key, sort_key_type};
+use swath_plan::using_key::ColumnRole;
 
 use super::row_ids::RowIds;
-use crate::common::comparison_key::{sort_key, sort_key_type};
-use crate::plan::using_key::ColumnRole;
 
 /// Columns that are replaced together.
 struct ColumnGroup {

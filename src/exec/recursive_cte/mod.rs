@@ -36,26 +36,26 @@ use datafusion::physical_plan::{
 };
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
+use swath_common::traverse::Traverse;
+use swath_plan::using_key::has_key;
+use swath_plan::work_table::{Iterations, WorkTableScanExec};
 
 use self::keyed_rows::KeyedRows;
 use self::row_ids::RowIds;
 use super::{Expr, YieldTimer};
-use crate::common::traverse::Traverse;
-use crate::plan::using_key::has_key;
-use crate::plan::work_table::{Iterations, WorkTableScanExec};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// The operator.
 #[derive(Debug)]
-pub(crate) struct RecursiveCteExec {
+pub struct RecursiveCteExec {
     /// The operator that it replaces, which holds the inputs and the plan properties.
     query: RecursiveQueryExec,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl RecursiveCteExec {
-    pub(crate) fn plan(query: RecursiveQueryExec) -> Plan {
+    pub fn plan(query: RecursiveQueryExec) -> Plan {
         Arc::new(RecursiveCteExec { query, metrics: ExecutionPlanMetricsSet::new() })
     }
 

@@ -7,8 +7,7 @@ use datafusion::arrow::datatypes::{Field, Schema};
 use datafusion::common::Result;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
-
-use crate::common::comparison_key::{equality_key, equality_key_type};
+use swath_common::comparison_key::{equality_key, equality_key_type};
 
 pub(super) struct RowIds(Box<dyn GroupValues>);
 

@@ -32,8 +32,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
-
-pub(crate) use table::{SharedTable, column_name, numbered_schema};
+pub use table::{SharedTable, column_name, numbered_schema};
 
 /// The batches are spilled if they take more than the memory limit divided by this, because other
 /// operators cannot reclaim their memory.

@@ -13,13 +13,13 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
+use swath_common::forward_scan;
 
 use super::SharedSubplanExec;
-use crate::common::forward_scan::forward_scan;
 
 /// The table.
 #[derive(Debug)]
-pub(crate) struct SharedTable {
+pub struct SharedTable {
     schema: SchemaRef,
     estimate: Option<Statistics>,
     /// It has the columns that any scan reads.
@@ -28,18 +28,14 @@ pub(crate) struct SharedTable {
 
 impl SharedTable {
     /// Makes a table of a plan, the `id`th of its statement.
-    pub(crate) fn new(
-        id: usize,
-        inner: Arc<dyn ExecutionPlan>,
-        estimate: Option<Statistics>,
-    ) -> Self {
+    pub fn new(id: usize, inner: Arc<dyn ExecutionPlan>, estimate: Option<Statistics>) -> Self {
         let schema = numbered_schema(&inner.schema());
         let plan = SharedSubplanExec::new(id, inner, Arc::clone(&schema)).into();
         SharedTable { schema, estimate, plan }
     }
 
     /// A table that needs [`SharedTable::set_plan`] before its scans are planned.
-    pub(crate) fn unplanned(schema: &Schema, estimate: Option<Statistics>) -> Self {
+    pub fn unplanned(schema: &Schema, estimate: Option<Statistics>) -> Self {
         // A physical plan may consider a column nullable that its logical plan does not.
         let fields = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true));
         let schema = numbered_schema(&Schema::new(fields.collect::<Vec<_>>()));
@@ -47,7 +43,7 @@ impl SharedTable {
     }
 
     /// Sets the plan that computes the columns at the given positions.
-    pub(crate) fn set_plan(
+    pub fn set_plan(
         &self,
         id: usize,
         inner: Arc<dyn ExecutionPlan>,
@@ -100,12 +96,12 @@ impl TableProvider for SharedTable {
     forward_scan!(SharedTable);
 }
 
-pub(crate) fn column_name(position: usize) -> String {
+pub fn column_name(position: usize) -> String {
     format!("c{position}")
 }
 
 /// The same columns, named by [`column_name`].
-pub(crate) fn numbered_schema(schema: &Schema) -> SchemaRef {
+pub fn numbered_schema(schema: &Schema) -> SchemaRef {
     let fields = schema.fields().iter().enumerate();
     let fields = fields.map(|(idx, field)| field.as_ref().clone().with_name(column_name(idx)));
     Arc::new(Schema::new(fields.collect::<Vec<_>>()))

@@ -14,16 +14,16 @@ const SLACK_SHARE: usize = 16;
 /// An extension of the session configuration: `swath.frugal` is on, so operators spill their
 /// input without waiting for memory to run out.
 #[derive(Debug)]
-pub(crate) struct LowMemoryMode;
+pub struct LowMemoryMode;
 
 impl LowMemoryMode {
-    pub(in crate::exec) fn is_on(context: &TaskContext) -> bool {
+    pub(crate) fn is_on(context: &TaskContext) -> bool {
         context.session_config().get_extension::<LowMemoryMode>().is_some()
     }
 }
 
 /// A reservation that leaves room for other operators. Dropping it frees the memory.
-pub(in crate::exec) struct MemoryBudget {
+pub(crate) struct MemoryBudget {
     /// It may exceed `len_bytes` by [`SLACK_SHARE`], so that most batches need not lock the pool.
     reservation: MemoryReservation,
     len_bytes: AtomicUsize,
@@ -31,12 +31,12 @@ pub(in crate::exec) struct MemoryBudget {
 
 impl MemoryBudget {
     /// For one task, which gets an equal share with the other tasks that can spill.
-    pub(in crate::exec) fn for_task(operator: &str, context: &TaskContext) -> Self {
+    pub(crate) fn for_task(operator: &str, context: &TaskContext) -> Self {
         Self::new(MemoryConsumer::new(operator).with_can_spill(true), context)
     }
 
     /// For rows that all tasks of an operator use.
-    pub(in crate::exec) fn shared(operator: &str, context: &TaskContext) -> Self {
+    pub(crate) fn shared(operator: &str, context: &TaskContext) -> Self {
         Self::new(MemoryConsumer::new(operator), context)
     }
 
@@ -47,7 +47,7 @@ impl MemoryBudget {
 
     /// Reserves this much in total, if half as much again would be available. Otherwise nothing
     /// changes.
-    pub(in crate::exec) fn try_resize(&self, len_bytes: usize) -> bool {
+    pub(crate) fn try_resize(&self, len_bytes: usize) -> bool {
         let fits = len_bytes <= self.reservation.size().max(GRANTED_BYTES)
             || self.reservation.try_resize(len_bytes.saturating_add(len_bytes / 2)).is_ok();
         if fits {
@@ -57,7 +57,7 @@ impl MemoryBudget {
     }
 
     /// Accounts for memory that is already in use.
-    pub(in crate::exec) fn resize(&self, len_bytes: usize) {
+    pub(crate) fn resize(&self, len_bytes: usize) {
         self.len_bytes.store(len_bytes, Ordering::Relaxed);
         let with_slack = len_bytes.saturating_add(len_bytes / SLACK_SHARE);
         if !(len_bytes..=with_slack).contains(&self.reservation.size()) {
@@ -65,7 +65,7 @@ impl MemoryBudget {
         }
     }
 
-    pub(in crate::exec) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.len_bytes.load(Ordering::Relaxed)
     }
 }

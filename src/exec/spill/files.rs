@@ -15,11 +15,11 @@ use tempfile::{NamedTempFile, TempPath};
 use tokio::io::AsyncReadExt;
 
 /// At most this many sorted runs are open at once in a merge.
-pub(in crate::exec) const MERGED_RUNS_MAX: usize = 20;
+pub(crate) const MERGED_RUNS_MAX: usize = 20;
 const READ_LEN_BYTES: usize = 128 << 10;
 
 /// Creates spill files in a directory.
-pub(in crate::exec) struct SpillFiles(pub(in crate::exec) PathBuf);
+pub(crate) struct SpillFiles(pub(crate) PathBuf);
 
 impl TempFileFactory for SpillFiles {
     fn create_temp_file(&self, _description: &str) -> Result<Arc<dyn SpillFile>> {

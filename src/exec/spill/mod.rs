@@ -7,7 +7,7 @@ mod partitioner;
 mod rows;
 mod stream_source;
 
-pub(crate) use self::budget::LowMemoryMode;
+pub use self::budget::LowMemoryMode;
 pub(super) use self::budget::MemoryBudget;
 pub(super) use self::partitioner::{Partitioner, merge_partitions};
 pub(super) use self::rows::{RowWriter, SpilledRows, with_columns};

@@ -7,18 +7,18 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::SpillMetrics;
+use swath_common::string_view::compact;
 
 use super::rows::with_columns;
 use super::{MemoryBudget, RowWriter, SpilledRows};
-use crate::common::string_view::compact;
-use crate::exec::counting_sort::sort_by_partition;
+use crate::counting_sort::sort_by_partition;
 
 const PARTITION_BITS: u32 = 6;
 const PARTITION_COUNT: usize = 1 << PARTITION_BITS;
 /// Rows are buffered up to this size, so that blocks are not too small.
 const BUFFER_BYTES: usize = 8 << 20;
 
-pub(in crate::exec) struct Partitioner {
+pub(crate) struct Partitioner {
     level: u32,
     /// Each batch is sorted by partition, and has the position at which each partition starts.
     batches: Vec<(RecordBatch, [usize; PARTITION_COUNT + 1])>,
@@ -31,7 +31,7 @@ pub(in crate::exec) struct Partitioner {
 
 impl Partitioner {
     /// Each `level` has another hash function, so it divides a partition of the level before it.
-    pub(in crate::exec) fn new(level: u32, context: &TaskContext, metrics: SpillMetrics) -> Self {
+    pub(crate) fn new(level: u32, context: &TaskContext, metrics: SpillMetrics) -> Self {
         Partitioner {
             level,
             batches: Vec::new(),
@@ -44,7 +44,7 @@ impl Partitioner {
         }
     }
 
-    pub(in crate::exec) fn push(&mut self, batch: RecordBatch, keys: &[ArrayRef]) -> Result<()> {
+    pub(crate) fn push(&mut self, batch: RecordBatch, keys: &[ArrayRef]) -> Result<()> {
         if keys.is_empty() {
             return self.writer.write(&batch, &mut self.partitions[0]);
         }
@@ -103,7 +103,7 @@ impl Partitioner {
     }
 
     /// The partitions, including the empty ones.
-    pub(in crate::exec) fn finish(mut self) -> Result<Vec<SpilledRows>> {
+    pub(crate) fn finish(mut self) -> Result<Vec<SpilledRows>> {
         self.flush()?;
         Ok(self.partitions)
     }
@@ -117,7 +117,7 @@ fn merge(slices: &[RecordBatch]) -> Result<RecordBatch> {
 }
 
 /// Combines the results of several partitioners of one level.
-pub(in crate::exec) fn merge_partitions(results: Vec<Vec<SpilledRows>>) -> Vec<SpilledRows> {
+pub(crate) fn merge_partitions(results: Vec<Vec<SpilledRows>>) -> Vec<SpilledRows> {
     let mut merged = vec![SpilledRows::default(); PARTITION_COUNT];
     for partitions in results {
         merged.iter_mut().zip(partitions).for_each(|(all, rows)| all.append(rows));

@@ -15,8 +15,7 @@ use datafusion::execution::TaskContext;
 use datafusion::execution::disk_manager::DiskManager;
 use datafusion::execution::spill_file::SpillFile;
 use datafusion::physical_plan::metrics::SpillMetrics;
-
-use crate::common::string_view::compact;
+use swath_common::string_view::compact;
 
 #[derive(Clone)]
 struct Block {
@@ -41,45 +40,45 @@ impl Block {
 
 /// A sequence of batches on disk, which can be read any number of times.
 #[derive(Clone, Default)]
-pub(in crate::exec) struct SpilledRows {
+pub(crate) struct SpilledRows {
     blocks: Vec<Block>,
 }
 
 impl SpilledRows {
-    pub(in crate::exec) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.blocks.is_empty()
     }
 
-    pub(in crate::exec) fn row_count(&self) -> usize {
+    pub(crate) fn row_count(&self) -> usize {
         self.blocks.iter().map(|block| block.row_count).sum()
     }
 
     /// Their size on disk, and in memory once they are read.
-    pub(in crate::exec) fn len_bytes(&self) -> usize {
+    pub(crate) fn len_bytes(&self) -> usize {
         self.blocks.iter().map(|block| block.len_bytes).sum()
     }
 
-    pub(in crate::exec) fn append(&mut self, other: SpilledRows) {
+    pub(crate) fn append(&mut self, other: SpilledRows) {
         self.blocks.extend(other.blocks);
     }
 
-    pub(in crate::exec) fn into_stream(self) -> super::Batches {
+    pub(crate) fn into_stream(self) -> super::Batches {
         Box::pin(futures::stream::iter(self.read()))
     }
 
     /// Each batch as a sequence of its own.
-    pub(in crate::exec) fn split(self) -> impl Iterator<Item = SpilledRows> + Send {
+    pub(crate) fn split(self) -> impl Iterator<Item = SpilledRows> + Send {
         self.blocks.into_iter().map(|block| SpilledRows { blocks: vec![block] })
     }
 
     /// The batches as they were written. The columns of each share one buffer.
-    pub(in crate::exec) fn read(self) -> impl Iterator<Item = Result<RecordBatch>> + Send {
+    pub(crate) fn read(self) -> impl Iterator<Item = Result<RecordBatch>> + Send {
         self.blocks.into_iter().map(|block| block.read())
     }
 }
 
 /// Writes to one spill file, which it creates for the first row.
-pub(in crate::exec) struct RowWriter {
+pub(crate) struct RowWriter {
     disk: Arc<DiskManager>,
     file: Option<(Arc<dyn SpillFile>, BufWriter<File>)>,
     offset: u64,
@@ -87,17 +86,13 @@ pub(in crate::exec) struct RowWriter {
 }
 
 impl RowWriter {
-    pub(in crate::exec) fn new(context: &TaskContext, metrics: SpillMetrics) -> Self {
+    pub(crate) fn new(context: &TaskContext, metrics: SpillMetrics) -> Self {
         let disk = Arc::clone(&context.runtime_env().disk_manager);
         RowWriter { disk, file: None, offset: 0, metrics }
     }
 
     /// Appends a batch to `rows`. It can be read at once.
-    pub(in crate::exec) fn write(
-        &mut self,
-        batch: &RecordBatch,
-        rows: &mut SpilledRows,
-    ) -> Result<()> {
+    pub(crate) fn write(&mut self, batch: &RecordBatch, rows: &mut SpilledRows) -> Result<()> {
         let (schema, row_count) = (batch.schema(), batch.num_rows());
         if row_count == 0 {
             return Ok(());
@@ -129,7 +124,7 @@ fn open(file: &dyn SpillFile) -> Result<File> {
     Ok(File::options().read(true).write(true).open(path)?)
 }
 
-pub(in crate::exec) fn with_columns(
+pub(crate) fn with_columns(
     schema: &SchemaRef,
     columns: Vec<ArrayRef>,
     row_count: usize,

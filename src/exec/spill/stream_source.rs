@@ -15,12 +15,12 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use parking_lot::Mutex;
 
-use crate::exec::external_sort::ExternalSortExec;
+use crate::external_sort::ExternalSortExec;
 
-pub(in crate::exec) type Batches = BoxStream<'static, Result<RecordBatch>>;
+pub(crate) type Batches = BoxStream<'static, Result<RecordBatch>>;
 
 /// A plan with one partition for each stream. It can be executed once.
-pub(in crate::exec) fn stream_source(
+pub(crate) fn stream_source(
     schema: &SchemaRef,
     streams: Vec<Batches>,
     order: Option<LexOrdering>,
@@ -40,7 +40,7 @@ pub(in crate::exec) fn stream_source(
 }
 
 /// Sorts a stream, if there is an order.
-pub(in crate::exec) fn sort_stream(
+pub(crate) fn sort_stream(
     batches: Batches,
     schema: &SchemaRef,
     order: Option<LexOrdering>,

@@ -7,15 +7,15 @@ use datafusion::arrow::buffer::{NullBuffer, ScalarBuffer};
 use datafusion::arrow::compute::{SortOptions, cast};
 use datafusion::arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::{Result, internal_err};
+use swath_common::normalized_key::native;
+use swath_common::window::frames::Frames;
+use swath_common::window::two_stacks::TwoStacks;
+use swath_functions::aggregate::compensated_sum::{Statistic, Total};
+use swath_functions::aggregate::statistical::{Variance, VarianceKind};
+use swath_functions::aggregate::{avg, sum};
 
 use super::kernels;
 use super::sort::{self, Chunk, KeyPart};
-use crate::common::normalized_key::native;
-use crate::common::window::frames::Frames;
-use crate::common::window::two_stacks::TwoStacks;
-use crate::functions::aggregate::compensated_sum::{Statistic, Total};
-use crate::functions::aggregate::statistical::{Variance, VarianceKind};
-use crate::functions::aggregate::{avg, sum};
 
 #[derive(Debug)]
 pub(super) enum Aggregate {

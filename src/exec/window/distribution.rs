@@ -16,7 +16,7 @@ use super::Batches;
 use super::boundaries::Boundaries;
 use super::function::{Function, window_function};
 use super::kernels::{Ranking, tile};
-use crate::exec::YieldTimer;
+use crate::YieldTimer;
 
 enum Kind {
     Ntile(u32),

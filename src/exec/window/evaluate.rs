@@ -13,6 +13,9 @@ use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::window::WindowExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use swath_common::string_view;
+use swath_functions::bounds::Bounds;
+use swath_functions::bounds::frames::{evaluate_partition, evaluate_within};
 
 use super::aggregate::Aggregate;
 use super::function::Function;
@@ -20,11 +23,8 @@ use super::input::{Input, concat, gather};
 use super::output::{Output, Permutation, ResultColumn};
 use super::sort::{Chunk, KeyPart, group_by_id, group_by_range};
 use super::{OutputOrder, Window, kernels};
-use crate::common::string_view;
-use crate::exec::YieldTimer;
-use crate::exec::hash_aggregate::group_ids::GroupIds;
-use crate::functions::bounds::Bounds;
-use crate::functions::bounds::frames::{evaluate_partition, evaluate_within};
+use crate::YieldTimer;
+use crate::hash_aggregate::group_ids::GroupIds;
 
 /// A chunk has at least this many rows, unless it is the last one.
 const CHUNK_ROWS: usize = 1 << 15;

@@ -9,13 +9,13 @@ use datafusion::arrow::datatypes::{DataType, Schema, TimeUnit};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
 use datafusion::physical_expr::window::WindowExpr;
+use swath_common::normalized_key::{ascending_words, native};
+use swath_common::window::frames::{BoundBuilder, Frames, Positions};
+use swath_functions::datetime::shift_saturating;
+use swath_functions::window::general::spec::{Bound as SpecBound, Exclude, Spec};
 
 use super::function::is_literal;
 use super::sort::Chunk;
-use crate::common::normalized_key::{ascending_words, native};
-use crate::common::window::frames::{BoundBuilder, Frames, Positions};
-use crate::functions::datetime::shift_saturating;
-use crate::functions::window::general::spec::{Bound as SpecBound, Exclude, Spec};
 
 const NARROW_ROWS: i64 = 64;
 const NANOSECONDS_PER_DAY: i128 = 86_400_000_000_000;

@@ -11,15 +11,15 @@ use datafusion::physical_expr::window::{
     PlainAggregateWindowExpr, SlidingAggregateWindowExpr, StandardWindowExpr, WindowExpr,
 };
 use datafusion::physical_plan::windows::WindowUDFExpr;
+use swath_functions::aggregate::moving::MovingAggregate;
+use swath_functions::registry::{Property, has_property};
+use swath_functions::window::general::GeneralWindow;
+use swath_functions::window::navigation::{Navigation, Options};
 
 use super::aggregate::Aggregate;
 use super::frame::{Bound, Frame};
 use super::kernels::Ranking;
 use super::sort;
-use crate::functions::aggregate::moving::MovingAggregate;
-use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general::GeneralWindow;
-use crate::functions::window::navigation::{Navigation, Options};
 
 #[derive(Debug)]
 pub(super) enum Function {

@@ -8,10 +8,10 @@ use datafusion::arrow::compute::{self, interleave};
 use datafusion::common::{Result, resources_err};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
+use swath_common::string_view;
 
-use crate::common::string_view;
-use crate::exec::YieldTimer;
-use crate::exec::spill::MemoryBudget;
+use crate::YieldTimer;
+use crate::spill::MemoryBudget;
 
 /// The batch of every 256th row is stored, so that a row is located without a search.
 const BLOCK_BITS: u32 = 8;

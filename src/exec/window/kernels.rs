@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, Float64Array, Int64Array, UInt32Array, UInt64Array};
 use datafusion::arrow::buffer::BooleanBuffer;
+use swath_common::window::frames::{Frames, Partition};
 
 use super::sort::Chunk;
-use crate::common::window::frames::{Frames, Partition};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Ranking {

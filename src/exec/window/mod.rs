@@ -18,7 +18,7 @@
 
 mod aggregate;
 mod boundaries;
-pub(crate) mod calls;
+pub mod calls;
 mod distribution;
 mod evaluate;
 mod frame;
@@ -56,19 +56,19 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, InputOrderMode,
     PlanProperties, apply_expression_roots,
 };
+use function::{Function, grows_with_frame};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, future};
+use task::Task;
 
 use super::spill::Batches;
-use function::{Function, grows_with_frame};
-use task::Task;
 
 /// Batches with the number of the input partition that they come from.
 type NumberedBatches = BoxStream<'static, Result<(usize, RecordBatch)>>;
 
 /// The order of the output rows.
 #[derive(Debug, Clone)]
-pub(crate) enum OutputOrder {
+pub enum OutputOrder {
     /// Nothing above depends on it.
     Unspecified,
     /// The input is sorted for the window, and stays in its order.
@@ -89,7 +89,7 @@ enum Strategy {
 
 /// Functions that share their partitions and order.
 #[derive(Debug)]
-pub(crate) struct Window {
+pub struct Window {
     exprs: Vec<Arc<dyn WindowExpr>>,
     strategy: Strategy,
     /// Empty unless the strategy uses kernels.
@@ -104,7 +104,7 @@ pub(crate) struct Window {
 
 impl Window {
     /// The window that one of DataFusion's operators computes, if it can use the kernels.
-    pub(crate) fn from_plan(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
+    pub fn from_plan(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
         let (exprs, input, is_streamable) = match plan.downcast_ref::<BoundedWindowAggExec>() {
             Some(window) if window.input_order_mode != InputOrderMode::Sorted => return None,
             Some(window) => (window.window_expr(), window.input(), true),
@@ -155,7 +155,7 @@ impl Window {
     /// A window that keeps the input of DataFusion's operator, if that operator would hold all rows
     /// of a single partition, or all string views, in memory, or would build results of unchecked
     /// size. It requires [`OutputOrder::Input`].
-    pub(crate) fn without_kernels(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
+    pub fn without_kernels(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
         let exprs = calls::window_calls(plan.as_ref());
         let is_partitioned = !exprs.first()?.partition_by().is_empty();
         let strategy = match plan.downcast_ref::<BoundedWindowAggExec>() {
@@ -183,21 +183,21 @@ impl Window {
 
     /// The threads that one task may use. A window without partitions has only one task.
     fn thread_count(&self) -> usize {
-        if self.partition_by().is_empty() { crate::common::parallel::thread_count() } else { 1 }
+        if self.partition_by().is_empty() { swath_common::parallel::thread_count() } else { 1 }
     }
 
     /// The partition keys.
-    pub(crate) fn partition_by(&self) -> &[Arc<dyn PhysicalExpr>] {
+    pub fn partition_by(&self) -> &[Arc<dyn PhysicalExpr>] {
         self.exprs[0].partition_by()
     }
 
     /// The order within a partition.
-    pub(crate) fn order_by(&self) -> &[PhysicalSortExpr] {
+    pub fn order_by(&self) -> &[PhysicalSortExpr] {
         &self.order_by
     }
 
     /// Whether a function takes the rows in their input order, for lack of an `ORDER BY`.
-    pub(crate) fn depends_on_input_order(&self) -> bool {
+    pub fn depends_on_input_order(&self) -> bool {
         self.order_by.is_empty() && self.needs_sort()
     }
 
@@ -216,7 +216,7 @@ fn is_sortable(key: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
 
 /// The operator. If it has one output partition, it reads all partitions of its input.
 #[derive(Debug, Clone)]
-pub(crate) struct HashWindowExec {
+pub struct HashWindowExec {
     input: Arc<dyn ExecutionPlan>,
     window: Arc<Window>,
     order: OutputOrder,
@@ -225,7 +225,7 @@ pub(crate) struct HashWindowExec {
 }
 
 impl HashWindowExec {
-    pub(crate) fn new(window: Window, input: Arc<dyn ExecutionPlan>, order: OutputOrder) -> Self {
+    pub fn new(window: Window, input: Arc<dyn ExecutionPlan>, order: OutputOrder) -> Self {
         let mut equivalences = window.properties.eq_properties.clone();
         if matches!(order, OutputOrder::Unspecified) {
             equivalences.clear_orderings();

@@ -7,11 +7,11 @@ use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch, UInt32Array};
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{SchemaRef, UInt32Type};
 use datafusion::common::Result;
+use swath_common::parallel::{map_in_parallel, split_rows};
+use swath_common::string_view;
+use swath_functions::bounds::Bounds;
 
 use super::input::{Input, concat, gather};
-use crate::common::parallel::{map_in_parallel, split_rows};
-use crate::common::string_view;
-use crate::functions::bounds::Bounds;
 
 /// The results of a function. A position is an index into the sorted rows.
 pub(super) enum ResultColumn {

@@ -3,10 +3,10 @@
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result;
+use swath_common::normalized_key::{self, normalize};
 
 use super::Window;
-use crate::common::normalized_key::{self, normalize};
-use crate::exec::YieldTimer;
+use crate::YieldTimer;
 
 /// What is known of the keys of a sorted batch.
 struct Run {

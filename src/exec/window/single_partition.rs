@@ -12,15 +12,15 @@ use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::logical_expr::Accumulator;
 use datafusion::physical_expr::window::{PlainAggregateWindowExpr, WindowExpr};
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_functions::bounds::frames::{evaluate_partition, evaluate_within};
+use swath_functions::registry::{Property, has_property};
 
 use super::Batches;
 use super::distribution::Distribution;
 use super::streaming::{self, Column};
 use super::task::{Task, into_stream};
-use crate::exec::YieldTimer;
-use crate::exec::spill::{LowMemoryMode, MemoryBudget, RowWriter, SpilledRows};
-use crate::functions::bounds::frames::{evaluate_partition, evaluate_within};
-use crate::functions::registry::{Property, has_property};
+use crate::YieldTimer;
+use crate::spill::{LowMemoryMode, MemoryBudget, RowWriter, SpilledRows};
 
 pub(super) async fn evaluate(task: &Task, mut sorted: Batches) -> Result<Batches> {
     if task.plan.window.is_streamable {

@@ -10,10 +10,9 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
-
-use crate::common::normalized_key::{self, normalize, null_word};
-use crate::common::parallel::{map_in_parallel, split_rows};
-use crate::common::window::frames::Partition;
+use swath_common::normalized_key::{self, normalize, null_word};
+use swath_common::parallel::{map_in_parallel, split_rows};
+use swath_common::window::frames::Partition;
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
 /// A word of a string has this many of its bytes; its last byte records how many remain.
@@ -183,7 +182,7 @@ impl Chunk {
 }
 
 /// Sorts both slices by the words.
-pub(in crate::exec) fn sort_by_words(words: &mut [u64], rows: &mut [u32]) {
+pub(crate) fn sort_by_words(words: &mut [u64], rows: &mut [u32]) {
     if words.len() <= INSERTION_SORT_ROWS_MAX {
         for next in 1..words.len() {
             let (word, row, mut at) = (words[next], rows[next], next);

@@ -11,7 +11,7 @@ use super::boundaries::Boundaries;
 use super::single_partition::PartitionBuffer;
 use super::task::{Footprint, Outcome, Task};
 use super::{Batches, OutputOrder, streaming};
-use crate::exec::YieldTimer;
+use crate::YieldTimer;
 
 /// A run ends at the first opportunity after this many rows, so that it stays in the CPU cache.
 const RUN_ROWS: usize = 1 << 15;

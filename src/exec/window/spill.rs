@@ -15,10 +15,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::boundaries::Boundaries;
 use super::task::{Footprint, Task};
 use super::{Batches, OutputOrder, single_partition, sorted_runs};
-use crate::exec::YieldTimer;
-use crate::exec::external_sort::ExternalSortExec;
-use crate::exec::spill::stream_source;
-use crate::exec::spill::{Partitioner, SpilledRows};
+use crate::YieldTimer;
+use crate::external_sort::ExternalSortExec;
+use crate::spill::stream_source;
+use crate::spill::{Partitioner, SpilledRows};
 
 /// Buckets are evaluated together up to this size.
 const SMALL_BUCKET_BYTES: usize = 128 << 10;

@@ -16,17 +16,17 @@ use datafusion::physical_expr::window::{
     PartitionBatches, PartitionWindowAggStates, WindowEvalContext, WindowExpr,
 };
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::string_view::{compact, compact_batch};
+use swath_functions::bounds::frames::evaluate_within;
+use swath_functions::bounds::size::{Views, scalar_bytes};
 
 use super::Batches;
 use super::boundaries::Boundaries;
 use super::distribution::Distribution;
 use super::input::concat;
 use super::task::Task;
-use crate::common::string_view::{compact, compact_batch};
-use crate::exec::YieldTimer;
-use crate::exec::spill::MemoryBudget;
-use crate::functions::bounds::frames::evaluate_within;
-use crate::functions::bounds::size::{Views, scalar_bytes};
+use crate::YieldTimer;
+use crate::spill::MemoryBudget;
 
 /// The window must be streamable.
 pub(super) fn evaluate(task: &Task, sorted: Batches) -> Batches {

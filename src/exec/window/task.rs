@@ -9,6 +9,7 @@ use datafusion::common::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::{SpillMetrics, Time};
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_functions::bounds::Bounds;
 
 use super::function::Function;
 use super::input::Input;
@@ -16,10 +17,9 @@ use super::{
     Batches, HashWindowExec, NumberedBatches, OutputOrder, Strategy, evaluate, presorted,
     single_partition, spill, streaming,
 };
-use crate::exec::YieldTimer;
-use crate::exec::shared_subplan::finished;
-use crate::exec::spill::{LowMemoryMode, MemoryBudget};
-use crate::functions::bounds::Bounds;
+use crate::YieldTimer;
+use crate::shared_subplan::finished;
+use crate::spill::{LowMemoryMode, MemoryBudget};
 
 /// An estimate of the working memory for each row: its partition id, row number and position, ...
 const BYTES_PER_ROW: usize = 24;

@@ -5,13 +5,13 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use encoding_rs::Encoding;
+use swath_common::error::{Error, ErrorKind, Place, Result};
+use swath_common::units::format_bytes;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
 use super::{Entry, corrupt};
-use crate::common::error::{Error, ErrorKind, Place, Result};
-use crate::common::units::format_bytes;
-use crate::formats::source_file::SourceFile;
+use crate::source_file::SourceFile;
 
 /// The directory is read in blocks of this length, each of which is one request to an object store.
 const BLOCK_LEN_BYTES: u64 = 256 * 1024;
@@ -20,7 +20,7 @@ const DIRECTORY_LEN_MAX_BYTES: u64 = 50_000_000;
 
 /// The contents of an archive. Paths are relative and separated by `/`.
 #[derive(Debug, Default)]
-pub(crate) struct Directory {
+pub struct Directory {
     /// The regular files, by path. Of several with one path, the last is kept, as by `unzip -o`.
     pub files: BTreeMap<String, Entry>,
     /// The paths of the symbolic links.
@@ -36,7 +36,7 @@ impl Directory {
     ///
     /// # Errors
     /// When the file cannot be read, is not a complete archive, or has too large a directory.
-    pub(crate) fn read(file: &Arc<SourceFile>) -> Result<Self> {
+    pub fn read(file: &Arc<SourceFile>) -> Result<Self> {
         let fail = |error: ZipError| match error {
             ZipError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => {
                 Error::io("read the ZIP archive", &file.name, &error)
@@ -85,7 +85,7 @@ impl Directory {
     }
 
     /// Whether this is an Office or OpenDocument file, such as a workbook. These are ZIP files too.
-    pub(crate) fn is_document(&self) -> bool {
+    pub fn is_document(&self) -> bool {
         let has = |path: &str| self.files.contains_key(path);
         has("[Content_Types].xml") || has("mimetype") && has("content.xml")
     }

@@ -10,11 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::{Entry, SIGNATURE, corrupt};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::formats::compression::Compression;
-use crate::formats::source_file::{SPOOL_MEMORY_MAX_BYTES, SourceFile};
+use crate::compression::Compression;
+use crate::source_file::{SPOOL_MEMORY_MAX_BYTES, SourceFile};
 
 /// The fixed part of the header of a member. Its name and extra fields follow.
 const HEADER_LEN_BYTES: usize = 30;

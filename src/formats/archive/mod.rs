@@ -11,18 +11,17 @@
 mod directory;
 mod member;
 
-use serde::{Deserialize, Serialize};
-
-use crate::common::error::{Error, ErrorCode, Place};
-pub(crate) use directory::Directory;
+pub use directory::Directory;
 pub(crate) use member::Member;
+use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, ErrorCode, Place};
 
 /// The first bytes of the header of a member.
 const SIGNATURE: &[u8] = b"PK\x03\x04";
 
 /// The position of a member in its archive, and what it must decompress to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub struct Entry {
     header_start: u64,
     compressed_len: u64,
     /// The length after decompression.
@@ -33,7 +32,7 @@ pub(crate) struct Entry {
 
 /// Whether the first bytes of a file are those of an archive: of one with members, of an empty one,
 /// or of one that was prepared for splitting.
-pub(crate) fn is_archive(head: &[u8]) -> bool {
+pub fn is_archive(head: &[u8]) -> bool {
     [SIGNATURE, b"PK\x05\x06", b"PK\x07\x08"].iter().any(|start| head.starts_with(start))
 }
 

@@ -14,22 +14,22 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::arrow::error::ArrowError;
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::logical_type::LogicalType;
+use swath_common::sql_type::sql_type_name;
+use swath_common::time_zone::local_to_utc;
+use swath_common::units::quote_literal;
+use swath_common::values::parse;
+use swath_common::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros, Notation};
+use swath_common::values::rounding;
+use swath_common::zone::Zone;
 
 use super::reject::OnError;
 use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::ViewBuilder;
 use super::tokenizer::Field;
-use crate::common::error::{Detail, Error, ErrorCode};
-use crate::common::logical_type::LogicalType;
-use crate::common::sql_type::sql_type_name;
-use crate::common::time_zone::local_to_utc;
-use crate::common::units::quote_literal;
-use crate::common::zone::Zone;
-use crate::formats::text::type_inference::{SeenNotation, is_code, wider_type};
-use crate::values::parse;
-use crate::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros, Notation};
-use crate::values::rounding;
+use crate::text::type_inference::{SeenNotation, is_code, wider_type};
 
 /// How one column of a dataset is read from text.
 #[derive(Debug, Clone, PartialEq)]
@@ -191,7 +191,7 @@ impl ColumnSpec {
 
 /// Why a reader must report a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ValueIssue {
+pub enum ValueIssue {
     /// The text is not a value of the column's type.
     NotOfType,
     /// The bytes are not UTF-8.
@@ -201,13 +201,13 @@ pub(crate) enum ValueIssue {
 }
 
 /// Collects the values of one column.
-pub(crate) struct ColumnBuilder {
+pub struct ColumnBuilder {
     spec: ColumnSpec,
     values: Values,
     /// Words such as `NA` that were read as NULL since the last report: the count and the first.
     pub(crate) null_words_seen: Option<(u64, String)>,
     /// DOUBLE and REAL values that lost digits since the last report.
-    pub(crate) rounded_count: u64,
+    pub rounded_count: u64,
     /// Values that their assignment rounds, since the last report.
     pub(crate) assignment_rounded_count: u64,
     has_located_rounding: bool,
@@ -249,7 +249,7 @@ impl Values {
 }
 
 impl ColumnBuilder {
-    pub(crate) fn new(spec: ColumnSpec) -> Self {
+    pub fn new(spec: ColumnSpec) -> Self {
         let values = match &spec.data_type {
             DataType::Boolean => Values::Boolean(BooleanBuilder::new()),
             DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
@@ -308,7 +308,7 @@ impl ColumnBuilder {
         &self.spec
     }
 
-    pub(crate) fn push_null(&mut self) {
+    pub fn push_null(&mut self) {
         match &mut self.values {
             Values::Boolean(builder) => builder.append_null(),
             Values::Integer(builder) | Values::Timestamp(builder, _) | Values::Time(builder) => {
@@ -451,7 +451,7 @@ impl ColumnBuilder {
 
     /// Appends one value. An empty field is NULL, and so is `""` except in a VARCHAR column.
     #[inline]
-    pub(crate) fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), ValueIssue> {
+    pub fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), ValueIssue> {
         let is_text = matches!(self.values, Values::Text(_));
         if text.is_empty() && !(quoted && is_text) {
             self.push_null();
@@ -658,7 +658,7 @@ impl ColumnBuilder {
     }
 
     /// The array of all values since the last call.
-    pub(crate) fn finish(&mut self) -> Result<ArrayRef, ArrowError> {
+    pub fn finish(&mut self) -> Result<ArrayRef, ArrowError> {
         let wanted = &self.spec.data_type;
         let array: ArrayRef = match &mut self.values {
             Values::Boolean(builder) => Arc::new(builder.finish()),

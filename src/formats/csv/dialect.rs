@@ -2,12 +2,11 @@
 //! `read_csv` that override what the sniffer detects.
 
 use encoding_rs::Encoding;
-
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::values::parse::Notation;
 
 use super::reject::OnError;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::values::parse::Notation;
 
 /// The value of `delim` for columns that are aligned with spaces, as in pandas.
 const SPACE_RUNS: &str = r"\s+";
@@ -97,7 +96,7 @@ impl Dialect {
     }
 
     /// Whether the CSV writer, which takes a single byte, can write files with this delimiter.
-    pub(crate) fn is_writable(&self) -> bool {
+    pub fn is_writable(&self) -> bool {
         self.has_plain_delimiter() && !self.keeps_blank_lines
             || self.delimiter_rest.is_empty() && self.delimiter.is_some_and(|it| it != b' ')
     }
@@ -107,12 +106,12 @@ impl Dialect {
     }
 
     /// The delimiter without its padding.
-    pub(crate) fn delimiter_text(&self) -> Option<String> {
+    pub fn delimiter_text(&self) -> Option<String> {
         self.delimiter.map(|_| String::from_utf8_lossy(&self.delimiter_bytes()).into_owned())
     }
 
     /// The value of `delim` that selects this delimiter and padding.
-    pub(crate) fn delimiter_option(&self) -> Option<String> {
+    pub fn delimiter_option(&self) -> Option<String> {
         let escape = |c: char| match c {
             '\t' => r"\t".to_string(),
             c if c.is_ascii_control() => format!(r"\x{:02x}", u32::from(c)),
@@ -194,7 +193,7 @@ pub struct CsvOptions {
 
 impl CsvOptions {
     /// Sets the delimiter from the value of the option called `option`.
-    pub(crate) fn set_delimiter(&mut self, option: &str, written: &str) -> Result<()> {
+    pub fn set_delimiter(&mut self, option: &str, written: &str) -> Result<()> {
         self.reads_lines = written.is_empty();
         if self.reads_lines {
             (self.delimiter, self.delimiter_rest, self.padding) = (None, Vec::new(), Padding::None);
@@ -265,7 +264,7 @@ fn unescape(written: &str) -> String {
 }
 
 /// Reads an option that must be one ASCII character; empty text means "none".
-pub(crate) fn one_byte(option: &str, text: &str) -> Result<Option<u8>> {
+pub fn one_byte(option: &str, text: &str) -> Result<Option<u8>> {
     match text.as_bytes() {
         [] => Ok(None),
         [byte] if byte.is_ascii() => Ok(Some(*byte)),

@@ -18,9 +18,9 @@ use datafusion::physical_expr::expressions::DynamicFilterTracking;
 use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns};
 use datafusion::physical_expr::{PhysicalExpr, conjunction, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
+use swath_common::string_view;
 
-use crate::common::string_view;
-use crate::formats::{ReadRequest, Wanted};
+use crate::{ReadRequest, Wanted};
 
 /// Filtering a run does not pay if more than this share of its rows passes.
 const KEPT_SHARE_MAX: f64 = 0.7;

@@ -14,7 +14,7 @@ pub(super) mod filter_pushdown;
 mod nested;
 pub mod reader;
 pub mod reject;
-pub(crate) mod shape;
+pub mod shape;
 pub(crate) mod simd;
 pub mod sniff;
 pub mod split;
@@ -28,6 +28,8 @@ use std::io::Read;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, Place, Result};
+use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 
 use self::dialect::{CsvOptions, Dialect};
 use self::shape::Shape;
@@ -42,11 +44,9 @@ use super::{
     Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
     FormatOptions, Found, InputFormat, ReadRequest, Rows, iterate_batches,
 };
-use crate::common::error::{Error, Place, Result};
-use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 
 /// Bytes of one sample.
-pub(crate) const SAMPLE_LEN_BYTES: usize = 64 * 1024;
+pub const SAMPLE_LEN_BYTES: usize = 64 * 1024;
 /// A sample is extended until it has this many records, including the header.
 const RECORDS_MIN: usize = 8;
 /// A sample of this length needs only one record after the header, because a stray quote can turn
@@ -121,7 +121,7 @@ pub struct CsvLayout {
     /// Offset of the first record in the decoded file.
     pub data_start: u64,
     /// The lines after `data_start` that are not rows.
-    pub(crate) shape: Shape,
+    pub shape: Shape,
     /// Whether the names come from a `#Fields:` line or from two header rows.
     pub has_derived_names: bool,
     /// How to handle rows with the wrong number of fields.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, StringViewArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
+use swath_common::error::Error;
+use swath_common::sql_type::sql_type_name;
+use swath_common::values::nested::NestedParser;
 
 use super::decode::{ColumnBuilder, ColumnSpec};
-use crate::common::error::Error;
-use crate::common::sql_type::sql_type_name;
-use crate::values::nested::NestedParser;
 
 /// Converts the fields of a column whose type is nested.
 pub(super) fn decode(strings: StringViewArray, column: &ColumnSpec) -> Result<ArrayRef> {

@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-
-use crate::common::error::{Error, ErrorKind, Place, Result};
+use swath_common::error::{Error, ErrorKind, Place, Result};
 
 /// How to handle a value that does not fit its type, and a row with the wrong number of fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -94,7 +93,7 @@ impl Rejects {
         match self.row_count_max {
             Some(max) if before + count > max => Err(Error::new(
                 ErrorKind::Data,
-                format!("rejected more than {}", crate::common::units::format_counted(max, "row")),
+                format!("rejected more than {}", swath_common::units::format_counted(max, "row")),
             )
             .hint("increase max_rejects, or list all rejected rows: FROM rejects('path')")),
             _ => Ok(()),
@@ -102,7 +101,7 @@ impl Rejects {
     }
 
     /// Like [`Rejects::sorted`], but also clears the list.
-    pub(crate) fn take_sorted(&self) -> Vec<Reject> {
+    pub fn take_sorted(&self) -> Vec<Reject> {
         let sorted = self.sorted();
         self.list.iter().for_each(|list| list.lock().clear());
         sorted

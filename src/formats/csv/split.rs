@@ -21,10 +21,10 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
+use swath_common::error::Result;
 
 use super::dialect::Dialect;
-use crate::common::error::Result;
-use crate::formats::source_file::{OpenFile, SourceFile};
+use crate::source_file::{OpenFile, SourceFile};
 
 /// The first block is shorter, because most searches end in it.
 const FIRST_LEN_BYTES: usize = 1 << 16;
@@ -387,8 +387,8 @@ impl QuoteMachine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::csv::test_support::{check_cuts, write_temp_file};
-    use crate::formats::csv::tokenizer::Tokenizer;
+    use crate::csv::test_support::{check_cuts, write_temp_file};
+    use crate::csv::tokenizer::Tokenizer;
 
     fn record_starts(text: &[u8], from: usize) -> Vec<u64> {
         let tokenizer = Tokenizer::new(&Dialect::default());

@@ -15,8 +15,8 @@ use super::reader::{CsvReader, Input, LinesBefore, RECORD_LEN_MAX_BYTES};
 use super::reject::{OnError, Rejects};
 use super::shape::Shape;
 use super::split::Splits;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{ReadRequest, Rows, Wanted, iterate_batches};
+use crate::source_file::SourceFile;
+use crate::{ReadRequest, Rows, Wanted, iterate_batches};
 
 /// Returns a few bytes at a time, so that buffers end at every position.
 struct ShortReads(std::io::Cursor<Vec<u8>>, usize);
@@ -70,7 +70,7 @@ fn request(mode: ReadMode, batch_rows: usize) -> ReadRequest {
         predicate,
         checked: Vec::new(),
         rejects: Arc::new(Rejects::listed()),
-        notes: crate::common::notes::Notes::default(),
+        notes: swath_common::notes::Notes::default(),
     }
 }
 

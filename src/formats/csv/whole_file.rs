@@ -4,6 +4,7 @@ use std::io::{self, Cursor, Read};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
 
 use super::dialect::Dialect;
 use super::reader::RECORD_LEN_MAX_BYTES;
@@ -14,9 +15,8 @@ use super::shape::{Excerpt, Shape};
 use super::sniff::Sniffed;
 use super::sniff::sample::read_records;
 use super::{count_newlines, open_decoded};
-use crate::common::error::{Error, Result};
-use crate::formats::compression::Compression;
-use crate::formats::source_file::SourceFile;
+use crate::compression::Compression;
+use crate::source_file::SourceFile;
 
 /// Up to this size, a file is read whole to find the line number for a note.
 const COUNTED_LEN_MAX_BYTES: u64 = 16 * 1024 * 1024;

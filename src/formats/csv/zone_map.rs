@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::decode::ColumnSpec;
-use crate::formats::Wanted;
+use crate::Wanted;
 
 /// The length of a range.
 pub const RANGE_LEN_BYTES: u64 = 4 * 1024 * 1024;

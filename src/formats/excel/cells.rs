@@ -7,12 +7,12 @@ use std::fmt::Write;
 
 use calamine::{DataRef, ExcelDateTime};
 use chrono::{NaiveDate, TimeDelta};
+use swath_common::error::Error;
+use swath_common::values::parse::{DateOrder, Notation, parse_time};
 
 use super::number_format::NumberFormat;
 use super::range::Position;
 use super::workbook::limit_error;
-use crate::common::error::Error;
-use crate::values::parse::{DateOrder, Notation, parse_time};
 
 /// The limit for the values of one sheet, including the delimiters between empty cells.
 pub(super) const TEXT_LEN_MAX_BYTES: usize = 1 << 30;

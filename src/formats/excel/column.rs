@@ -4,10 +4,11 @@
 
 use std::borrow::Cow;
 
+use swath_common::values::parse::{FormattedNumber, Notation, parse_interval};
+
 use super::SheetLayout;
 use super::cells::{Cell, Kind, Strings};
 use super::sheet::Sheet;
-use crate::values::parse::{FormattedNumber, Notation, parse_interval};
 
 /// What a cell means in a column that is not VARCHAR.
 pub(super) enum Value<'a> {

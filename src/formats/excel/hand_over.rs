@@ -7,11 +7,11 @@ use std::panic::resume_unwind;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 use calamine::{Cell, CellErrorType, DataRef};
+use swath_common::error::Result;
 
 use super::formulas::adds_own_column;
 use super::number_format::NumberFormat;
 use super::range::Position;
-use crate::common::error::Result;
 
 /// The first batch is visited on the calling thread, so a small sheet starts no other.
 const BATCH_CELLS: usize = 4096;
@@ -113,8 +113,9 @@ fn send_batches<'a>(
 
 #[cfg(test)]
 mod tests {
+    use swath_common::error::Error;
+
     use super::*;
-    use crate::common::error::Error;
 
     #[test]
     fn with_one_thread_the_caller_visits_every_cell() {

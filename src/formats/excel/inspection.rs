@@ -3,21 +3,22 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Place, Result};
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::units::quote_literal;
+use swath_common::values::parse::Notation;
+
 use super::cells::{Cell, Kind};
 use super::column::{ColumnCells, Value, data_cells};
 use super::outline::{Table, find_table};
 use super::sheet::Sheet;
 use super::workbook::Workbook;
 use super::{ExcelOptions, SheetChoice, SheetLayout, merged, other_tables};
-use crate::common::error::{Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::common::units::quote_literal;
-use crate::formats::compression::Compression;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::source_file::SourceFile;
-use crate::formats::text::type_inference::{Evidence, NumberHints, Quoting};
-use crate::formats::{FileColumn, FileLayout, FormatDetails, FormatOptions, Found, InputFormat};
-use crate::values::parse::Notation;
+use crate::compression::Compression;
+use crate::csv::dialect::CsvOptions;
+use crate::source_file::SourceFile;
+use crate::text::type_inference::{Evidence, NumberHints, Quoting};
+use crate::{FileColumn, FileLayout, FormatDetails, FormatOptions, Found, InputFormat};
 
 pub(super) fn inspect(
     file: &Arc<SourceFile>,

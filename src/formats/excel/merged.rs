@@ -5,11 +5,12 @@
 
 use std::ops::Range;
 
+use swath_common::notes::{FileNote, NoteKind};
+
 use super::SheetLayout;
 use super::cells::{Cell, TooLarge};
 use super::range::{CellRange, Position};
 use super::sheet::{Sheet, find_cell};
-use crate::common::notes::{FileNote, NoteKind};
 
 /// The limit for the data cells that the merged ranges of a sheet cover.
 const COVERED_CELLS_MAX: usize = 1 << 25;

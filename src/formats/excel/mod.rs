@@ -41,16 +41,17 @@ pub(super) mod sheet_cache;
 #[cfg(feature = "excel")]
 mod workbook;
 #[cfg(feature = "excel")]
-pub(crate) mod written;
+pub mod written;
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use swath_common::error::Result;
 
 #[cfg(not(feature = "excel"))]
 use self::disabled::{inspect, open};
-pub(crate) use self::range::CellRange;
+pub use self::range::CellRange;
 #[cfg(feature = "excel")]
 use self::{inspection::inspect, reader::open};
 use super::compression::Compression;
@@ -60,7 +61,6 @@ use super::source_file::SourceFile;
 use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
-use crate::common::error::Result;
 
 const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
 /// The container of xls files and of encrypted workbooks.
@@ -68,7 +68,7 @@ const OLE_SIGNATURE: &[u8] = b"\xd0\xcf\x11\xe0";
 
 /// The options of `read_xlsx` that select cells.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ExcelOptions {
+pub struct ExcelOptions {
     /// By default, the first visible sheet that has cells.
     pub sheet: Option<SheetChoice>,
     /// The names of further sheets, whose rows follow.
@@ -80,7 +80,7 @@ pub(crate) struct ExcelOptions {
 
 /// The value of the `sheet` option.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum SheetChoice {
+pub enum SheetChoice {
     Name(String),
     /// Counted from 1.
     Position(usize),
@@ -97,13 +97,13 @@ pub struct SheetLayout {
     columns: Range<u32>,
     /// The decimal separator of text cells, if the user specified one.
     decimal: Option<u8>,
-    pub(crate) on_error: OnError,
+    pub on_error: OnError,
     /// The further sheets, each with the position in it of each column of the file.
     more: Vec<(SheetLayout, Vec<Option<usize>>)>,
 }
 
 impl SheetLayout {
-    pub(crate) fn sheet_name(&self) -> Option<&str> {
+    pub fn sheet_name(&self) -> Option<&str> {
         match &self.options.sheet {
             Some(SheetChoice::Name(name)) => Some(name),
             _ => None,
@@ -185,8 +185,9 @@ impl FileFormat for ExcelFormat {
 /// Without the feature, workbooks are recognized and then rejected.
 #[cfg(not(feature = "excel"))]
 mod disabled {
+    use swath_common::error::{Error, Place};
+
     use super::{Compression, FileLayout, FormatOptions, ReadRequest, Result, Rows, SourceFile};
-    use crate::common::error::{Error, Place};
 
     pub(super) fn inspect(
         file: &SourceFile,

@@ -5,12 +5,13 @@
 
 use std::ops::Range;
 
+use swath_common::notes::{FileNote, NoteKind};
+
 use super::SheetLayout;
 use super::cells::{Cell, Kind};
 use super::range::CellRange;
 use super::sheet::{Sheet, without_remarks};
-use crate::common::notes::{FileNote, NoteKind};
-use crate::formats::text::type_inference::ValueKind;
+use crate::text::type_inference::ValueKind;
 
 /// A note names at most this many ranges.
 const RANGES_SHOWN_MAX: usize = 12;

@@ -8,21 +8,21 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use swath_common::error::{Error, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use swath_common::units::{format_counted, quote_literal};
+use swath_common::values::parse::parse_interval;
 
 use super::ExcelOptions;
 use super::cells::{Cell, Kind, TEXT_LEN_MAX_BYTES, TooLarge};
 use super::range::CellRange;
 use super::sheet::Sheet;
-use crate::common::error::{Error, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
-use crate::common::units::{format_counted, quote_literal};
-use crate::formats::FormatOptions;
-use crate::formats::compression::Compression;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::shape::row_filter::Skipped;
-use crate::formats::csv::{self, CsvLayout, Depth};
-use crate::formats::source_file::SourceFile;
-use crate::values::parse::parse_interval;
+use crate::FormatOptions;
+use crate::compression::Compression;
+use crate::csv::dialect::CsvOptions;
+use crate::csv::shape::row_filter::Skipped;
+use crate::csv::{self, CsvLayout, Depth};
+use crate::source_file::SourceFile;
 
 /// Line breaks within a cell become these spaces, which XML does not allow in cells.
 const LINE_FEED: char = '\x0b';
@@ -242,7 +242,7 @@ mod tests {
     use calamine::DataRef;
 
     use super::*;
-    use crate::formats::excel::number_format::NumberFormat;
+    use crate::excel::number_format::NumberFormat;
 
     fn render_cells<'a>(values: impl Iterator<Item = ((u32, u32), DataRef<'a>)>) -> Option<String> {
         let mut sheet = Sheet::default();

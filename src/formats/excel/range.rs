@@ -9,14 +9,14 @@ pub(super) type Position = (u32, u32);
 
 /// A rectangle of cells. Rows and columns count from 0, and both ends are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CellRange {
+pub struct CellRange {
     rows: (u32, u32),
     columns: (u32, u32),
 }
 
 impl CellRange {
     /// Parses `B3:F100`. A missing row, column or end is unbounded: `B:F`, `3:100`, `B3:F`, `B3`.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (first, last) = match text.split_once(':') {
             Some((first, last)) => (parse_cell(first)?, parse_cell(last)?),
             None => (parse_cell(text)?, (None, None)),

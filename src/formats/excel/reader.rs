@@ -12,6 +12,11 @@ use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::{filter_record_batch, is_not_null};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
+use swath_common::error::{Error, Place, Result, TypeMismatch};
+use swath_common::notes::{Counts, NoteKind, Notes};
+use swath_common::units::quote_literal;
+use swath_common::values::parse::LeadingZeros;
+use swath_common::values::parse::{Conversion, DateOrder, format_options};
 
 use super::cells::{Cell, Kind};
 use super::column::{ColumnCells, Value};
@@ -19,17 +24,12 @@ use super::range::cell_name;
 use super::sheet::{Sheet, find_cell};
 use super::workbook::Workbook;
 use super::{SheetLayout, merged};
-use crate::common::error::{Error, Place, Result, TypeMismatch};
-use crate::common::notes::{Counts, NoteKind, Notes};
-use crate::common::units::quote_literal;
-use crate::formats::compression::Compression;
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::csv::reader::shorten;
-use crate::formats::csv::reject::{OnError, Reject};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, iterate_batches};
-use crate::values::parse::LeadingZeros;
-use crate::values::parse::{Conversion, DateOrder, format_options};
+use crate::compression::Compression;
+use crate::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::csv::reader::shorten;
+use crate::csv::reject::{OnError, Reject};
+use crate::source_file::SourceFile;
+use crate::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, iterate_batches};
 
 /// Opens the sheets that inspection chose. They are read one after another.
 pub(super) fn open(

@@ -3,6 +3,9 @@
 use std::collections::HashSet;
 
 use calamine::DataRef;
+use swath_common::error::Result;
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::units::{format_counted, quote_literal};
 
 use super::ExcelOptions;
 use super::cells::{Cell, Kind, Strings};
@@ -10,10 +13,7 @@ use super::number_format::NumberFormat;
 use super::range::{CellRange, Position, cell_name};
 use super::workbook::Workbook;
 use super::written::WrittenTable;
-use crate::common::error::Result;
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::common::units::{format_counted, quote_literal};
-use crate::formats::text::type_inference::ValueKind;
+use crate::text::type_inference::ValueKind;
 
 /// The cells of one sheet.
 #[derive(Default)]

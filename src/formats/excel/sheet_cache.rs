@@ -19,7 +19,7 @@ static HELD_BYTES: AtomicUsize = AtomicUsize::new(0);
 
 /// The sheet of a file that was inspected last.
 #[derive(Default)]
-pub(in crate::formats) struct SheetCache(Mutex<Option<Box<Entry>>>);
+pub(crate) struct SheetCache(Mutex<Option<Box<Entry>>>);
 
 struct Entry {
     layout: SheetLayout,
@@ -62,11 +62,11 @@ mod tests {
     use rust_xlsxwriter::{Format, Workbook};
 
     use super::*;
-    use crate::formats::compression::Compression;
-    use crate::formats::excel::inspection::inspect;
-    use crate::formats::excel::reader::read_sheet;
-    use crate::formats::source_file::SourceFile;
-    use crate::formats::{FormatDetails, FormatOptions};
+    use crate::compression::Compression;
+    use crate::excel::inspection::inspect;
+    use crate::excel::reader::read_sheet;
+    use crate::source_file::SourceFile;
+    use crate::{FormatDetails, FormatOptions};
 
     #[test]
     fn the_first_scan_gets_the_cells_that_a_later_one_parses() {

@@ -9,6 +9,9 @@ use calamine::{
     Data, DataRef, Ods, Reader, SheetType, SheetVisible, Sheets, Style, Xls, XlsError, Xlsb, Xlsx,
     XlsxError, XlsxFormulaMetadata,
 };
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::parallel::thread_count;
+use swath_common::units::{format_bytes, quote_literal};
 use zip::ZipArchive;
 
 use super::hand_over::{ParsedCell, hand_over};
@@ -18,11 +21,8 @@ use super::number_format::NumberFormat;
 use super::range::CellRange;
 use super::written::WrittenTable;
 use super::{OLE_SIGNATURE, SheetChoice};
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::parallel::thread_count;
-use crate::common::units::{format_bytes, quote_literal};
-use crate::formats::compression::Compression;
-use crate::formats::source_file::SourceFile;
+use crate::compression::Compression;
+use crate::source_file::SourceFile;
 
 /// A workbook is held in memory while it is read.
 const FILE_LEN_MAX_BYTES: u64 = 512 << 20;
@@ -350,8 +350,8 @@ mod tests {
     use rust_xlsxwriter::Format;
 
     use super::*;
-    use crate::formats::excel::ExcelOptions;
-    use crate::formats::excel::sheet::Sheet;
+    use crate::excel::ExcelOptions;
+    use crate::excel::sheet::Sheet;
 
     #[test]
     fn one_pass_gives_the_same_cells_as_two() {

@@ -5,21 +5,21 @@
 
 /// The extent of the table, which starts in the first cell of the only sheet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct WrittenTable {
-    pub(crate) has_header: bool,
+pub struct WrittenTable {
+    pub has_header: bool,
     /// Including the header.
-    pub(crate) row_count: u32,
+    pub row_count: u32,
     /// The same without the rows of NULLs at the end, which have no cells.
-    pub(crate) filled_row_count: u32,
+    pub filled_row_count: u32,
 }
 
 impl WrittenTable {
-    pub(crate) const PROPERTY: &str = "swath table";
+    pub const PROPERTY: &str = "swath table";
     pub(crate) const SHEET_NAME: &str = "Sheet1";
     /// A sheet has no more rows.
-    pub(crate) const ROWS_MAX: u32 = 1_048_576;
+    pub const ROWS_MAX: u32 = 1_048_576;
 
-    pub(crate) fn to_value(self) -> String {
+    pub fn to_value(self) -> String {
         let WrittenTable { has_header, row_count, filled_row_count } = self;
         format!("header={has_header} rows={row_count} filled={filled_row_count}")
     }

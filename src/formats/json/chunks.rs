@@ -9,15 +9,16 @@
 
 use std::sync::Arc;
 
+use swath_common::error::{Place, Result};
+use swath_common::parallel::{in_parallel, thread_count};
+
 use super::inspect::{Findings, observe_records, too_many_keys};
 use super::observe::{COLUMNS_MAX, Observer};
 use super::record_options;
 use super::records::{Next, Position, Records, State};
 use super::shape::{Member, merge_members};
-use crate::common::error::{Place, Result};
-use crate::common::parallel::{in_parallel, thread_count};
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::source_file::SourceFile;
+use crate::csv::dialect::CsvOptions;
+use crate::source_file::SourceFile;
 
 /// The length of a chunk. It is fixed, so that the result does not depend on the thread count.
 pub(super) const CHUNK_LEN_BYTES: u64 = 4 * 1024 * 1024;

@@ -16,6 +16,10 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::error::ArrowError;
 use serde::de::IgnoredAny;
+use swath_common::logical_type::{LogicalType, VALUE};
+use swath_common::nested_values::build_maps;
+use swath_common::values::nested::entry_types;
+use swath_common::values::parse::Conversion;
 
 use super::events::{Event, Events};
 use super::keys::KeyIndex;
@@ -23,11 +27,7 @@ use super::records::Records;
 use super::tokenizer::{Kind, Value};
 use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
-use crate::common::logical_type::{LogicalType, VALUE};
-use crate::common::nested_values::build_maps;
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
-use crate::values::nested::entry_types;
-use crate::values::parse::Conversion;
+use crate::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
 
 /// Further keys of one path are not remembered, which bounds the memory for map-like objects.
 const KEYS_MAX: usize = 50_000;

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::common::error::Place;
-use crate::common::notes::{NoteKind, Notes};
-use crate::formats::csv::decode::ColumnSpec;
+use swath_common::error::Place;
+use swath_common::notes::{NoteKind, Notes};
+
+use crate::csv::decode::ColumnSpec;
 
 const SAMPLE_HINT: &str = "sample_size => -1 inspects all objects";
 

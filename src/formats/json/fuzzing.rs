@@ -118,8 +118,9 @@ fn without_whitespace(json: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::mutations::check_mutations;
+
     use super::*;
-    use crate::common::mutations::check_mutations;
 
     #[test]
     fn damaged_records_are_parsed_as_serde_json_parses_them() {

@@ -9,18 +9,19 @@ use std::collections::HashSet;
 use std::io::Cursor;
 use std::sync::Arc;
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::units::{format_count, quote_literal};
+
 use super::observe::{COLUMNS_MAX, Observer};
 use super::records::{BUFFER_LEN_BYTES, Next, Position, Records};
 use super::shape::{Member, Shape};
 use super::{JsonLayout, chunks, open_text, record_options, with_read_ahead};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::units::{format_count, quote_literal};
-use crate::formats::compression::Compression;
-use crate::formats::csv::Depth;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::reject::OnError;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileColumn, FileLayout, FormatDetails, FormatOptions, Found, InputFormat};
+use crate::compression::Compression;
+use crate::csv::Depth;
+use crate::csv::dialect::CsvOptions;
+use crate::csv::reject::OnError;
+use crate::source_file::SourceFile;
+use crate::{FileColumn, FileLayout, FormatDetails, FormatOptions, Found, InputFormat};
 
 /// A sample has at least this many records, unless `sample_size` asks for more.
 const SAMPLE_RECORDS_MIN: usize = 2000;

@@ -15,7 +15,7 @@ mod chunks;
 mod decode;
 mod events;
 #[cfg(any(test, fuzzing))]
-pub(crate) mod fuzzing;
+pub mod fuzzing;
 mod inspect;
 mod keys;
 mod observe;
@@ -34,12 +34,15 @@ use std::sync::Arc;
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, Result};
+use swath_common::parallel::thread_count;
+use swath_common::values::parse::Notation;
 
-pub(crate) use self::observe::shape_of;
-pub(crate) use self::provisional::{Confirmation, unconfirmed};
+pub use self::observe::shape_of;
+pub use self::provisional::{Confirmation, unconfirmed};
 use self::read_ahead::ReadAhead;
 use self::records::{Position, RecordOptions};
-pub(crate) use self::shape::{Member, Shape};
+pub use self::shape::{Member, Shape};
 use super::compression::Compression;
 use super::csv::Depth;
 use super::csv::dialect::{CsvOptions, Dialect};
@@ -51,9 +54,6 @@ use super::text::encoding::Utf8Reader;
 use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
-use crate::common::error::{Error, Result};
-use crate::common::parallel::thread_count;
-use crate::values::parse::Notation;
 
 /// A shorter compressed file is not worth a thread for its decompression.
 const READ_AHEAD_LEN_MIN_BYTES: u64 = 256 * 1024;
@@ -144,9 +144,9 @@ impl FileFormat for JsonFormat {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct JsonLayout {
     /// The top-level keys, in the order of the columns of the file.
-    pub(crate) members: Vec<Member>,
+    pub members: Vec<Member>,
     /// Whether the file is a stream, such as standard input.
-    pub(crate) is_stream: bool,
+    pub is_stream: bool,
     /// Whether only the first objects were inspected.
     is_sample: bool,
     /// Positions of records at which a task can start to read, in ascending order. In a
@@ -154,7 +154,7 @@ pub struct JsonLayout {
     checkpoints: Vec<Position>,
     /// The encoding, if the user gave one.
     encoding: Option<&'static Encoding>,
-    pub(crate) on_error: OnError,
+    pub on_error: OnError,
     record_len_max_bytes: usize,
     all_varchar: bool,
     /// Set if the layout is provisional.
@@ -181,7 +181,7 @@ impl JsonLayout {
     }
 
     /// Splits the file at checkpoints into ranges of about this length, if there are several.
-    pub(crate) fn splits(&self, file: &Arc<SourceFile>, split_len: u64) -> Option<Splits> {
+    pub fn splits(&self, file: &Arc<SourceFile>, split_len: u64) -> Option<Splits> {
         let (mut ranges, mut start) = (Vec::new(), 0);
         for checkpoint in &self.checkpoints {
             // Rounding to the nearest checkpoint keeps the number of splits close to the plan.

@@ -6,15 +6,15 @@
 use std::collections::HashMap;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::values::parse::{DateOrder, Notation, parse_double};
 
 use super::keys::KeyIndex;
 use super::shape::{FIELDS_MAX, Member, Shape};
 use super::tokenizer::{Kind, Tape, Value};
 use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::text::type_inference::Evidence;
-use crate::values::parse::{DateOrder, Notation, parse_double};
+use crate::csv::dialect::CsvOptions;
+use crate::text::type_inference::Evidence;
 
 /// Deeper values are read as JSON strings.
 const NESTING_MAX: usize = 64;
@@ -95,7 +95,7 @@ impl ColumnObserver {
 }
 
 /// The shape of one value of a column, given as JSON. Any other text counts as a string.
-pub(crate) fn shape_of(json: &str, options: &CsvOptions) -> Shape {
+pub fn shape_of(json: &str, options: &CsvOptions) -> Shape {
     // A number is complete only if something follows it.
     let text = format!("{json}\n");
     let (mut tape, mut observer) = (Tape::default(), ValueObserver::default());

@@ -13,18 +13,18 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
 
 use super::JsonLayout;
 use super::observe::ColumnObserver;
 use super::records::Position;
 use super::shape::Shape;
 use super::tokenizer::Value;
-use crate::common::error::{Error, Result};
-use crate::formats::csv::decode::ColumnSpec;
+use crate::csv::decode::ColumnSpec;
 
 /// What the scans of one attempt at a statement have confirmed of a provisional layout.
 #[derive(Debug)]
-pub(crate) struct Confirmation {
+pub struct Confirmation {
     file_len: u64,
     /// The words that are read as NULL.
     null_words: Vec<String>,
@@ -45,12 +45,12 @@ impl Confirmation {
     }
 
     /// Adds columns whose type matters to the statement, even if no scan decodes them.
-    pub(crate) fn require<'a>(&self, columns: impl IntoIterator<Item = &'a str>) {
+    pub fn require<'a>(&self, columns: impl IntoIterator<Item = &'a str>) {
         self.state.lock().required.extend(columns.into_iter().map(str::to_lowercase));
     }
 
     /// Whether all required columns were confirmed from the start of the file to its end.
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         let (state, mut covered) = (self.state.lock(), 0);
         for (&(start, end), columns) in &state.splits {
             if start <= covered && state.required.is_subset(columns) {
@@ -62,7 +62,7 @@ impl Confirmation {
 }
 
 /// The error of an attempt that must be repeated with completely inspected files.
-pub(crate) fn unconfirmed() -> Error {
+pub fn unconfirmed() -> Error {
     Error::internal("the layout of a JSON file was not confirmed by its scan")
 }
 

@@ -13,22 +13,22 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
+use swath_common::error::{Error, Place, Result, TypeMismatch};
+use swath_common::notes::{Counts, NoteKind};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
 
 use super::decode::{Basis, Context, Decoder, Mismatch, ObjectDecoder};
 use super::provisional::{Verifier, unconfirmed};
 use super::records::{Next, Position, RecordOptions, Records, excerpt};
 use super::tokenizer::Value;
 use super::{JsonLayout, open_text, with_read_ahead};
-use crate::common::error::{Error, Place, Result, TypeMismatch};
-use crate::common::notes::{Counts, NoteKind};
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::quote_literal;
-use crate::formats::compression::Compression;
-use crate::formats::csv::Split;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::{OnError, Reject};
-use crate::formats::source_file::SourceFile;
-use crate::formats::{ReadRequest, Rows, Wanted, iterate_batches};
+use crate::compression::Compression;
+use crate::csv::Split;
+use crate::csv::decode::ColumnSpec;
+use crate::csv::reject::{OnError, Reject};
+use crate::source_file::SourceFile;
+use crate::{ReadRequest, Rows, Wanted, iterate_batches};
 
 /// A batch ends after this many bytes of input.
 const BATCH_LEN_MAX_BYTES: u64 = 16 << 20;

@@ -10,10 +10,10 @@ mod values;
 use std::io::Read;
 
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, Place, Result};
 
 pub(super) use self::errors::excerpt;
 use super::tokenizer::{Kind, Problem, SyntaxError, Tape, Value};
-use crate::common::error::{Error, Place, Result};
 
 /// Small enough that the tokenizer finds the bytes in the CPU cache after a read.
 pub(super) const BUFFER_LEN_BYTES: usize = 256 * 1024;

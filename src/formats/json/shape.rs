@@ -9,16 +9,16 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Fields};
 use serde::{Deserialize, Serialize};
+use swath_common::values::parse::DateOrder;
 
-use crate::formats::text::type_inference::Evidence;
-use crate::values::parse::DateOrder;
+use crate::text::type_inference::Evidence;
 
 /// Nested objects with more distinct keys are maps, such as from identifiers to values.
 pub(super) const FIELDS_MAX: usize = 2000;
 
 /// What the values at one path have in common.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Shape {
+pub struct Shape {
     /// The types that the scalar values allow.
     pub(super) evidence: Evidence,
     pub(super) has_strings: bool,
@@ -32,27 +32,27 @@ pub(crate) struct Shape {
 
 /// One key of the objects at a path.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Member {
+pub struct Member {
     pub(super) name: String,
-    pub(crate) shape: Shape,
+    pub shape: Shape,
     /// Some object also has a key that differs from this one only by case.
-    pub(crate) has_case_twin: bool,
+    pub has_case_twin: bool,
 }
 
 impl Shape {
     /// The shape of scalar values that another format found.
-    pub(crate) fn scalar(evidence: Evidence) -> Self {
+    pub fn scalar(evidence: Evidence) -> Self {
         Shape { evidence, has_strings: true, ..Shape::default() }
     }
 
     /// Whether some value is an object or an array.
-    pub(crate) fn is_nested(&self) -> bool {
+    pub fn is_nested(&self) -> bool {
         self.item.is_some() || self.members.is_some() || self.is_opaque
     }
 
     /// The evidence of a column of this shape. Schema merging takes the type of a nested column
     /// from its shape instead.
-    pub(crate) fn column_evidence(&self) -> Evidence {
+    pub fn column_evidence(&self) -> Evidence {
         let mut evidence = self.evidence.clone();
         if self.is_nested() {
             evidence.force_text();
@@ -61,7 +61,7 @@ impl Shape {
     }
 
     /// Adds the values of another shape.
-    pub(crate) fn merge(&mut self, other: &Shape) {
+    pub fn merge(&mut self, other: &Shape) {
         self.evidence.merge(&other.evidence);
         self.has_strings |= other.has_strings;
         self.is_opaque |= other.is_opaque;
@@ -111,7 +111,7 @@ impl Shape {
 
     /// The type of a nested column, or of a part of one. Values that have no common type are
     /// VARCHAR.
-    pub(crate) fn data_type(&self) -> DataType {
+    pub fn data_type(&self) -> DataType {
         let has_scalars = !self.evidence.is_empty();
         match (&self.item, &self.members) {
             _ if self.is_opaque => DataType::Utf8View,

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema};
 use serde_json::{Map, Value, json};
+use swath_common::notes::Notes;
 
 use super::tokenizer::Tape;
 use super::*;
-use crate::common::notes::Notes;
-use crate::formats::Wanted;
-use crate::formats::csv::Split;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::Rejects;
+use crate::Wanted;
+use crate::csv::Split;
+use crate::csv::decode::ColumnSpec;
+use crate::csv::reject::Rejects;
 
 struct Random(u64);
 

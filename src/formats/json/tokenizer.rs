@@ -9,10 +9,10 @@ mod key_predictor;
 
 use std::ops::Range;
 
+use swath_common::cpu::{ByteMask, MASK_BITS, byte_mask};
 use wide::u8x16;
 
 use self::key_predictor::{KeyPredictor, Slot, first_slot};
-use crate::common::cpu::{ByteMask, MASK_BITS, byte_mask};
 
 /// The deepest nesting of objects and arrays that is accepted.
 pub(super) const DEPTH_MAX: usize = 1000;

@@ -13,11 +13,7 @@ const CHUNK_RATIO_MIN: i64 = 2;
 impl Reader {
     /// Whether the Bloom filter of a chunk shows that it has none of the values, which have the
     /// type that it is decoded as. A filter that cannot be read shows nothing.
-    pub(crate) fn lacks_all(
-        &mut self,
-        chunk: &ColumnChunkMetaData,
-        values: &[ScalarValue],
-    ) -> bool {
+    pub fn lacks_all(&mut self, chunk: &ColumnChunkMetaData, values: &[ScalarValue]) -> bool {
         self.bloom_filter(chunk)
             .is_some_and(|filter| values.iter().all(|value| !may_contain(&filter, value)))
     }

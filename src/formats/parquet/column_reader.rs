@@ -12,14 +12,14 @@ use parquet::arrow::arrow_reader::{
 };
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::reader::{ChunkReader, Length};
+use swath_common::error::{Place, Result};
 
 use super::ParquetLayout;
 use super::metadata::catch_decoder_errors;
 use super::raw_types::decode_column;
 use super::validate_metadata::check_pages;
-use crate::common::error::{Place, Result};
-use crate::formats::convert::convert_column;
-use crate::formats::source_file::SourceFile;
+use crate::convert::convert_column;
+use crate::source_file::SourceFile;
 
 const BATCH_ROWS: usize = 8192;
 
@@ -59,7 +59,7 @@ impl ChunkReader for Chunks {
 impl ParquetLayout {
     /// Passes all stored rows to `consume` in order: the row count of a batch, and its values of
     /// each of `columns` that the file has.
-    pub(crate) fn read_columns(
+    pub fn read_columns(
         &self,
         source: &Arc<SourceFile>,
         columns: &[Field],
@@ -113,13 +113,13 @@ impl ParquetLayout {
     }
 
     /// Whether any column has a field ID.
-    pub(crate) fn has_field_ids(&self) -> bool {
+    pub fn has_field_ids(&self) -> bool {
         let columns = self.metadata.file_metadata().schema().get_fields();
         columns.iter().any(|column| column.get_basic_info().has_id())
     }
 
     /// Whether there is a leaf column at a path of names.
-    pub(crate) fn has_leaf(&self, path: &[String]) -> bool {
+    pub fn has_leaf(&self, path: &[String]) -> bool {
         let leaves = self.metadata.file_metadata().schema_descr().columns();
         leaves.iter().any(|leaf| leaf.path().parts() == path)
     }

@@ -11,11 +11,11 @@ use parking_lot::Mutex;
 use parquet::arrow::arrow_reader::{
     ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
 };
+use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::inspect;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::formats::compression::Compression;
-use crate::formats::source_file::SourceFile;
+use crate::compression::Compression;
+use crate::source_file::SourceFile;
 
 /// The error for a file whose pages cannot be decoded.
 pub(super) fn undecodable(file_name: &str, cause: &str) -> Error {
@@ -61,7 +61,7 @@ pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
 
 /// The file that each task opened last. An error without a file name comes from one of them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct InFlight(Arc<Mutex<BTreeMap<usize, Arc<SourceFile>>>>);
+pub struct InFlight(Arc<Mutex<BTreeMap<usize, Arc<SourceFile>>>>);
 
 impl InFlight {
     pub(super) fn opened(&self, task: usize, file: &Arc<SourceFile>) {
@@ -69,7 +69,7 @@ impl InFlight {
     }
 
     /// The first of these files that cannot be decoded, with what is wrong with it.
-    pub(crate) fn diagnose(&self) -> Option<Error> {
+    pub fn diagnose(&self) -> Option<Error> {
         let files: Vec<_> = self.0.lock().values().cloned().collect();
         files.iter().find_map(diagnose)
     }

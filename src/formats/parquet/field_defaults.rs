@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
+use swath_storage::column_mapping::{ColumnMapping, FieldDefault};
 
 use super::raw_types::map_children;
-use crate::storage::column_mapping::{ColumnMapping, FieldDefault};
 
 const MARK: &str = "swath:field_defaults";
 

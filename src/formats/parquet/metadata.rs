@@ -13,17 +13,17 @@ use parquet::file::metadata::{
     ColumnChunkMetaData, FileMetaData, ParquetMetaData, ParquetMetaDataBuilder,
     ParquetMetaDataReader, RowGroupMetaData,
 };
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
 
 use super::sanitize::sanitize_statistics;
 use super::schema::FileSchema;
 use super::{
     ParquetLayout, describe_unsupported, periods, range_index, validate_metadata, variant,
 };
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::formats::compression::Compression;
-use crate::formats::source_file::SourceFile;
-use crate::formats::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
+use crate::compression::Compression;
+use crate::source_file::SourceFile;
+use crate::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
 
 const TAIL_LEN_BYTES: u64 = 8;
 /// The size of the first read from the end of a file, which covers most footers.
@@ -33,7 +33,7 @@ const FOOTER_GUESS_LEN_BYTES: u64 = 64 * 1024;
 ///
 /// # Errors
 /// When the file is compressed or truncated, or its footer is malformed.
-pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
+pub fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
     let fail = |message: String| Error::data(message).at(Place::file(&file.name));
     if compression != Compression::None || file.is_stream() {
         return Err(fail(

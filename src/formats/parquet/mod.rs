@@ -9,34 +9,40 @@ mod bloom_filter;
 mod buffer_pool;
 #[cfg(feature = "iceberg")]
 mod column_reader;
-pub(crate) mod decode;
+pub mod decode;
 mod diagnose;
 mod field_defaults;
 mod int96;
 mod metadata;
-pub(crate) mod original;
+pub mod original;
 mod periods;
 mod range_index;
-pub(crate) mod raw_types;
+pub mod raw_types;
 mod reader;
 mod sanitize;
 mod schema;
 mod statistics;
 mod table_view;
 mod thrift;
-pub(crate) mod uuid;
+pub mod uuid;
 mod validate_metadata;
-pub(crate) mod variant;
+pub mod variant;
 
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
+pub use diagnose::InFlight;
 use parquet::basic::Type as PhysicalType;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
+pub use range_index::RangeIndex;
+pub use reader::{ParquetReaderFactory, Reader, source};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::logical_type::LogicalType;
+pub use table_view::TableView;
 
-pub(crate) use self::metadata::inspect;
+pub use self::metadata::inspect;
 use self::schema::FileSchema;
 use super::column_cache::cached_type;
 use super::compression::Compression;
@@ -46,12 +52,6 @@ use super::source_file::SourceFile;
 use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::logical_type::LogicalType;
-pub(crate) use diagnose::InFlight;
-pub(crate) use range_index::RangeIndex;
-pub(crate) use reader::{ParquetReaderFactory, Reader, source};
-pub(crate) use table_view::TableView;
 
 /// The Parquet format. Scans normally use [`source`] instead of [`FileFormat::open`].
 pub(super) struct ParquetFormat;
@@ -138,9 +138,9 @@ pub struct ParquetLayout {
     /// The type information that `schema` lacks.
     types: Arc<FileSchema>,
     /// A column that is stored only in the metadata, and therefore not in `schema`.
-    pub(crate) range_index: Option<RangeIndex>,
+    pub range_index: Option<RangeIndex>,
     /// Set if the file belongs to a table with a log.
-    pub(crate) view: Option<Arc<TableView>>,
+    pub view: Option<Arc<TableView>>,
 }
 
 impl fmt::Debug for ParquetLayout {
@@ -151,14 +151,12 @@ impl fmt::Debug for ParquetLayout {
 
 impl ParquetLayout {
     /// The logical types that the file records, by column name.
-    pub(crate) fn logical_types(&self) -> &BTreeMap<String, LogicalType> {
+    pub fn logical_types(&self) -> &BTreeMap<String, LogicalType> {
         &self.types.logical_types
     }
 
     /// The schema from which to derive a new Arrow hint. INT96 columns keep their hinted unit.
-    pub(crate) fn hinted_schema(
-        &self,
-    ) -> parquet::errors::Result<datafusion::arrow::datatypes::Schema> {
+    pub fn hinted_schema(&self) -> parquet::errors::Result<datafusion::arrow::datatypes::Schema> {
         let file = self.sanitized.file_metadata();
         parquet::arrow::parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
     }
@@ -205,7 +203,7 @@ impl ParquetLayout {
 }
 
 /// Fails if a file has one of the columns with a type that cannot be read.
-pub(crate) fn check_supported<'a>(
+pub fn check_supported<'a>(
     layout: &FileLayout,
     file_name: &str,
     columns: impl Iterator<Item = &'a ColumnSpec>,
@@ -231,7 +229,7 @@ fn describe_unsupported(column: &str, type_name: &str) -> String {
 
 /// The columns that are read of a row group.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct RowGroup {
+pub struct RowGroup {
     /// Its position in the file.
     pub idx: usize,
     /// The size of the columns in the file.
@@ -251,7 +249,7 @@ pub struct Chunk {
 }
 
 /// The bytes that some columns take in a file, their nested ones included.
-pub(crate) fn compressed_len<'a>(
+pub fn compressed_len<'a>(
     metadata: &ParquetMetaData,
     names: impl IntoIterator<Item = &'a String>,
 ) -> u64 {
@@ -269,7 +267,7 @@ pub(crate) fn compressed_len<'a>(
 /// The type in which a stored type is read. Strings and bytes become views, so that short values
 /// are compared without following a pointer. Dates are days, as in the file. Numbers get the widths
 /// in which DataFusion computes without loss.
-pub(crate) fn viewed(data_type: &DataType) -> DataType {
+pub fn viewed(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Utf8 | DataType::LargeUtf8 => DataType::Utf8View,
         DataType::Binary | DataType::LargeBinary => DataType::BinaryView,

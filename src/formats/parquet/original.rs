@@ -18,20 +18,20 @@ use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
 use parquet::file::reader::ChunkReader;
+use swath_common::error::Error;
 
 use super::metadata::catch_decoder_errors;
 use super::raw_types::{decode_column, decoded_type, map_leaves};
 use super::validate_metadata::check_pages;
 use super::{ParquetLayout, inspect, int96, variant};
-use crate::common::error::Error;
-use crate::formats::FormatDetails;
-use crate::formats::compression::Compression;
-use crate::formats::source_file::{OpenFile, SourceFile};
+use crate::FormatDetails;
+use crate::compression::Compression;
+use crate::source_file::{OpenFile, SourceFile};
 
-pub(crate) struct Original {
+pub struct Original {
     /// Without the column mapping of a table.
-    pub(crate) layout: ParquetLayout,
-    pub(crate) file: OpenFile,
+    pub layout: ParquetLayout,
+    pub file: OpenFile,
     source: Arc<SourceFile>,
     /// The footer with its page index, if every chunk has a readable offset index.
     indexed: Option<ParquetMetaData>,
@@ -39,7 +39,7 @@ pub(crate) struct Original {
 }
 
 impl Original {
-    pub(crate) fn open(source: &Arc<SourceFile>, memory_bytes: usize) -> Result<Self> {
+    pub fn open(source: &Arc<SourceFile>, memory_bytes: usize) -> Result<Self> {
         let file = source.open()?;
         let FormatDetails::Parquet(layout) = inspect(source, Compression::None)?.details else {
             return Err(Error::internal("a Parquet file has no footer").into());
@@ -54,18 +54,18 @@ impl Original {
         Ok(Original { layout, file, source: Arc::clone(source), indexed, memory_bytes })
     }
 
-    pub(crate) fn has_page_index(&self) -> bool {
+    pub fn has_page_index(&self) -> bool {
         self.indexed.is_some()
     }
 
     /// The name of the type in a column for which no values can be written, if any.
-    pub(crate) fn unsupported_type(&self, column: &str) -> Option<&str> {
+    pub fn unsupported_type(&self, column: &str) -> Option<&str> {
         let stored = self.layout.schema.fields().find(column);
         let variant = stored.filter(|(_, field)| variant::has_variants(field)).map(|_| "VARIANT");
         self.layout.types.unsupported.get(column).map(String::as_str).or(variant)
     }
 
-    pub(crate) fn read_chunk(&self, group: usize, leaf: usize) -> Result<Bytes> {
+    pub fn read_chunk(&self, group: usize, leaf: usize) -> Result<Bytes> {
         let group = self.layout.metadata.row_group(group);
         let (start, len) = group.column(leaf).byte_range();
         let bytes = self.file.get_bytes(start, usize::try_from(len)?)?;
@@ -74,7 +74,7 @@ impl Original {
     }
 
     /// The metadata for a copy of a chunk, with offsets from the start of the chunk.
-    pub(crate) fn describe_chunk(&self, group: usize, leaf: usize) -> Result<ColumnCloseResult> {
+    pub fn describe_chunk(&self, group: usize, leaf: usize) -> Result<ColumnCloseResult> {
         let chunk = self.layout.metadata.row_group(group).column(leaf);
         let sanitized = self.layout.sanitized.row_group(group).column(leaf);
         let start = chunk.byte_range().0 as i64;
@@ -119,7 +119,7 @@ impl Original {
     }
 
     /// Decodes a top-level column of a row group. Fails if that would drop digits.
-    pub(crate) fn decode(
+    pub fn decode(
         &self,
         group: usize,
         root: usize,
@@ -148,7 +148,7 @@ impl Original {
 
 /// A column as its values are: decoded, without dictionaries, and with strings and bytes as views.
 /// A VARIANT keeps its stored leaves.
-pub(crate) fn value_field(field: &FieldRef) -> FieldRef {
+pub fn value_field(field: &FieldRef) -> FieldRef {
     let field = &variant::unmark(field);
     let decoded = Arc::new(field.as_ref().clone().with_data_type(decoded_type(field)));
     map_leaf_types(&decoded, |leaf| {
@@ -162,7 +162,7 @@ pub(crate) fn value_field(field: &FieldRef) -> FieldRef {
 }
 
 /// Replaces the types of the leaves of a column. A dictionary is a leaf.
-pub(crate) fn map_leaf_types(field: &FieldRef, map: impl Fn(&DataType) -> DataType) -> FieldRef {
+pub fn map_leaf_types(field: &FieldRef, map: impl Fn(&DataType) -> DataType) -> FieldRef {
     map_leaves(field, &mut |leaf| {
         Arc::new(leaf.as_ref().clone().with_data_type(map(leaf.data_type())))
     })

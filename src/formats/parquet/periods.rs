@@ -2,8 +2,7 @@
 
 use datafusion::arrow::datatypes::Schema;
 use serde::Deserialize;
-
-use crate::common::notes::{FileNote, NoteKind};
+use swath_common::notes::{FileNote, NoteKind};
 
 #[derive(Deserialize)]
 struct PandasMetadata {

@@ -5,12 +5,11 @@
 
 use datafusion::arrow::datatypes::Schema;
 use serde::Deserialize;
-
-use crate::common::notes::{FileNote, NoteKind};
+use swath_common::notes::{FileNote, NoteKind};
 
 /// A column whose value is `start + step * row`.
 #[derive(Debug, Clone, Deserialize)]
-pub(crate) struct RangeIndex {
+pub struct RangeIndex {
     pub name: String,
     pub start: i64,
     stop: i64,

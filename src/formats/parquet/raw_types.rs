@@ -94,7 +94,7 @@ fn decode_interval(bytes: &[u8]) -> Option<IntervalMonthDayNano> {
 }
 
 /// Whether a column of a file has values that must go through [`decode_column`].
-pub(crate) fn has_raw_values(field: &FieldRef) -> bool {
+pub fn has_raw_values(field: &FieldRef) -> bool {
     RawType::from_mark(field).is_some()
         || variant::is_marked(field)
         || field_defaults::is_marked(field)
@@ -124,7 +124,7 @@ pub(super) fn decoded_type(field: &FieldRef) -> DataType {
 }
 
 /// Decodes the marked values of a column, which the file describes with `field`.
-pub(crate) fn decode_column(array: &ArrayRef, field: &FieldRef) -> Result<ArrayRef, ArrowError> {
+pub fn decode_column(array: &ArrayRef, field: &FieldRef) -> Result<ArrayRef, ArrowError> {
     match has_raw_values(field) {
         true => decode_data(array.to_data(), field).map(make_array),
         false => Ok(Arc::clone(array)),

@@ -28,24 +28,21 @@ use parquet::arrow::arrow_reader::{
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{Counts, NoteKind, NoteTag, Notes};
+use swath_storage::object_store::{Lease, Object};
 
 use super::buffer_pool::Buffer;
 use super::decode::ByteSource;
 use super::schema::FileSchema;
 use super::{InFlight, int96, validate_metadata};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{Counts, NoteKind, NoteTag, Notes};
-use crate::formats::column_cache::{ColumnCache, file_key};
-use crate::formats::file_source::{FilePlan, READ_BYTES};
-use crate::formats::source_file::{OpenFile, SourceFile};
-use crate::formats::{FileLayout, ReadRequest, Rows};
-use crate::storage::object_store::{Lease, Object};
+use crate::column_cache::{ColumnCache, file_key};
+use crate::file_source::{FilePlan, READ_BYTES};
+use crate::source_file::{OpenFile, SourceFile};
+use crate::{FileLayout, ReadRequest, Rows};
 
 /// DataFusion's source for Parquet files with this schema.
-pub(crate) fn source(
-    schema: TableSchema,
-    readers: Arc<dyn ParquetFileReaderFactory>,
-) -> ParquetSource {
+pub fn source(schema: TableSchema, readers: Arc<dyn ParquetFileReaderFactory>) -> ParquetSource {
     let mut options = TableParquetOptions::default();
     options.global.coerce_int96 = Some("us".into());
     ParquetSource::new(schema)
@@ -113,7 +110,7 @@ pub(super) fn open_row_group(
 
 /// Opens files for DataFusion's Parquet source, reusing their footers and checking their identity.
 #[derive(Debug)]
-pub(crate) struct ParquetReaderFactory {
+pub struct ParquetReaderFactory {
     /// Receives the notes and counts of the scan.
     pub notes: Notes,
     /// Tracks the files being read, to attribute decoder errors.
@@ -132,7 +129,7 @@ impl ParquetReaderFactory {
     ///
     /// # Errors
     /// When the file was not planned as a Parquet file.
-    pub(crate) fn open(
+    pub fn open(
         &self,
         partition: usize,
         file: &PartitionedFile,
@@ -179,7 +176,7 @@ impl ParquetFileReaderFactory for ParquetReaderFactory {
 }
 
 /// Reads byte ranges of one file, and counts them.
-pub(crate) struct Reader {
+pub struct Reader {
     file: Arc<SourceFile>,
     metadata: Arc<ParquetMetaData>,
     types: Arc<FileSchema>,
@@ -266,7 +263,7 @@ impl Reader {
     ///
     /// # Errors
     /// When the file cannot be opened.
-    pub(crate) fn will_read(&mut self, ranges: &[Range<u64>]) -> Result<()> {
+    pub fn will_read(&mut self, ranges: &[Range<u64>]) -> Result<()> {
         if ranges.len() > 1 {
             self.open()?.will_read(ranges);
         }
@@ -277,7 +274,7 @@ impl Reader {
     ///
     /// # Errors
     /// When a request cannot be started.
-    pub(crate) fn hold(&self, ranges: impl FnOnce() -> Vec<Range<u64>>) -> Result<Vec<Lease>> {
+    pub fn hold(&self, ranges: impl FnOnce() -> Vec<Range<u64>>) -> Result<Vec<Lease>> {
         let Some(object) = self.file.as_object() else { return Ok(Vec::new()) };
         ranges()
             .into_iter()

@@ -22,13 +22,13 @@ use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData, ParquetMe
 use parquet::schema::types::{
     ColumnDescPtr, ColumnDescriptor, SchemaDescPtr, SchemaDescriptor, Type, TypePtr,
 };
+use swath_common::logical_type;
+use swath_common::nested_types::list_item;
 
 use super::arrow_hint::{ArrowHint, HintedType};
 use super::raw_types::{RawType, decoded_type, map_leaves};
 use super::table_view::rebuild;
 use super::{int96, variant, viewed};
-use crate::common::logical_type;
-use crate::common::nested_types::list_item;
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
 

@@ -55,7 +55,7 @@ impl ParquetLayout {
     }
 
     /// Whether the footer shows that a column has no values besides NULL.
-    pub(crate) fn is_all_null(&self, name: &str) -> bool {
+    pub fn is_all_null(&self, name: &str) -> bool {
         let is_all_null =
             |leaf| self.metadata.row_groups().iter().all(|group| is_null(group, leaf));
         self.row_count() == 0 || self.leaf(name).is_some_and(is_all_null)
@@ -130,7 +130,7 @@ impl ParquetLayout {
     }
 
     /// The row groups by the minimum of a column, or descending by its maximum, if it has bounds.
-    pub(crate) fn order_row_groups(&self, column: &str, descending: bool) -> Option<Vec<usize>> {
+    pub fn order_row_groups(&self, column: &str, descending: bool) -> Option<Vec<usize>> {
         let (bounds, column) = (RowGroupBounds(self), Column::new_unqualified(column));
         let keys =
             if descending { bounds.max_values(&column) } else { bounds.min_values(&column) }?;

@@ -14,17 +14,17 @@ use parquet::basic::{LogicalType, Repetition};
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 
 use super::metadata::catch_decoder_errors;
 use super::schema::{FileSchema, with_schema};
 use super::{ParquetLayout, field_defaults, variant};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::formats::{FileColumn, FileLayout, FormatDetails, Found};
-use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
+use crate::{FileColumn, FileLayout, FormatDetails, Found};
 
 /// What the log of a table specifies for one of its files.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct TableView {
+pub struct TableView {
     pub mapping: Option<Arc<ColumnMapping>>,
     /// The positions of the deleted rows, in ascending order.
     pub deleted_rows: Vec<u64>,
@@ -32,7 +32,7 @@ pub(crate) struct TableView {
 
 impl TableView {
     /// The layout of the file `name` in the table.
-    pub(crate) fn apply(self: Arc<Self>, layout: &FileLayout, name: &str) -> Result<FileLayout> {
+    pub fn apply(self: Arc<Self>, layout: &FileLayout, name: &str) -> Result<FileLayout> {
         let invalid = |message: &str| {
             Error::data(message).with_code(ErrorCode::BadFileFormat).at(Place::file(name))
         };

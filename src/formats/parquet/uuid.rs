@@ -32,11 +32,11 @@ static AS_TEXT: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
 });
 
 /// Whether a column is read as UUID strings. No other conversion turns such bytes into strings.
-pub(crate) fn is_read_as_text(in_file: &DataType, in_table: &DataType) -> bool {
+pub fn is_read_as_text(in_file: &DataType, in_table: &DataType) -> bool {
     *in_file == DataType::FixedSizeBinary(LEN) && *in_table == DataType::Utf8View
 }
 
 /// The function that converts UUIDs to strings.
-pub(crate) fn as_text() -> Arc<ScalarUDF> {
+pub fn as_text() -> Arc<ScalarUDF> {
     Arc::clone(&AS_TEXT)
 }

@@ -7,9 +7,10 @@
 
 use std::collections::BTreeSet;
 
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::units::format_bytes;
+
 use super::thrift::{BINARY, DEPTH_MAX, FALSE, I16, I64, LIST, STRUCT, Thrift};
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::units::format_bytes;
 
 /// The limit on the total size of column paths. The decoder copies the whole path for each column.
 const PATHS_LEN_MAX_BYTES: u64 = 256 << 20;

@@ -15,9 +15,9 @@ use parquet::schema::types::Type;
 use parquet_variant::{Variant, VariantMetadata};
 use parquet_variant_compute::{VariantArray, unshred_variant};
 use parquet_variant_json::VariantToJson;
+use swath_common::notes::{FileNote, NoteKind};
 
 use super::raw_types::{children, map_children};
-use crate::common::notes::{FileNote, NoteKind};
 
 const MARK: &str = "swath:variant";
 /// The fields that the struct may have.
@@ -26,7 +26,7 @@ pub(super) const PARTS: [&str; 3] = ["metadata", "value", "typed_value"];
 const DEPTH_MAX: usize = 128;
 
 /// The note for a column that contains VARIANT values.
-pub(crate) fn json_note(column: &str) -> FileNote {
+pub fn json_note(column: &str) -> FileNote {
     let message = format!(
         "the VARIANT values in column `{column}` are read as JSON: dates, times, timestamps, UUIDs, \
          binary values, NaN and infinities become strings, and numbers lose their types"
@@ -43,7 +43,7 @@ pub(super) fn is_marked(field: &Field) -> bool {
 }
 
 /// Whether a column of a file contains VARIANT values.
-pub(crate) fn has_variants(field: &FieldRef) -> bool {
+pub fn has_variants(field: &FieldRef) -> bool {
     is_marked(field) || children(field.data_type()).iter().any(has_variants)
 }
 
@@ -93,7 +93,8 @@ pub(super) fn decode(stored: &ArrayRef, field: &Field) -> Result<ArrayData, Arro
             other => other.to_string(),
         };
         let message = format!("cannot read the VARIANT `{}`: {reason}", field.name());
-        let cause = crate::Error::data(message).with_code(crate::ErrorCode::BadFileFormat);
+        let cause = swath_common::error::Error::data(message)
+            .with_code(swath_common::error::ErrorCode::BadFileFormat);
         ArrowError::ExternalError(Box::new(cause))
     })
 }

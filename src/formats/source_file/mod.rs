@@ -16,18 +16,20 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use swath_common::platform::identity::Inode;
+use swath_storage::object_store::Object;
+use swath_storage::sandbox::Sandbox;
+
 pub(crate) use self::open_file::OpenFile;
 use self::small_files::CachedContents;
 use self::stream::PrivateCopy;
-pub(crate) use self::stream::{SPOOL_MEMORY_MAX_BYTES, StreamSource};
-pub(crate) use self::version::Identity;
+pub(crate) use self::stream::SPOOL_MEMORY_MAX_BYTES;
+pub use self::stream::StreamSource;
+pub use self::version::Identity;
 use self::version::now_ns;
 use super::archive::{Entry, Member};
 #[cfg(feature = "excel")]
 use super::excel::sheet_cache::SheetCache;
-use crate::common::platform::identity::Inode;
-use crate::storage::object_store::Object;
-use crate::storage::sandbox::Sandbox;
 
 /// One input file: a local file, an object, a stream, a temporary copy or a member of an archive.
 #[derive(Debug)]
@@ -134,7 +136,7 @@ impl SourceFile {
     }
 
     /// A member of a ZIP archive. Its identity changes whenever that of the archive does.
-    pub(crate) fn member(archive: Arc<SourceFile>, name: String, entry: Entry) -> Self {
+    pub fn member(archive: Arc<SourceFile>, name: String, entry: Entry) -> Self {
         let mut hasher = DefaultHasher::new();
         (archive.identity, entry).hash(&mut hasher);
         let inode = (hasher.finish(), u64::from(entry.crc32));
@@ -151,7 +153,7 @@ impl SourceFile {
     }
 
     /// Its position in an archive, if it is a member of one.
-    pub(crate) fn archive_entry(&self) -> Option<Entry> {
+    pub fn archive_entry(&self) -> Option<Entry> {
         match &self.bytes {
             Backing::Member(member) => Some(member.entry),
             _ => None,
@@ -159,8 +161,7 @@ impl SourceFile {
     }
 
     /// The entries that lead from [`SourceFile::outermost`] to this file, outermost first.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn archive_entries(&self) -> Vec<Entry> {
+    pub fn archive_entries(&self) -> Vec<Entry> {
         let Backing::Member(member) = &self.bytes else { return Vec::new() };
         let mut entries = member.archive.archive_entries();
         entries.push(member.entry);
@@ -168,7 +169,7 @@ impl SourceFile {
     }
 
     /// The file or object in which its bytes are stored: the outermost archive, or else itself.
-    pub(crate) fn outermost(&self) -> &SourceFile {
+    pub fn outermost(&self) -> &SourceFile {
         match &self.bytes {
             Backing::Member(member) => member.archive.outermost(),
             _ => self,

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use parquet::file::reader::{ChunkReader, Length};
+use swath_common::error::{Error, Place, Result};
+use swath_common::platform::files::{read_ahead, read_exact_at};
+use swath_common::platform::identity::Inode;
+use swath_storage::object_store::{Object, ObjectReader};
 
 use super::stream::PrivateCopy;
 use super::{Backing, Identity, SourceFile};
-use crate::common::error::{Error, Place, Result};
-use crate::common::platform::files::{read_ahead, read_exact_at};
-use crate::common::platform::identity::Inode;
-use crate::storage::object_store::{Object, ObjectReader};
 
 /// A read of an object up to this length is usually followed by others nearby.
 const SHORT_READ_LEN_MAX_BYTES: usize = 4 * 1024;

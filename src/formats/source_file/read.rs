@@ -4,9 +4,10 @@ use std::io::{self, Read};
 use std::ops::Range;
 use std::sync::Arc;
 
+use swath_common::error::{Error, Result};
+use swath_storage::object_store::{Lease, ObjectReader};
+
 use super::{Backing, OpenFile, SourceFile};
-use crate::common::error::{Error, Result};
-use crate::storage::object_store::{Lease, ObjectReader};
 
 /// A read of the start of a longer object is rounded up to the sample of plain or of compressed
 /// text, so that detection and inspection share a request.

@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use swath_common::error::Result;
+use swath_storage::object_store::Charge;
+
 use super::{Backing, SourceFile};
-use crate::common::error::Result;
-use crate::storage::object_store::Charge;
 
 /// Files up to this length are read once and cached until their statement ends.
 const SMALL_LEN_MAX_BYTES: u64 = 16 * 1024;
@@ -43,13 +44,13 @@ impl SourceFile {
     }
 
     /// The bytes of a range, if an earlier read has left them in memory.
-    pub(crate) fn in_memory(&self, range: &Range<u64>) -> Option<&[u8]> {
+    pub fn in_memory(&self, range: &Range<u64>) -> Option<&[u8]> {
         let (start, end) = (usize::try_from(range.start).ok()?, usize::try_from(range.end).ok()?);
         self.small.get()?.bytes.get(start..end)
     }
 
     /// Whether the file is read as a whole, and only once.
-    pub(crate) fn is_small(&self) -> bool {
+    pub fn is_small(&self) -> bool {
         match &self.bytes {
             Backing::Local(..) => self.identity.len <= SMALL_LEN_MAX_BYTES,
             Backing::Object(_) => self.identity.len <= SMALL_OBJECT_LEN_MAX_BYTES,

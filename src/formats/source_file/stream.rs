@@ -5,10 +5,10 @@ use std::io::{self, Read};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::platform::files::read_exact_at;
 
 use super::{Backing, SourceFile};
-use crate::common::error::{Error, Result};
-use crate::common::platform::files::read_exact_at;
 
 /// The buffer through which a temporary copy is written.
 const SPOOL_BUFFER_BYTES: usize = 1024 * 1024;
@@ -44,7 +44,7 @@ impl StreamSource {
     }
 
     /// Whether a reader has taken the stream, and there is no copy from which to read it again.
-    pub(crate) fn is_consumed(&self) -> bool {
+    pub fn is_consumed(&self) -> bool {
         self.copy.get().is_none() && self.state.lock().rest.is_none()
     }
 
@@ -114,10 +114,7 @@ impl SourceFile {
     ///
     /// # Errors
     /// When the stream cannot be copied. Other errors are left to the reader of the file.
-    pub(crate) fn seekable_if(
-        self: &Arc<Self>,
-        test: fn(&[u8]) -> bool,
-    ) -> Result<Option<Arc<Self>>> {
+    pub fn seekable_if(self: &Arc<Self>, test: fn(&[u8]) -> bool) -> Result<Option<Arc<Self>>> {
         let passes =
             |file: &Arc<Self>| file.head(SIGNATURE_LEN_BYTES).is_ok_and(|head| test(&head));
         let Backing::Stream(stream) = &self.bytes else {

@@ -7,8 +7,9 @@ use std::fs::Metadata;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use swath_common::platform::identity::Inode;
+
 use super::{Backing, SourceFile};
-use crate::common::platform::identity::Inode;
 
 /// A file modified this recently could change again within the granularity of its timestamp.
 const SETTLED_NS: i128 = 2_000_000_000;

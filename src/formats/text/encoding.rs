@@ -7,8 +7,7 @@
 use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
-
-use crate::common::error::{Error, ErrorCode, Place};
+use swath_common::error::{Error, ErrorCode, Place};
 
 const BLOCK_LEN_BYTES: usize = 64 * 1024;
 /// Latin scripts are mostly ASCII, so one is assumed if fewer than one in this many bytes is not.

@@ -1,4 +1,4 @@
 //! Code shared by the text formats: character encodings and type inference.
 
 pub(crate) mod encoding;
-pub(crate) mod type_inference;
+pub mod type_inference;

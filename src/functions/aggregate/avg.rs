@@ -17,7 +17,7 @@ use super::sum::{
 };
 
 /// Whether this module computes the mean of a type.
-pub(crate) fn is_exact(data_type: &DataType) -> bool {
+pub fn is_exact(data_type: &DataType) -> bool {
     matches!(
         data_type,
         DataType::Decimal128(..)
@@ -44,10 +44,7 @@ pub(crate) fn groups_accumulator(given: &DataType) -> Box<dyn GroupsAccumulator>
 }
 
 /// Computes the means from pairs of a total and a count. A count of zero gives NULL.
-pub(crate) fn means(
-    given: &DataType,
-    totals: impl Iterator<Item = (i128, u64)>,
-) -> Result<ArrayRef> {
+pub fn means(given: &DataType, totals: impl Iterator<Item = (i128, u64)>) -> Result<ArrayRef> {
     let totals = totals.map(|(sum, count)| (count > 0).then_some((sum, count)));
     match given {
         DataType::Timestamp(..) | DataType::Time64(_) | DataType::Duration(_) => {

@@ -12,9 +12,9 @@ use datafusion::arrow::datatypes::{
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Accumulator;
 use datafusion::logical_expr::utils::format_state_name;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::operators::NANOS_PER_DAY;
+use crate::operators::NANOS_PER_DAY;
 
 const PARTS: [&str; 4] = ["months", "days", "nanoseconds", "count"];
 

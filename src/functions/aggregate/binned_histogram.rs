@@ -12,14 +12,14 @@ use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::comparison_key::comparator;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::comparison_key::comparator;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::quote_value;
-use crate::functions::polymorphic_function::{
+use crate::errors::quote_value;
+use crate::polymorphic_function::{
     Call, ListShape, Lists, cast_strictly, element_type, gather, polymorphic_udf,
 };
-use crate::functions::struct_map::maps::build_maps;
+use crate::struct_map::maps::build_maps;
 
 pub(crate) fn functions() -> [ScalarUDF; 3] {
     [

@@ -1,10 +1,10 @@
 //! Registry entries for the aggregate functions, in alphabetical order.
 
-use crate::functions::registry::Property::{
+use crate::registry::Property::{
     CollectsValues, ComparesArguments, Holistic, IgnoresNanBits, KeepsCanonicalNan, ListsArguments,
     OrderInsensitive, OrderSensitive, PicksItem, PicksValue, Quantile, SortsItems,
 };
-use crate::functions::registry::{Entry, Property, function, unlisted};
+use crate::registry::{Entry, Property, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

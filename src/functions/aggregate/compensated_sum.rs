@@ -23,12 +23,12 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, ReversedUDAF,
     Signature, Volatility,
 };
+use swath_common::cpu::with_best_instructions;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::window::two_stacks::SlidingQueue;
 
 use super::{avg, avg_interval, masked_rows, sum};
-use crate::common::cpu::with_best_instructions;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::window::two_stacks::SlidingQueue;
-use crate::functions::errors::wrong_argument_type;
+use crate::errors::wrong_argument_type;
 
 /// `avg`, also called `mean`, under the name of the one it replaces.
 pub(crate) fn avg() -> AggregateUDF {
@@ -40,7 +40,7 @@ pub(crate) fn avg() -> AggregateUDF {
 
 /// What is computed from a total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Statistic {
+pub enum Statistic {
     Sum,
     Mean,
 }
@@ -232,6 +232,7 @@ impl Sum {
     }
 
     /// Renormalizes the sum, by moving as much of the error into the total as fits.
+    #[inline]
     pub(crate) fn rounded(self) -> Sum {
         let mut sum = Sum { total: self.total, rest: 0.0 };
         if self.total.is_finite() {
@@ -253,26 +254,26 @@ impl Sum {
 
 /// A sum and the number of its values.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Total {
+pub struct Total {
     sum: Sum,
     count: u64,
 }
 
 impl Total {
     #[inline]
-    pub(crate) fn add(&mut self, value: f64) {
+    pub fn add(&mut self, value: f64) {
         self.sum.add(value);
         self.count = self.count.wrapping_add(1);
     }
 
     #[inline]
-    pub(crate) fn merge(&mut self, other: Total) {
+    pub fn merge(&mut self, other: Total) {
         self.sum.merge(other.sum);
         self.count += other.count;
     }
 
     #[inline]
-    pub(crate) fn value(&self, statistic: Statistic) -> Option<f64> {
+    pub fn value(&self, statistic: Statistic) -> Option<f64> {
         let sum = self.sum.value();
         (self.count > 0).then_some(match statistic {
             Statistic::Sum => sum,

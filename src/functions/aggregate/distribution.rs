@@ -19,7 +19,7 @@ use datafusion::logical_expr::{
 };
 use datafusion_functions_aggregate_common::tdigest::{Centroid, TDigest};
 
-use crate::functions::string::slice::spark;
+use crate::string::slice::spark;
 
 const BAR_COUNT: usize = 12;
 /// The most distinct values that are counted exactly.

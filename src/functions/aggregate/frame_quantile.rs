@@ -14,16 +14,16 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Literal;
+use swath_common::comparison_key::comparator;
 
 use super::collector::{Collector, SingleGroup, Summary};
 use super::order_statistics::invalid_fraction;
 use super::quantile_disc::rank_of;
-use crate::common::comparison_key::comparator;
-use crate::functions::window::sliding_aggregate;
+use crate::window::sliding_aggregate;
 
 pub(super) const NAME: &str = "swath_frame_quantile";
 
-pub(crate) fn function() -> AggregateUDF {
+pub fn function() -> AggregateUDF {
     let signature = Signature::any(2, Volatility::Immutable);
     sliding_aggregate::by_rows(AggregateUDF::new_from_impl(FrameQuantile { signature }))
 }

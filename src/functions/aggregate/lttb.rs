@@ -8,10 +8,10 @@ use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Int64Type, TimeUnit};
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::wrong_argument_type;
-use crate::functions::polymorphic_function::{
+use crate::errors::wrong_argument_type;
+use crate::polymorphic_function::{
     Call, ListShape, cast_strictly, element_type, gather, list_of, polymorphic_udf,
 };
 

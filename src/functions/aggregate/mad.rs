@@ -24,8 +24,8 @@ use datafusion::logical_expr::{
 
 use super::collector::{Collector, SingleGroup, Summary};
 use super::value_lists::ValueLists;
-use crate::functions::errors::wrong_argument_type;
-use crate::functions::operators::NANOS_PER_DAY;
+use crate::errors::wrong_argument_type;
+use crate::operators::NANOS_PER_DAY;
 
 pub(crate) fn mad() -> AggregateUDF {
     AggregateUDF::new_from_impl(Mad { signature: Signature::user_defined(Volatility::Immutable) })

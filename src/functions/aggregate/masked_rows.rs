@@ -1,8 +1,7 @@
 //! The row loop of grouped accumulators, which reads the mask of NULLs and filters word by word.
 
 use datafusion::arrow::buffer::BooleanBuffer;
-
-use crate::common::cpu::with_best_instructions;
+use swath_common::cpu::with_best_instructions;
 
 const WORD_BITS: usize = 64;
 

@@ -10,8 +10,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, StringVie
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion_functions_aggregate_common::aggregate::groups_accumulator::nulls::apply_filter_as_nulls;
-
-use crate::common::cpu::prefetch;
+use swath_common::cpu::prefetch;
 
 /// The rows whose strings are prefetched together.
 const PREFETCH_ROWS: usize = 64;

@@ -14,10 +14,10 @@ use datafusion::logical_expr::utils::format_state_name;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature, Volatility,
 };
+use swath_common::comparison_key::key_rows;
 
 use super::compensated_sum::Sum;
 use super::grouped::value_counts::{Summary, ValueCounts};
-use crate::common::comparison_key::key_rows;
 
 /// `mode(x)`.
 pub(crate) fn mode() -> AggregateUDF {

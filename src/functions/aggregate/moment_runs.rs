@@ -3,9 +3,10 @@
 //! A row takes up to a hundred floating-point operations. In a run, the terms of all rows are
 //! independent, and they are added pairwise, so both steps use SIMD instructions.
 
+use swath_common::cpu::with_best_instructions;
+
 use super::compensated_sum::Sum;
 use super::statistical::Sums;
-use crate::common::cpu::with_best_instructions;
 
 pub(super) const RUN_LEN: usize = 64;
 /// The buffers of more groups would not stay in the cache.

@@ -15,10 +15,10 @@ use datafusion::arrow::datatypes::{
     TimeUnit,
 };
 use datafusion::common::Result;
+use swath_common::comparison_key::{comparator, interval_length};
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::comparison_key::{comparator, interval_length};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::operators::NANOS_PER_DAY;
+use crate::operators::NANOS_PER_DAY;
 
 /// The error for a fraction that is NULL, not constant where it must be, or out of range.
 pub(super) fn invalid_fraction(found: &str) -> Error {

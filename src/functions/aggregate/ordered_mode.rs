@@ -10,8 +10,8 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
 
-use crate::functions::polymorphic_function::{Call, polymorphic_udf};
-use crate::functions::window::general::keys;
+use crate::polymorphic_function::{Call, polymorphic_udf};
+use crate::window::general::keys;
 
 /// `swath_first_mode(list)`
 pub(crate) fn function() -> ScalarUDF {

@@ -27,11 +27,11 @@ use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFuncti
 use datafusion::physical_expr::expressions::Column;
 use parking_lot::Mutex;
 
-use crate::functions::registry::{Property, has_property};
+use crate::registry::{Property, has_property};
 
 /// An aggregate function, bound to its argument types, whose states can be merged in any order.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Decomposed {
+pub struct Decomposed {
     function: Arc<AggregateFunctionExpr>,
     argument_types: Vec<DataType>,
     state: Fields,
@@ -47,7 +47,7 @@ impl Hash for Decomposed {
 
 impl Decomposed {
     /// Returns `None` unless the call has a grouped accumulator with a small state.
-    pub(crate) fn new(call: &AggregateFunction, input: &DFSchema) -> Result<Option<Self>> {
+    pub fn new(call: &AggregateFunction, input: &DFSchema) -> Result<Option<Self>> {
         let params = &call.params;
         let is_plain =
             !params.distinct && params.order_by.is_empty() && params.null_treatment.is_none();
@@ -81,18 +81,18 @@ impl Decomposed {
     }
 
     /// The aggregate that returns the state of `call` instead of its result.
-    pub(crate) fn state(&self, call: &AggregateFunction) -> Expr {
+    pub fn state(&self, call: &AggregateFunction) -> Expr {
         let func = Arc::new(AggregateUDF::new_from_impl(self.combinator(Step::State)));
         Expr::AggregateFunction(AggregateFunction { func, params: call.params.clone() })
     }
 
     /// The aggregate that returns the result for all states of a group.
-    pub(crate) fn merge(&self, states: Expr) -> Expr {
+    pub fn merge(&self, states: Expr) -> Expr {
         AggregateUDF::new_from_impl(self.combinator(Step::Merge)).call(vec![states])
     }
 
     /// The result for one state.
-    pub(crate) fn finalize(&self, state: Expr) -> Expr {
+    pub fn finalize(&self, state: Expr) -> Expr {
         let name = format!("{}_final", self.function.fun().name());
         let signature = Signature::any(1, Volatility::Immutable);
         ScalarUDF::new_from_impl(Finalize { base: self.clone(), name, signature }).call(vec![state])
@@ -111,7 +111,7 @@ impl Decomposed {
 }
 
 /// Whether a function is a `_state` or `_merge` aggregate. Both ignore the order of their rows.
-pub(crate) fn is_combinator(function: &AggregateUDF) -> bool {
+pub fn is_combinator(function: &AggregateUDF) -> bool {
     function.inner().downcast_ref::<Combinator>().is_some()
 }
 

@@ -30,7 +30,7 @@ const BUFFER_LEN_MAX_BYTES: usize = 1 << 20;
 ///
 /// # Errors
 /// When the new call cannot be built.
-pub(crate) fn with_spilling(
+pub fn with_spilling(
     call: &Arc<AggregateFunctionExpr>,
     input: &SchemaRef,
     disk: &Arc<DiskManager>,

@@ -20,13 +20,13 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
+use swath_common::error::{Error, ErrorCode};
 
 use super::collector::{Collector, SingleGroup, Summary};
 use super::order_statistics::invalid_fraction;
 use super::value_lists::ValueLists;
 use super::{mad, percentile};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::wrong_argument_type;
+use crate::errors::wrong_argument_type;
 
 /// Wraps the `median` and `percentile_cont` of a context.
 pub(crate) fn register(context: &mut SessionContext) {

@@ -10,9 +10,9 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::comparison_key::comparator;
 
 use super::order_statistics::invalid_fraction;
-use crate::common::comparison_key::comparator;
 
 /// `swath_quantile_disc(list, fraction, descending)`. As in DuckDB, a negative fraction counts from
 /// the other end.

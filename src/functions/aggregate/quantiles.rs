@@ -18,15 +18,15 @@ use super::grouped::one_group;
 use super::percentile::{percentile, percentile_cont};
 use super::value_lists::ValueLists;
 
-pub(crate) const NAME: &str = "swath_quantiles";
+pub const NAME: &str = "swath_quantiles";
 
-pub(crate) fn function() -> AggregateUDF {
+pub fn function() -> AggregateUDF {
     let signature = Signature::variadic_any(Volatility::Immutable);
     AggregateUDF::new_from_impl(Quantiles { signature })
 }
 
 /// The field of the result for the fraction at this position.
-pub(crate) fn field_name(position: usize) -> String {
+pub fn field_name(position: usize) -> String {
     format!("quantile{position}")
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn field_name(position: usize) -> String {
 ///
 /// # Errors
 /// Those of making the calls.
-pub(crate) fn separate_calls(
+pub fn separate_calls(
     call: &AggregateFunctionExpr,
     input: &SchemaRef,
 ) -> Result<Vec<Arc<AggregateFunctionExpr>>> {
@@ -51,7 +51,7 @@ pub(crate) fn separate_calls(
 ///
 /// # Errors
 /// When the columns are not DOUBLE or differ in length.
-pub(crate) fn combine(columns: Vec<ArrayRef>) -> Result<StructArray> {
+pub fn combine(columns: Vec<ArrayRef>) -> Result<StructArray> {
     Ok(StructArray::try_new(result_fields(columns.len()), columns, None)?)
 }
 

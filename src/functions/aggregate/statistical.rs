@@ -25,13 +25,13 @@ use datafusion::logical_expr::{
     Signature,
 };
 use datafusion::prelude::SessionContext;
+use swath_common::cpu::with_best_instructions;
+use swath_common::error::{Error, ErrorCode};
 
 use super::compensated_sum::Sum;
 use super::higher_moments::PowerSums;
 use super::moment_runs::{PendingRuns, RUN_LEN, Run, add_rows, add_terms};
 use super::sum::counted_rows;
-use crate::common::cpu::with_best_instructions;
-use crate::common::error::{Error, ErrorCode};
 
 /// The divisor of a variance: the number of values, or one less.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -569,10 +569,10 @@ pub(super) fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option
 
 /// One of `var`, `var_pop`, `stddev` and `stddev_pop`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct VarianceKind(Statistic);
+pub struct VarianceKind(Statistic);
 
 impl VarianceKind {
-    pub(crate) fn from_name(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         let (_, statistic) = STATISTICS.into_iter().find(|(known, _)| *known == name)?;
         matches!(statistic, Statistic::Variance(_) | Statistic::Deviation(_))
             .then_some(VarianceKind(statistic))
@@ -581,21 +581,22 @@ impl VarianceKind {
 
 /// The state of a variance, for operators that aggregate without accumulators.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Variance(UnivariateSums);
+pub struct Variance(UnivariateSums);
 
 impl Variance {
     #[inline]
-    pub(crate) fn add(&mut self, value: f64) {
+    pub fn add(&mut self, value: f64) {
         self.0.add::<false>(value, value);
     }
 
-    pub(crate) fn merge(&mut self, other: &Variance) {
+    #[inline]
+    pub fn merge(&mut self, other: &Variance) {
         if other.0.count > 0 {
             self.0.merge(&other.0);
         }
     }
 
-    pub(crate) fn value(&self, kind: VarianceKind) -> Result<Option<f64>> {
+    pub fn value(&self, kind: VarianceKind) -> Result<Option<f64>> {
         value_of(&self.0, kind.0)
     }
 }

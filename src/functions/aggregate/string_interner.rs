@@ -11,14 +11,13 @@ use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::compute::take;
 use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
-
-use crate::common::cpu::prefetch;
-use crate::common::hash_index::{
+use swath_common::cpu::prefetch;
+use swath_common::hash_index::{
     HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
-use crate::common::string_store::{NULL_VIEW, StringStore, prefetch_string};
-use crate::common::string_view::INLINE_LEN_MAX;
-use crate::values::dictionary_codes::Codes;
+use swath_common::string_store::{NULL_VIEW, StringStore, prefetch_string};
+use swath_common::string_view::INLINE_LEN_MAX;
+use swath_common::values::dictionary_codes::Codes;
 
 const INLINE_MAX: u32 = INLINE_LEN_MAX as u32;
 
@@ -44,7 +43,7 @@ const PREFETCH_ROWS: usize = 12;
 
 /// A table of distinct strings, including NULL.
 #[derive(Debug)]
-pub(crate) struct StringInterner {
+pub struct StringInterner {
     slots: HashIndex,
     strings: StringStore,
     finished: ArrayRef,
@@ -193,7 +192,7 @@ fn translate(codes: &[u32], known: &[u32], numbers: &mut Vec<u32>) -> bool {
 
 impl StringInterner {
     /// The allocated bytes.
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         let codes = self.dictionary.as_ref().map_or(0, |(_, numbers)| numbers.len());
         self.slots.size()
             + self.strings.size()
@@ -202,23 +201,24 @@ impl StringInterner {
     }
 
     /// The number of distinct strings.
-    pub(crate) fn len(&self) -> usize {
+    #[expect(clippy::len_without_is_empty, reason = "no caller needs it")]
+    pub fn len(&self) -> usize {
         self.strings.views().len().max(self.finished.len())
     }
 
     /// Reserves room for this many strings, if the table is empty.
-    pub(crate) fn reserve(&mut self, len: usize) {
+    pub fn reserve(&mut self, len: usize) {
         self.slots.reserve(len);
         self.strings.reserve(len);
     }
 
     /// Stops adding strings: a new one gets the number [`UNKNOWN`].
-    pub(crate) fn freeze(&mut self) {
+    pub fn freeze(&mut self) {
         self.is_frozen = true;
     }
 
     /// The number of each row's string; those that are new are added.
-    pub(crate) fn intern(&mut self, rows: &StringViewArray) -> Result<&[u32]> {
+    pub fn intern(&mut self, rows: &StringViewArray) -> Result<&[u32]> {
         let mut numbers = std::mem::take(&mut self.numbers);
         numbers.clear();
         match Codes::find(rows) {
@@ -411,13 +411,13 @@ impl StringInterner {
     }
 
     /// Ends the growth of the table.
-    pub(crate) fn finish(&mut self) {
+    pub fn finish(&mut self) {
         (self.dictionary, self.slots) = Default::default();
         self.finished = Arc::new(std::mem::take(&mut self.strings).into_array());
     }
 
     /// All strings by number, once the table is complete.
-    pub(crate) fn finished(&self) -> &ArrayRef {
+    pub fn finished(&self) -> &ArrayRef {
         &self.finished
     }
 }

@@ -31,18 +31,18 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, Coercion, EmitTo, Expr, GroupsAccumulator,
     Operator, ReversedUDAF, ScalarUDF, Signature, TypeSignature, TypeSignatureClass,
 };
+use swath_common::error::{Error, ErrorCode};
 
 use super::compensated_sum::{self, Statistic};
 use super::{few_groups, masked_rows, sum_wide};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
-use crate::functions::math::checked_arithmetic::checked;
+use crate::array_udf;
+use crate::math::checked_arithmetic::checked;
 
 /// The precision of states: any sum of 2^63 numbers of 64 bits fits.
 const STATE_PRECISION: u8 = 38;
 
 /// The exact `sum`, under the name of the one it replaces.
-pub(crate) fn sum() -> AggregateUDF {
+pub fn sum() -> AggregateUDF {
     let inner = Sum::new();
     let mut signature = inner.signature().clone();
     // `sum(x > 3)` counts, as in DuckDB and MySQL.
@@ -192,7 +192,7 @@ pub(crate) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> 
 pub(crate) const NARROW_TOTAL: &str = "swath_narrow_total";
 
 /// Converts the total of a BIGINT sum that was computed in decimal parts.
-pub(crate) fn narrow_total() -> ScalarUDF {
+pub fn narrow_total() -> ScalarUDF {
     array_udf(NARROW_TOTAL, vec![state_type(&DataType::Int64)], DataType::Int64, |arrays| {
         let narrow = |total: i128| i64::try_from(total).or_else(|_| overflow(&DataType::Int64));
         let totals = arrays[0].as_primitive::<Decimal128Type>();
@@ -200,7 +200,7 @@ pub(crate) fn narrow_total() -> ScalarUDF {
     })
 }
 
-pub(crate) fn overflow<T>(result: &DataType) -> Result<T> {
+pub fn overflow<T>(result: &DataType) -> Result<T> {
     let (code, hint) = match result.is_numeric() {
         true => (
             ErrorCode::NumericOutOfRange,
@@ -208,7 +208,7 @@ pub(crate) fn overflow<T>(result: &DataType) -> Result<T> {
         ),
         false => (ErrorCode::DatetimeOverflow, "sum the seconds instead: sum(epoch(x))"),
     };
-    let name = crate::common::sql_type::sql_type_name(result);
+    let name = swath_common::sql_type::sql_type_name(result);
     Err(Error::data(format!("sum is out of range for {name}")).with_code(code).hint(hint).into())
 }
 
@@ -255,7 +255,7 @@ pub(crate) fn for_each_value(
 }
 
 /// Totals as an array of the result's type.
-pub(crate) fn to_result(
+pub fn to_result(
     result: &DataType,
     sums: impl ExactSizeIterator<Item = Option<i128>>,
 ) -> Result<ArrayRef> {

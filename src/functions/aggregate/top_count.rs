@@ -6,9 +6,9 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::cast::as_int64_array;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// `swath_top_count(n)`: its argument, or an error if that is NULL or negative.
 pub(crate) fn function() -> ScalarUDF {

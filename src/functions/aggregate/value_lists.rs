@@ -8,9 +8,9 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{ArrowPrimitiveType, DataType, Field};
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use swath_common::cpu::prefetch;
 
 use super::{masked_rows, sum};
-use crate::common::cpu::prefetch;
 
 const CACHE_LINE_BYTES: usize = 64;
 

@@ -20,18 +20,18 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ExpressionPlacement, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::traverse::Traverse;
 
 use super::size::{Views, value_bytes};
 use super::{Bounds, estimates, lambdas};
-use crate::common::traverse::Traverse;
-use crate::functions::registry::{Property, has_property, is_in_catalog};
-use crate::functions::{list, string};
+use crate::registry::{Property, has_property, is_in_catalog};
+use crate::{list, string};
 
 /// A call on more bytes than this would delay a cancellation, whatever the memory limit is.
 const INPUT_MAX_BYTES: usize = 1 << 30;
 
 /// Whether an expression is a call that [`bound_calls`] wraps.
-pub(crate) fn needs_bounds(expr: &Expr) -> bool {
+pub fn needs_bounds(expr: &Expr) -> bool {
     let function = match expr {
         Expr::ScalarFunction(call) => &call.func,
         Expr::HigherOrderFunction(call) => return lambdas::needs_bounds(&call.func),
@@ -50,7 +50,7 @@ pub(crate) fn needs_bounds(expr: &Expr) -> bool {
 }
 
 /// Wraps the calls in an expression. No name or type changes.
-pub(crate) fn bound_calls(expr: Expr) -> Result<Transformed<Expr>> {
+pub fn bound_calls(expr: Expr) -> Result<Transformed<Expr>> {
     expr.transform_up(|mut expr| {
         if !needs_bounds(&expr) {
             return Ok(Transformed::no(expr));
@@ -66,7 +66,7 @@ pub(crate) fn bound_calls(expr: Expr) -> Result<Transformed<Expr>> {
 }
 
 /// The function as it is registered.
-pub(crate) fn without_bounds(function: &ScalarUDF) -> &ScalarUDF {
+pub fn without_bounds(function: &ScalarUDF) -> &ScalarUDF {
     function.inner().downcast_ref::<Bounded>().map_or(function, |bounded| bounded.inner.as_ref())
 }
 

@@ -14,9 +14,9 @@ use datafusion::logical_expr::ColumnarValue;
 
 use super::Bounds;
 use super::size::{VIEW_BYTES, Views, elements, range_bytes, value_bytes};
-use crate::functions::operators::NANOS_PER_DAY;
-use crate::functions::registry::written_name;
-use crate::functions::string::regexp_cache::compile;
+use crate::operators::NANOS_PER_DAY;
+use crate::registry::written_name;
+use crate::string::regexp_cache::compile;
 
 /// How many times larger than the arguments a result can be.
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ pub(super) fn has_estimate(name: &str) -> bool {
 }
 
 /// Whether short arguments can give a huge result.
-pub(crate) fn amplifies(name: &str) -> bool {
+pub fn amplifies(name: &str) -> bool {
     matches!(find(name), Some((Growth::ByArgument(_) | Growth::Unknown, _)))
 }
 

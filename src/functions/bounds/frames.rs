@@ -27,7 +27,7 @@ thread_local! {
 }
 
 /// Runs window evaluators, whose results all stay in memory until `evaluate` returns.
-pub(crate) fn evaluate_within<T>(bounds: &Bounds, evaluate: impl FnOnce() -> T) -> T {
+pub fn evaluate_within<T>(bounds: &Bounds, evaluate: impl FnOnce() -> T) -> T {
     struct Reset;
 
     impl Drop for Reset {
@@ -43,7 +43,7 @@ pub(crate) fn evaluate_within<T>(bounds: &Bounds, evaluate: impl FnOnce() -> T) 
 }
 
 /// Evaluates a function for all rows of a partition, inside [`evaluate_within`].
-pub(crate) fn evaluate_partition(expr: &dyn WindowExpr, rows: &RecordBatch) -> Result<ArrayRef> {
+pub fn evaluate_partition(expr: &dyn WindowExpr, rows: &RecordBatch) -> Result<ArrayRef> {
     let set_rows_per_frame = |count| {
         CURRENT.with_borrow_mut(|current| {
             if let Some(current) = current {

@@ -13,8 +13,8 @@ use datafusion::logical_expr::{
 
 use super::Bounds;
 use super::size::element_count;
-use crate::functions::list::higher_order::REDUCE;
-use crate::functions::registry::{Property, has_property};
+use crate::list::higher_order::REDUCE;
+use crate::registry::{Property, has_property};
 
 pub(super) fn needs_bounds(function: &HigherOrderUDF) -> bool {
     let implementation: &dyn std::any::Any = function.inner().as_ref();

@@ -5,12 +5,12 @@
 //! are an extension of the configuration, which DataFusion passes to every call, also in lambdas
 //! and in constant folding. They are not serialized: the executors of a cluster have none.
 
-pub(crate) mod calls;
-pub(crate) mod estimates;
-pub(crate) mod frames;
+pub mod calls;
+pub mod estimates;
+pub mod frames;
 mod lambdas;
-pub(crate) mod size;
-pub(crate) mod size_check;
+pub mod size;
+pub mod size_check;
 
 use std::any::Any;
 use std::sync::{Arc, Weak};
@@ -19,19 +19,18 @@ use datafusion::arrow::array::{Array, UInt32Array};
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
 use datafusion::common::{DataFusionError, Result, plan_err};
 use datafusion::execution::SessionState;
-
-use crate::common::commit_point::{CommitPoint, interrupted};
-use crate::common::error::{Error, ErrorCode, ErrorKind};
-use crate::common::notes::Notes;
-use crate::common::units::format_bytes;
 use size::Views;
+use swath_common::commit_point::{CommitPoint, interrupted};
+use swath_common::error::{Error, ErrorCode, ErrorKind};
+use swath_common::notes::Notes;
+use swath_common::units::format_bytes;
 
 /// This many simple steps take a few milliseconds.
 pub(crate) const STEPS_PER_CHECK: usize = 1 << 20;
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct Bounds {
+pub struct Bounds {
     /// The memory limit that errors name.
     limit_bytes: usize,
     result_max_bytes: usize,
@@ -40,12 +39,12 @@ pub(crate) struct Bounds {
 }
 
 impl Bounds {
-    pub(crate) const fn new(limit_bytes: usize, result_max_bytes: usize) -> Self {
+    pub const fn new(limit_bytes: usize, result_max_bytes: usize) -> Self {
         Bounds { limit_bytes, result_max_bytes, statement: None, notes: None }
     }
 
     /// Kernels add their warnings to these notes.
-    pub(crate) fn with_notes(self, notes: &Notes) -> Self {
+    pub fn with_notes(self, notes: &Notes) -> Self {
         Bounds { notes: Some(notes.clone()), ..self }
     }
 
@@ -54,19 +53,19 @@ impl Bounds {
     }
 
     /// Kernels stop once the commit point is closed, or all clones of `alive` are dropped.
-    pub(crate) fn until(self, commit_point: CommitPoint, alive: &Arc<()>) -> Self {
+    pub fn until(self, commit_point: CommitPoint, alive: &Arc<()>) -> Self {
         Bounds { statement: Some((commit_point, Arc::downgrade(alive))), ..self }
     }
 
     /// The same state, whose expressions are folded and evaluated within these bounds.
-    pub(crate) fn apply(&self, mut state: SessionState) -> SessionState {
+    pub fn apply(&self, mut state: SessionState) -> SessionState {
         state.config_mut().options_mut().extensions.insert(self.clone());
         let options = Arc::clone(state.config_options());
         state.execution_props_mut().config_options = Some(options);
         state
     }
 
-    pub(crate) fn from_options(options: &ConfigOptions) -> &Bounds {
+    pub fn from_options(options: &ConfigOptions) -> &Bounds {
         static UNBOUNDED: Bounds = Bounds::new(usize::MAX, usize::MAX);
         options.extensions.get::<Bounds>().unwrap_or(&UNBOUNDED)
     }
@@ -76,7 +75,7 @@ impl Bounds {
     }
 
     /// Fails if the statement has stopped.
-    pub(crate) fn check_running(&self) -> Result<()> {
+    pub fn check_running(&self) -> Result<()> {
         match &self.statement {
             Some((commit_point, alive))
                 if alive.strong_count() == 0 || commit_point.check().is_err() =>
@@ -88,7 +87,7 @@ impl Bounds {
     }
 
     /// Fails if `purpose`, such as a function, may not have this many bytes.
-    pub(crate) fn check_size(&self, purpose: &str, len_bytes: usize) -> Result<()> {
+    pub fn check_size(&self, purpose: &str, len_bytes: usize) -> Result<()> {
         if len_bytes <= self.result_max_bytes {
             return Ok(());
         }
@@ -105,12 +104,7 @@ impl Bounds {
     }
 
     /// Fails if the result of Arrow's `take` would be too large.
-    pub(crate) fn check_take(
-        &self,
-        purpose: &str,
-        values: &dyn Array,
-        rows: &UInt32Array,
-    ) -> Result<()> {
+    pub fn check_take(&self, purpose: &str, values: &dyn Array, rows: &UInt32Array) -> Result<()> {
         let copies = rows.values().iter().map(|row| (*row as usize, 1));
         self.check_copies(purpose, values, rows.len(), copies)
     }
@@ -134,7 +128,7 @@ impl Bounds {
 }
 
 /// Whether an error is that of a limit or a cancellation, which must never become a NULL.
-pub(crate) fn is_out_of_bounds(error: &DataFusionError) -> bool {
+pub fn is_out_of_bounds(error: &DataFusionError) -> bool {
     let DataFusionError::External(cause) = error.find_root() else { return false };
     let kind = cause.downcast_ref::<Error>().map(|cause| cause.kind());
     matches!(kind, Some(ErrorKind::Limit | ErrorKind::Interrupted))

@@ -12,7 +12,7 @@ pub(crate) const VIEW_BYTES: usize = 16;
 
 /// What happens to the bytes that string views refer to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Views {
+pub enum Views {
     Shared,
     Copied,
 }
@@ -25,7 +25,7 @@ pub(super) fn value_bytes(value: &ColumnarValue, row_count: usize, views: Views)
     }
 }
 
-pub(crate) fn scalar_bytes(value: &ScalarValue, views: Views) -> usize {
+pub fn scalar_bytes(value: &ScalarValue, views: Views) -> usize {
     use ScalarValue as S;
     match value {
         S::Utf8View(_) | S::BinaryView(_) if views == Views::Shared => VIEW_BYTES,
@@ -42,12 +42,12 @@ pub(crate) fn scalar_bytes(value: &ScalarValue, views: Views) -> usize {
     }
 }
 
-pub(crate) fn array_bytes(array: &dyn Array, views: Views) -> usize {
+pub fn array_bytes(array: &dyn Array, views: Views) -> usize {
     range_bytes(array, 0..array.len(), views)
 }
 
 /// The size of the largest value, with shared views.
-pub(crate) fn largest_value_bytes(array: &datafusion::arrow::array::ArrayRef) -> usize {
+pub fn largest_value_bytes(array: &datafusion::arrow::array::ArrayRef) -> usize {
     let (array, bound) = (array.as_ref(), row_max_bytes(array.as_ref()));
     let sizes = (0..array.len()).map(|row| range_bytes(array, row..row + 1, Views::Shared));
     // No fixed-width value is larger.

@@ -14,7 +14,7 @@ use super::Bounds;
 use super::size::{Views, value_bytes};
 
 /// Puts the check around an expression.
-pub(crate) fn add_size_check(value: &mut Expr) {
+pub fn add_size_check(value: &mut Expr) {
     let check = SizeCheck { signature: Signature::any(1, Volatility::Immutable) };
     *value = ScalarUDF::new_from_impl(check).call(vec![std::mem::take(value)]);
 }

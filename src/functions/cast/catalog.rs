@@ -1,7 +1,7 @@
 //! Registry entries for the functions that convert or inspect types, in alphabetical order.
 
-use crate::functions::registry::Property::HiddenInExplain;
-use crate::functions::registry::{Entry, Property, function, unlisted};
+use crate::registry::Property::HiddenInExplain;
+use crate::registry::{Entry, Property, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -9,15 +9,15 @@ use datafusion::arrow::datatypes::{
     TimeUnit,
 };
 use datafusion::logical_expr::binary::binary_numeric_coercion;
+use swath_common::nested_types::find_counterpart;
+use swath_common::nested_types::list_item;
 
 use super::nested::is_unnamed;
 use super::table::{CastLevel, TypeClass, decoded};
-use crate::common::nested_types::find_counterpart;
-use crate::common::nested_types::list_item;
 
 /// Why values need one type. It matters only where a string meets another type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Context {
+pub enum Context {
     /// They are compared. A string is read as the other type, with room for its digits.
     Comparison,
     /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A
@@ -33,7 +33,7 @@ const DOUBLE_DIGITS: u8 = 15;
 /// No integer type has more digits.
 const INTEGER_DIGITS: i16 = 20;
 
-pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -> Option<DataType> {
+pub fn common_type(left: &DataType, right: &DataType, context: Context) -> Option<DataType> {
     if left == right || right.is_null() {
         return Some(left.clone());
     } else if left.is_null() {
@@ -98,7 +98,7 @@ fn common_number(left: &DataType, right: &DataType) -> Option<DataType> {
 
 /// How many digits it takes to write the values of two integer or decimal types alike, and the
 /// larger scale.
-pub(crate) fn common_digits(left: &DataType, right: &DataType) -> (i16, i8) {
+pub fn common_digits(left: &DataType, right: &DataType) -> (i16, i8) {
     let split = |number: &DataType| match with_128_bits(number) {
         DataType::Decimal128(precision, scale) | DataType::Decimal256(precision, scale) => {
             (i16::from(precision) - i16::from(scale), scale)

@@ -10,16 +10,15 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility, lit,
 };
-
-use crate::common::error::Error;
-use crate::common::nested_values::cast_values_at;
-use crate::common::units::quote_literal;
+use swath_common::error::Error;
+use swath_common::nested_values::cast_values_at;
+use swath_common::units::quote_literal;
 
 /// How many labels an error lists.
 const SHOWN_LABELS_MAX: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum EnumConversion {
+pub enum EnumConversion {
     /// Rejects strings that are not labels.
     Check,
     /// Replaces them by NULL.
@@ -31,7 +30,7 @@ pub(crate) enum EnumConversion {
 impl EnumConversion {
     /// Converts the strings that a path of field names leads to. The path omits lists, and a map
     /// counts as a list of structs.
-    pub(crate) fn apply(self, value: Expr, path: &[&str], labels: &[String]) -> Expr {
+    pub fn apply(self, value: Expr, path: &[&str], labels: &[String]) -> Expr {
         let path = lit(serde_json::json!(path).to_string());
         self.function().call([value, path].into_iter().chain(labels.iter().map(lit)).collect())
     }

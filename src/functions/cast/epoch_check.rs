@@ -7,10 +7,10 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::notes::NoteKind;
+use swath_common::time_zone::ticks_per_second;
 
-use crate::common::notes::NoteKind;
-use crate::common::time_zone::ticks_per_second;
-use crate::functions::polymorphic_function::{Call, polymorphic_udf};
+use crate::polymorphic_function::{Call, polymorphic_udf};
 
 pub(crate) const NAME: &str = "swath_check_epoch";
 
@@ -21,7 +21,7 @@ const LAST_DAY: i64 = 2_932_896;
 const SECONDS_PER_YEAR: i64 = 365 * 86_400;
 
 /// Returns its argument, the result of such a cast.
-pub(crate) fn function() -> ScalarUDF {
+pub fn function() -> ScalarUDF {
     polymorphic_udf(&[NAME], &[1], |_, types| Ok(types[0].clone()), check)
 }
 

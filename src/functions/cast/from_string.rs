@@ -21,38 +21,38 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility, lit,
 };
+use swath_common::error::{Error, ErrorCode};
+use swath_common::sql_type::sql_type_name;
+use swath_common::time_zone::{UTC, is_utc, ticks_per_second};
+use swath_common::values::nested::NestedParser;
+use swath_common::values::parse::parse_interval;
+use swath_common::values::postgres::parse_bytea;
+use swath_common::zone::{TABLES_END, has_time_outside};
 
 use super::decimal_text::cast_strings;
 use super::{number_text, timestamp_range};
-use crate::common::error::{Error, ErrorCode};
-use crate::common::sql_type::sql_type_name;
-use crate::common::time_zone::{UTC, is_utc, ticks_per_second};
-use crate::common::zone::{TABLES_END, has_time_outside};
-use crate::functions::datetime::{
+use crate::datetime::{
     cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
     with_late_offsets,
 };
-use crate::values::nested::NestedParser;
-use crate::values::parse::parse_interval;
-use crate::values::postgres::parse_bytea;
 
 /// The name of the function that [`call`] uses for CAST.
-pub(crate) const CAST: &str = "swath_cast";
+pub const CAST: &str = "swath_cast";
 
 /// A call that casts `value` to `target`.
 ///
 /// The second argument shows the type in printed plans; the third is a NULL that carries it.
-pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
+pub fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
     call_with(Caster::new(is_try), value, target)
 }
 
 /// [`call`] for a type that is written as `bytea` or an array of it.
-pub(crate) fn bytea_call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
+pub fn bytea_call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
     call_with(Caster { is_try, notation: Notation::Bytea }, value, target)
 }
 
 /// [`call`] for an implicit cast, which fails instead of rounding the number in a string.
-pub(crate) fn exact_call(value: Expr, target: &DataType) -> Result<Expr> {
+pub fn exact_call(value: Expr, target: &DataType) -> Result<Expr> {
     call_with(Caster { is_try: false, notation: Notation::Exact }, value, target)
 }
 
@@ -62,7 +62,7 @@ fn call_with(caster: Caster, value: Expr, target: &DataType) -> Result<Expr> {
 }
 
 /// Casts a constant, or returns `None` if CAST would fail.
-pub(crate) fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<ScalarValue> {
+pub fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<ScalarValue> {
     let array = Caster::new(false).cast(&value.to_array().ok()?, target).ok()?;
     ScalarValue::try_from_array(&array, 0).ok()
 }

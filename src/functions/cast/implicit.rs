@@ -10,16 +10,16 @@ use datafusion::logical_expr::{Cast, Expr};
 /// The name of the target field, which is empty in other casts.
 const MARK: &str = "implicit";
 
-pub(crate) fn cast(value: Expr, target: DataType) -> Expr {
+pub fn cast(value: Expr, target: DataType) -> Expr {
     Expr::Cast(Cast::new_from_field(Box::new(value), Arc::new(Field::new(MARK, target, true))))
 }
 
-pub(crate) fn is_cast(expr: &Expr) -> bool {
+pub fn is_cast(expr: &Expr) -> bool {
     matches!(expr, Expr::Cast(cast) if cast.field.name() == MARK)
 }
 
 /// A value without the implicit casts around it.
-pub(crate) fn as_written(value: &Expr) -> &Expr {
+pub fn as_written(value: &Expr) -> &Expr {
     match value {
         Expr::Cast(cast) if is_cast(value) => as_written(&cast.expr),
         other => other,

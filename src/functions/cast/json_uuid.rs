@@ -15,19 +15,19 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use serde::de::IgnoredAny;
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::nested_values::cast_values_at;
 use uuid::Uuid;
 
 use super::nested_to_string;
-use crate::common::error::{Detail, Error, ErrorCode};
-use crate::common::nested_values::cast_values_at;
-use crate::functions::errors::quote_value;
-use crate::functions::json::scan;
+use crate::errors::quote_value;
+use crate::json::scan;
 
 const JSON: &str = "swath_json";
-pub(crate) const UUID: &str = "swath_uuid";
-pub(crate) const TRY_UUID: &str = "swath_try_uuid";
+pub const UUID: &str = "swath_uuid";
+pub const TRY_UUID: &str = "swath_try_uuid";
 /// Keeps the strings that are not UUIDs.
-pub(crate) const NORMALIZE_UUID: &str = "swath_normalize_uuid";
+pub const NORMALIZE_UUID: &str = "swath_normalize_uuid";
 
 /// The functions that conversions to these types call.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {

@@ -5,13 +5,12 @@ use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, ScalarUDF, lit};
-
-use crate::common::error::{Detail, Error};
+use swath_common::error::{Detail, Error};
 
 pub(crate) const NAME: &str = "swath_unchanged";
 
 /// What the error suggests for storing the value unchanged.
-pub(crate) enum Hint {
+pub enum Hint {
     /// `COPY ... (APPEND)`, which widens an inferred type.
     Append,
     /// Changing the column to the type of this name.
@@ -19,7 +18,7 @@ pub(crate) enum Hint {
 }
 
 /// Returns `is_same`, and fails where that is false. `text` is the value as a string.
-pub(crate) fn call(is_same: Expr, text: Expr, column: &str, hint: Hint) -> Expr {
+pub fn call(is_same: Expr, text: Expr, column: &str, hint: Hint) -> Expr {
     let wider = match hint {
         Hint::Append => None,
         Hint::WiderType(name) => Some(name),
@@ -30,7 +29,7 @@ pub(crate) fn call(is_same: Expr, text: Expr, column: &str, hint: Hint) -> Expr 
 /// The function behind [`call`].
 pub(crate) fn function() -> ScalarUDF {
     let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8, DataType::Utf8];
-    crate::functions::array_udf(NAME, arguments, DataType::Boolean, |arrays| {
+    crate::array_udf(NAME, arguments, DataType::Boolean, |arrays| {
         let Some(row) = arrays[0].as_boolean().iter().position(|is_same| is_same == Some(false))
         else {
             return Ok(std::sync::Arc::clone(&arrays[0]));

@@ -1,17 +1,17 @@
 //! Functions that implement casts, or that convert or inspect types.
 
 pub(crate) mod catalog;
-pub(crate) mod common_type;
+pub mod common_type;
 mod decimal_text;
-pub(crate) mod enums;
-pub(crate) mod epoch_check;
-pub(crate) mod from_string;
-pub(crate) mod implicit;
-pub(crate) mod json_uuid;
-pub(crate) mod lossless;
+pub mod enums;
+pub mod epoch_check;
+pub mod from_string;
+pub mod implicit;
+pub mod json_uuid;
+pub mod lossless;
 pub(crate) mod nested;
-pub(crate) mod nested_to_string;
-pub(crate) mod number_text;
-pub(crate) mod opaque;
-pub(crate) mod table;
+pub mod nested_to_string;
+pub mod number_text;
+pub mod opaque;
+pub mod table;
 pub(crate) mod timestamp_range;

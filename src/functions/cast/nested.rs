@@ -17,18 +17,18 @@ use datafusion::arrow::datatypes::{
     Int64Type, TimeUnit,
 };
 use datafusion::common::{DataFusionError, Result};
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::nested_types::{find_counterpart, list_item};
+use swath_common::nested_values::build_maps;
+use swath_common::sql_type::sql_type_name;
+use swath_common::values::nested::entry_types;
+use swath_common::zone::Zone;
+use swath_common::zone_offsets::ZoneOffsets;
 
 use super::from_string::Caster;
 use super::table::{counts_seconds, counts_time_of_day, intermediate_type};
 use super::{nested_to_string, timestamp_range};
-use crate::common::error::{Detail, Error, ErrorCode};
-use crate::common::nested_types::{find_counterpart, list_item};
-use crate::common::nested_values::build_maps;
-use crate::common::sql_type::sql_type_name;
-use crate::common::zone::Zone;
-use crate::common::zone_offsets::ZoneOffsets;
-use crate::functions::operators::NANOS_PER_DAY;
-use crate::values::nested::entry_types;
+use crate::operators::NANOS_PER_DAY;
 
 impl Caster {
     /// Casts values of any type.

@@ -11,12 +11,12 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::error::Error;
+use swath_common::values::display::Values;
+use swath_common::values::display::json::JsonEncoders;
 
-use crate::common::error::Error;
-use crate::functions::bounds::Bounds;
-use crate::functions::bounds::size::{Views, array_bytes};
-use crate::values::display::Values;
-use crate::values::display::json::JsonEncoders;
+use crate::bounds::Bounds;
+use crate::bounds::size::{Views, array_bytes};
 
 /// Larger arguments are converted in parts, after each of which the bounds are checked.
 const PART_BYTES: usize = 8 << 20;
@@ -27,7 +27,7 @@ pub(crate) fn to_json() -> ScalarUDF {
 }
 
 /// The name of [`json_of`].
-pub(crate) const JSON_OF: &str = "swath_json_of";
+pub const JSON_OF: &str = "swath_json_of";
 
 /// The input of the JSON functions: converts lists and structs to JSON, and leaves other values
 /// unchanged.
@@ -40,7 +40,7 @@ pub(crate) const DISPLAY: &str = "swath_shown";
 
 /// The cast to VARCHAR. It formats values as result tables do, so that NULL and an empty string
 /// differ inside a list.
-pub(crate) fn display_function() -> ScalarUDF {
+pub fn display_function() -> ScalarUDF {
     ToStringFunction::function(Form::Shown)
 }
 
@@ -122,7 +122,7 @@ pub(crate) fn convert_in_parts(
 }
 
 /// Whether swath writes values of a type differently from Arrow.
-pub(crate) fn has_custom_format(data_type: &DataType) -> bool {
+pub fn has_custom_format(data_type: &DataType) -> bool {
     data_type.is_nested()
         || matches!(
             data_type,

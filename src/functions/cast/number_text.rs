@@ -4,10 +4,10 @@
 use datafusion::arrow::array::StringViewArray;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::sql_type::sql_type_name;
 
-use crate::common::error::{Error, ErrorCode};
-use crate::common::sql_type::sql_type_name;
-use crate::functions::errors::quote_value;
+use crate::errors::quote_value;
 
 /// More digits than any integer or DECIMAL type holds.
 const DIGITS_MAX: i64 = 80;
@@ -22,7 +22,7 @@ pub(super) fn as_integer(text: &str) -> Option<String> {
 }
 
 /// A number without an exponent, separators or a radix prefix.
-pub(crate) fn as_decimal(text: &str) -> Option<String> {
+pub fn as_decimal(text: &str) -> Option<String> {
     let text = text.trim();
     // Most strings that fail a cast are not numbers at all, and need no allocation.
     if !text.starts_with(|c: char| c.is_ascii_digit() || "+-.".contains(c)) {

@@ -9,7 +9,7 @@ use datafusion::logical_expr::{
 
 pub(crate) const NAME: &str = "swath_opaque";
 
-pub(crate) fn function() -> ScalarUDF {
+pub fn function() -> ScalarUDF {
     ScalarUDF::new_from_impl(Opaque { signature: Signature::any(1, Volatility::Immutable) })
 }
 

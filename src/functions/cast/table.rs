@@ -5,12 +5,11 @@
 
 use datafusion::arrow::compute::can_cast_types;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
-
-use crate::common::nested_types::{fields_of, list_item};
+use swath_common::nested_types::{fields_of, list_item};
 
 /// Where a cast may happen. Each level includes the contexts of the following ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum CastLevel {
+pub enum CastLevel {
     Implicit,
     Assignment,
     Explicit,
@@ -18,7 +17,7 @@ pub(crate) enum CastLevel {
 
 /// A SQL type without its parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TypeClass {
+pub enum TypeClass {
     Boolean,
     Integer,
     Decimal,
@@ -37,7 +36,7 @@ pub(crate) enum TypeClass {
 
 impl TypeClass {
     /// `None` for NULL and for Arrow's unions.
-    pub(crate) fn from_type(data_type: &DataType) -> Option<Self> {
+    pub fn from_type(data_type: &DataType) -> Option<Self> {
         Some(match decoded(data_type) {
             DataType::Boolean => Self::Boolean,
             other if other.is_integer() => Self::Integer,
@@ -56,16 +55,16 @@ impl TypeClass {
         })
     }
 
-    pub(crate) fn is_number(self) -> bool {
+    pub fn is_number(self) -> bool {
         matches!(self, Self::Integer | Self::Decimal | Self::Float)
     }
 
-    pub(crate) fn is_temporal(self) -> bool {
+    pub fn is_temporal(self) -> bool {
         use TypeClass::{Date, Interval, Time, Timestamp, TimestampTz};
         matches!(self, Date | Time | Timestamp | TimestampTz | Interval)
     }
 
-    pub(crate) fn is_nested(self) -> bool {
+    pub fn is_nested(self) -> bool {
         matches!(self, Self::List | Self::Struct | Self::Map)
     }
 
@@ -99,7 +98,7 @@ impl TypeClass {
 }
 
 /// The type of the values of a dictionary or of a run-end encoded array.
-pub(crate) fn decoded(data_type: &DataType) -> &DataType {
+pub fn decoded(data_type: &DataType) -> &DataType {
     match data_type {
         DataType::Dictionary(_, values) => decoded(values),
         DataType::RunEndEncoded(_, values) => decoded(values.data_type()),
@@ -109,7 +108,7 @@ pub(crate) fn decoded(data_type: &DataType) -> &DataType {
 
 /// Where a cast may happen, or `None` if there is no such cast. A narrower type of the same class,
 /// which may reject or round a value, is not distinguished from a wider one.
-pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLevel> {
+pub fn cast_level(source: &DataType, target: &DataType) -> Option<CastLevel> {
     let (source, target) = (decoded(source), decoded(target));
     let (Some(from), Some(to)) = (TypeClass::from_type(source), TypeClass::from_type(target))
     else {
@@ -125,7 +124,7 @@ pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLev
 }
 
 /// The type by way of which a cast of the table goes if Arrow has no direct one.
-pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataType> {
+pub fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataType> {
     use TypeClass::{Blob, Boolean, Date, Decimal, Integer, String, Time};
     // Arrow adds the new decimal places to the precision in an `i8`, and panics if the sum does not
     // fit. So the digits for which the target has no room are removed from the type first.
@@ -146,13 +145,13 @@ pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<
 }
 
 /// Whether the cast is from BIGINT to TIMESTAMPTZ, in which Arrow would count nanoseconds.
-pub(crate) fn counts_seconds(source: &DataType, target: &DataType) -> bool {
+pub fn counts_seconds(source: &DataType, target: &DataType) -> bool {
     *source == DataType::Int64
         && matches!(target, DataType::Timestamp(TimeUnit::Nanosecond, Some(_)))
 }
 
 /// Whether the cast is from an integer to TIME, in which Arrow would not check the range.
-pub(crate) fn counts_time_of_day(source: &DataType, target: &DataType) -> bool {
+pub fn counts_time_of_day(source: &DataType, target: &DataType) -> bool {
     decoded(source).is_integer() && *target == DataType::Time64(TimeUnit::Nanosecond)
 }
 
@@ -177,7 +176,7 @@ pub(crate) fn element_pairs<'a>(
 
 /// The position in [`fields_of`] the source of each field that a cast converts, with that of the
 /// field that it becomes.
-pub(crate) fn field_pairs(source: &DataType, target: &DataType) -> Vec<(usize, usize)> {
+pub fn field_pairs(source: &DataType, target: &DataType) -> Vec<(usize, usize)> {
     match (source, target) {
         (DataType::Struct(from), DataType::Struct(to)) => {
             let sources = super::nested::match_fields(from, to).unwrap_or_default();
@@ -191,8 +190,9 @@ pub(crate) fn field_pairs(source: &DataType, target: &DataType) -> Vec<(usize, u
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::generated_docs::{check_section, table};
+
     use super::*;
-    use crate::common::generated_docs::{check_section, table};
 
     const CLASSES: [(TypeClass, &str); 14] = [
         (TypeClass::Boolean, "`BOOLEAN`"),

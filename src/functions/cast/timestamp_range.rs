@@ -9,10 +9,10 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::{filter, is_null};
 use datafusion::arrow::datatypes::{DataType, TimeUnit, TimestampMicrosecondType};
 use datafusion::common::Result;
+use swath_common::error::Error;
 
 use super::from_string::Caster;
 use super::nested_to_string;
-use crate::common::error::Error;
 
 /// Returns `result`, the cast of `values` to `target`, unless it has lost a valid timestamp.
 pub(super) fn check_cast(

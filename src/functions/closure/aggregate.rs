@@ -14,10 +14,10 @@ use datafusion::logical_expr::{
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use swath_common::error::Error;
 
 use super::values::{FunctionArgument, FunctionResult, downcast};
 use super::{Declaration, guard};
-use crate::common::error::Error;
 
 /// The state of an aggregate function for one group.
 pub trait AggregateState: Serialize + DeserializeOwned + Send + Sync + 'static {}
@@ -49,7 +49,7 @@ where
     }
 }
 
-pub(crate) fn udaf<S: AggregateState, A: FunctionArgument, R: FunctionResult>(
+pub fn udaf<S: AggregateState, A: FunctionArgument, R: FunctionResult>(
     name: &str,
     init: impl Fn() -> S + Send + Sync + 'static,
     update: impl AggregateUpdate<S, A>,

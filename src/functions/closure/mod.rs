@@ -52,10 +52,10 @@ macro_rules! declared_methods {
     };
 }
 
-pub(crate) mod aggregate;
-pub(crate) mod scalar;
-pub(crate) mod table;
-pub(crate) mod values;
+pub mod aggregate;
+pub mod scalar;
+pub mod table;
+pub mod values;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -63,11 +63,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::{DocSection, Documentation, Signature, Volatility};
+use swath_common::error::{Error, ErrorCode};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::format_counted;
 
 use super::errors::wrong_argument_type;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::sql_type::sql_type_name;
-use crate::common::units::format_counted;
 
 /// The name and the types of a scalar or aggregate function.
 #[derive(Debug)]

@@ -73,7 +73,7 @@ impl<F: Fn() -> R + Send + Sync + 'static, R: FunctionResult> ScalarFunction<(R,
     }
 }
 
-pub(crate) fn udf<Types: 'static, F: ScalarFunction<Types>>(
+pub fn udf<Types: 'static, F: ScalarFunction<Types>>(
     name: &str,
     function: F,
     is_volatile: bool,
@@ -83,7 +83,7 @@ pub(crate) fn udf<Types: 'static, F: ScalarFunction<Types>>(
 }
 
 /// A function without arguments is always volatile: it would otherwise be a constant.
-pub(crate) fn array_udf(
+pub fn array_udf(
     name: &str,
     (arguments, result): (Vec<DataType>, DataType),
     call: Box<Call>,

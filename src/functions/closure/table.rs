@@ -13,15 +13,15 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
 use futures::{TryStreamExt, stream};
+use swath_common::error::Error;
 
 use super::guard;
-use crate::common::error::Error;
 
 type Produce = dyn Fn(&[ScalarValue]) -> Result<Vec<RecordBatch>, String> + Send + Sync;
 
 /// A table function, or with arguments one call of it.
 #[derive(Clone)]
-pub(crate) struct ClosureTable {
+pub struct ClosureTable {
     name: String,
     schema: SchemaRef,
     produce: Arc<Produce>,
@@ -29,7 +29,7 @@ pub(crate) struct ClosureTable {
 }
 
 impl ClosureTable {
-    pub(crate) fn new(
+    pub fn new(
         name: &str,
         schema: SchemaRef,
         produce: impl Fn(&[ScalarValue]) -> Result<Vec<RecordBatch>, String> + Send + Sync + 'static,

@@ -9,10 +9,10 @@ use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr_common::datum::apply_cmp;
+use swath_common::comparison_key::{comparator, equality_key, key_rows};
 
-use crate::common::comparison_key::{comparator, equality_key, key_rows};
-use crate::functions::list::select::sort_positions;
-use crate::functions::polymorphic_function::{Call, ListShape, cast_strictly, gather};
+use crate::list::select::sort_positions;
+use crate::polymorphic_function::{Call, ListShape, cast_strictly, gather};
 
 /// `nullif`.
 pub(super) fn null_if_equal(call: &Call<'_>) -> Result<ArrayRef> {

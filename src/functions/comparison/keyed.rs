@@ -17,15 +17,15 @@ use datafusion::logical_expr::{
 };
 
 use super::kernels::{self, Occurrences, SetOperation};
-use crate::functions::bounds::Bounds;
-use crate::functions::polymorphic_function::{Call, cast_strictly};
+use crate::bounds::Bounds;
+use crate::polymorphic_function::{Call, cast_strictly};
 
 /// The name of a keyed function is that of the original with this prefix.
-pub(crate) const PREFIX: &str = "swath_keyed_";
+pub const PREFIX: &str = "swath_keyed_";
 
 /// What a function asks about its values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Comparison {
+pub enum Comparison {
     Equality,
     Order,
 }
@@ -34,20 +34,21 @@ type Kernel = fn(&Call<'_>) -> Result<ArrayRef>;
 
 /// A function that has a keyed version.
 #[derive(Clone, Copy)]
-pub(crate) struct Definition {
-    pub(crate) comparison: Comparison,
+pub struct Definition {
+    pub comparison: Comparison,
     /// Whether it compares the elements of its first argument, rather than its arguments.
-    pub(crate) compares_elements: bool,
+    pub compares_elements: bool,
     original: fn() -> Arc<ScalarUDF>,
     kernel: Kernel,
 }
 
 /// The definition of the function with this name, if it has a keyed version.
-pub(crate) fn find(name: &str) -> Option<Definition> {
+pub fn find(name: &str) -> Option<Definition> {
+    use std::cmp::Ordering::{Greater, Less};
+
     use Comparison::{Equality, Order};
     use Occurrences::{All, Counted, First};
     use SetOperation::{Except, Intersect, Union};
-    use std::cmp::Ordering::{Greater, Less};
     let of_values = |comparison, original: fn() -> Arc<ScalarUDF>, kernel: Kernel| {
         Some(Definition { comparison, compares_elements: false, original, kernel })
     };
@@ -100,7 +101,7 @@ pub(crate) fn find(name: &str) -> Option<Definition> {
 
 impl Definition {
     /// The keyed version.
-    pub(crate) fn function(self) -> ScalarUDF {
+    pub fn function(self) -> ScalarUDF {
         let inner = (self.original)();
         let name = format!("{PREFIX}{}", inner.name());
         ScalarUDF::new_from_impl(Keyed { name, inner, kernel: self.kernel })

@@ -13,16 +13,16 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
-
-use crate::common::comparison_key::{
+use swath_common::comparison_key::{
     ASCENDING, equality_key, equality_key_type, key_rows, rows_as_binary, sort_key, sort_key_type,
 };
-use crate::common::nested_types::trim_elements;
-use crate::functions::polymorphic_function::{cast_strictly, element_type, gather, list_of};
+use swath_common::nested_types::trim_elements;
+
+use crate::polymorphic_function::{cast_strictly, element_type, gather, list_of};
 
 /// One of the functions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum KeyFunction {
+pub enum KeyFunction {
     /// The [`equality_key`] of a value.
     Equality,
     /// The [`sort_key`] of a value.
@@ -38,7 +38,7 @@ pub(crate) enum KeyFunction {
 }
 
 impl KeyFunction {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             KeyFunction::Equality => "swath_equality_key",
             KeyFunction::Sort => "swath_sort_key",
@@ -49,7 +49,7 @@ impl KeyFunction {
         }
     }
 
-    pub(crate) fn call(self, args: Vec<Expr>) -> Expr {
+    pub fn call(self, args: Vec<Expr>) -> Expr {
         self.function().call(args)
     }
 

@@ -1,8 +1,8 @@
-//! The internal functions through which plans use [comparison keys](crate::common::comparison_key).
+//! The internal functions through which plans use [comparison keys](swath_common::comparison_key).
 
 mod kernels;
-pub(crate) mod keyed;
-pub(crate) mod keys;
+pub mod keyed;
+pub mod keys;
 
 use datafusion::logical_expr::ScalarUDF;
 

@@ -1,7 +1,7 @@
 //! Registry entries for the conditional functions, in alphabetical order.
 
-use crate::functions::registry::Property::{ComparesArguments, EquatesArguments, UnifiesArguments};
-use crate::functions::registry::{Entry, function};
+use crate::registry::Property::{ComparesArguments, EquatesArguments, UnifiesArguments};
+use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

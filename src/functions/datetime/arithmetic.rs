@@ -21,12 +21,12 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, SimpleScalarUDF,
     Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
+use swath_common::time_zone::{local_to_utc, utc_to_local};
+use swath_common::zone::Zone;
 
 use super::{TIMESTAMP, nanos_per};
-use crate::common::error::{Error, ErrorCode};
-use crate::common::time_zone::{local_to_utc, utc_to_local};
-use crate::common::zone::Zone;
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// `age(to, from)`: the difference of two timestamps in years, months, days and a time.
 pub(crate) fn age() -> ScalarUDF {
@@ -122,7 +122,7 @@ fn calendar_difference(to: i64, from: i64) -> IntervalMonthDayNano {
 pub(crate) const CLAMP_TO_NANOS: &str = "swath_within_reach";
 
 /// Converts microsecond timestamps to nanoseconds, saturating at both ends of the range.
-pub(crate) fn clamp_to_nanos() -> ScalarUDF {
+pub fn clamp_to_nanos() -> ScalarUDF {
     ScalarUDF::new_from_impl(ClampToNanoseconds {
         signature: Signature::any(1, Volatility::Immutable),
     })
@@ -164,10 +164,10 @@ impl ScalarUDFImpl for ClampToNanoseconds {
 }
 
 /// The internal name of [`add_zoned_interval`].
-pub(crate) const ADD_ZONED_INTERVAL: &str = "swath_later";
+pub const ADD_ZONED_INTERVAL: &str = "swath_later";
 
 /// Adds an interval to a TIMESTAMPTZ: months and days in local time, and the rest as elapsed time.
-pub(crate) fn add_zoned_interval() -> ScalarUDF {
+pub fn add_zoned_interval() -> ScalarUDF {
     ScalarUDF::new_from_impl(AddInterval { signature: Signature::any(2, Volatility::Immutable) })
 }
 
@@ -209,7 +209,7 @@ impl ScalarUDFImpl for AddInterval {
 
 /// Moves timestamps forwards or backwards by an interval. A result that is out of range becomes the
 /// largest or smallest value.
-pub(crate) fn shift_saturating(
+pub fn shift_saturating(
     times: &ArrayRef,
     by: IntervalMonthDayNano,
     is_later: bool,

@@ -21,16 +21,16 @@ use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use swath_common::comparison_key::interval_length;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::time_zone::is_utc;
+use swath_common::zone::has_irregular_offsets;
+use swath_common::zone_offsets::ZoneOffsets;
 
 use super::interval_trunc::truncate_intervals;
 use super::parts::unit_of_date_part;
 use super::{TIMESTAMP, nanos_per};
-use crate::common::comparison_key::interval_length;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::time_zone::is_utc;
-use crate::common::zone::has_irregular_offsets;
-use crate::common::zone_offsets::ZoneOffsets;
-use crate::functions::errors::wrong_argument_type;
+use crate::errors::wrong_argument_type;
 
 /// `date_bin(width, time)`: DataFusion's, with errors for a negative width and a time out of range.
 pub(crate) fn date_bin() -> ScalarUDF {
@@ -106,7 +106,7 @@ impl DateBin {
 }
 
 /// `date_trunc(part, time)`: DataFusion's function, with a fallback to calendar arithmetic.
-pub(crate) fn date_trunc() -> ScalarUDF {
+pub fn date_trunc() -> ScalarUDF {
     let signature = Signature::any(2, Volatility::Immutable);
     ScalarUDF::new_from_impl(DateTrunc { inner: datetime::date_trunc(), signature })
 }

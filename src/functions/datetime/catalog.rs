@@ -1,9 +1,7 @@
 //! Registry entries for the date and time functions, in alphabetical order.
 
-use crate::functions::registry::Property::{
-    Expensive, HiddenInExplain, ReadsString, TakesDatePart,
-};
-use crate::functions::registry::{Entry, Property, function, unlisted};
+use crate::registry::Property::{Expensive, HiddenInExplain, ReadsString, TakesDatePart};
+use crate::registry::{Entry, Property, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

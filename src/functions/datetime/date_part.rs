@@ -12,11 +12,11 @@ use datafusion::logical_expr::{
     ColumnarValue, Documentation, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature,
 };
+use swath_common::zone::exceeds_tables;
 
-use crate::common::zone::exceeds_tables;
-use crate::functions::cast::from_string::cast_array;
+use crate::cast::from_string::cast_array;
 
-pub(crate) fn date_part() -> ScalarUDF {
+pub fn date_part() -> ScalarUDF {
     ScalarUDF::new_from_impl(DatePart { inner: datafusion::functions::datetime::date_part() })
 }
 

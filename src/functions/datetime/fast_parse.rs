@@ -10,10 +10,10 @@ use datafusion::arrow::array::{
     Array, ArrayRef, Date32Array, StringViewArray, TimestampMicrosecondArray,
 };
 use datafusion::arrow::datatypes::DataType;
+use swath_common::calendar::{SECONDS_PER_DAY, seconds_from_fields};
 
 use super::TIMESTAMP;
 use super::to_char::MONTHS;
-use crate::common::calendar::{SECONDS_PER_DAY, seconds_from_fields};
 
 const MICROS_PER_SECOND: i64 = 1_000_000;
 // The positions of the fields.

@@ -6,13 +6,13 @@
 use chrono::format::{Fixed, Item, Numeric, Pad, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{TimeDelta, Weekday};
 use datafusion::arrow::datatypes::TimeUnit;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::time_zone::local_to_utc;
+use swath_common::values::parse::format_has_offset;
+use swath_common::zone::{Zone, canonical_name};
 
 use super::fast_parse::SimpleFormat;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::time_zone::local_to_utc;
-use crate::common::zone::{Zone, canonical_name};
-use crate::functions::errors::quote_value;
-use crate::values::parse::format_has_offset;
+use crate::errors::quote_value;
 
 /// chrono reads `%f` as a count of nanoseconds, not as a fraction.
 const FRACTION: Item<'static> = Item::Numeric(Numeric::Nanosecond, Pad::Zero);

@@ -11,11 +11,11 @@ use datafusion::arrow::datatypes::{
     DataType, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType,
 };
 use datafusion::common::Result;
+use swath_common::error::{Error, ErrorCode};
 
 use super::nanos_per;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::quote_value;
-use crate::functions::operators::NANOS_PER_DAY;
+use crate::errors::quote_value;
+use crate::operators::NANOS_PER_DAY;
 
 /// The length of a unit.
 #[derive(Clone, Copy)]

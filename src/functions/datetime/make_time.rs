@@ -12,9 +12,9 @@ use datafusion::logical_expr::{
     Coercion, ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     TypeSignature, TypeSignatureClass, Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::operators::NANOS_PER_DAY;
+use crate::operators::NANOS_PER_DAY;
 
 /// `make_time`, under the name of the one it replaces.
 pub(crate) fn make_time() -> ScalarUDF {

@@ -14,17 +14,16 @@ use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::Result;
 use regex::Regex;
-
-use crate::common::time_zone::local_to_utc;
-use crate::common::zone::{TABLES_END, Zone, is_named};
-use crate::values::parse::normalize_local_time;
+use swath_common::time_zone::local_to_utc;
+use swath_common::values::parse::normalize_local_time;
+use swath_common::zone::{TABLES_END, Zone, is_named};
 
 const DATE_LEN: usize = "2024-01-01".len();
 
 /// A string that Arrow casts to the right TIMESTAMPTZ in `zone`. Arrow rejects the local times that
 /// a daylight saving transition skips or repeats, and knows none after 2099, so these get an
 /// offset.
-pub(crate) fn instant_in_zone(text: &str, zone: &str) -> Option<String> {
+pub fn instant_in_zone(text: &str, zone: &str) -> Option<String> {
     let padded = instant_of(text).or_else(|| next_midnight(text))?;
     let clock = without_zone(&padded);
     let zone: Zone = match padded[clock.len()..].trim() {
@@ -123,7 +122,7 @@ fn is_in_time(character: char) -> bool {
 
 /// `9:5` as `09:05`, without a date or an offset. A number alone gets a trailing space, because
 /// Arrow would take it for nanoseconds.
-pub(crate) fn time_of(text: &str) -> Cow<'_, str> {
+pub fn time_of(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.parse::<i64>().is_ok() {
         return Cow::Owned(format!("{text} "));
@@ -152,7 +151,7 @@ fn local_time_of(text: &str) -> Option<String> {
 }
 
 /// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`.
-pub(crate) fn timestamp_of(text: &str) -> Cow<'_, str> {
+pub fn timestamp_of(text: &str) -> Cow<'_, str> {
     const FULL_LEN: usize = "2024-01-01 10:00:00".len();
     let local = without_zone(text);
     let bytes = local.as_bytes();
@@ -165,7 +164,7 @@ pub(crate) fn timestamp_of(text: &str) -> Cow<'_, str> {
 }
 
 /// `2024/1/5 9:30` as `2024-01-05`.
-pub(crate) fn date_of(text: &str) -> Cow<'_, str> {
+pub fn date_of(text: &str) -> Cow<'_, str> {
     let date = without_time(text);
     if date.len() == DATE_LEN && date.as_bytes()[4] == b'-' {
         return Cow::Borrowed(date);

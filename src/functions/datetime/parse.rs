@@ -14,11 +14,11 @@ use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 
 use super::TIMESTAMP;
 use super::format::Format;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::quote_value;
+use crate::errors::quote_value;
 
 /// `strptime(text, format)`, which fails if a string does not match.
 pub(crate) fn strptime() -> ScalarUDF {

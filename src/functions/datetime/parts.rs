@@ -16,23 +16,23 @@ use datafusion::common::cast::{
     as_int64_array, as_string_view_array, as_timestamp_microsecond_array,
 };
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Signature, Volatility};
+use swath_common::error::{Error, ErrorCode};
+use swath_common::zone::Zone;
 
 use super::TIMESTAMP;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::zone::Zone;
-use crate::functions::array_function::{array_udf, udf_with_signature};
-use crate::functions::errors::{quote_value, wrong_argument_type};
+use crate::array_function::{array_udf, udf_with_signature};
+use crate::errors::{quote_value, wrong_argument_type};
 
 /// `swath_date_part_name(part, valid)` returns the canonical name of a date part, or an error if it
 /// is not in `valid`, a comma-separated list.
-pub(crate) const PART_NAME: &str = "swath_date_part_name";
+pub const PART_NAME: &str = "swath_date_part_name";
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 /// The Julian day number of 1970-01-01.
 const JULIAN_EPOCH: i64 = 2_440_588;
 
 /// The canonical name of a date part: `d`, `days` and `dayofmonth` become `day`.
-pub(crate) fn canonical_date_part(text: &str) -> String {
+pub fn canonical_date_part(text: &str) -> String {
     let lower = text.to_lowercase();
     let one = match lower.strip_suffix('s') {
         Some(one) if one.len() > 2 => one,
@@ -61,7 +61,7 @@ pub(crate) fn canonical_date_part(text: &str) -> String {
 }
 
 /// The unit in which a date part advances, for truncation and differences: that of `dow` is `day`.
-pub(crate) fn unit_of_date_part(text: &str) -> String {
+pub fn unit_of_date_part(text: &str) -> String {
     match canonical_date_part(text).as_str() {
         "dow" | "isodow" | "doy" | "julian" => "day",
         "yearweek" => "week",

@@ -14,20 +14,20 @@ use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use swath_common::calendar::SECONDS_PER_DAY;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::time_zone;
+use swath_common::zone::{Zone, canonical_name};
+use swath_common::zone_offsets::ZoneOffsets;
 
-use crate::common::calendar::SECONDS_PER_DAY;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::time_zone;
-use crate::common::zone::{Zone, canonical_name};
-use crate::common::zone_offsets::ZoneOffsets;
-use crate::functions::cast::timestamp_range::find_far_timestamp;
-use crate::functions::errors::{quote_value, wrong_argument_type};
+use crate::cast::timestamp_range::find_far_timestamp;
+use crate::errors::{quote_value, wrong_argument_type};
 
 const ZONE_HINT: &str = "use a name or an offset, such as 'Europe/Berlin', 'UTC' or '+02:00'";
 
 /// `x AT TIME ZONE zone`: converts a local time in the zone to an instant, or an instant to the
 /// local time there. An instant has the zone in its type if that is a literal, and otherwise UTC.
-pub(crate) fn at_time_zone() -> ScalarUDF {
+pub fn at_time_zone() -> ScalarUDF {
     let signature = Signature::any(2, Volatility::Immutable);
     ScalarUDF::new_from_impl(AtTimeZone { is_per_row: false, signature })
 }
@@ -37,7 +37,7 @@ pub(crate) const AT_ROW_ZONE: &str = "swath_at_row_zone";
 
 /// [`at_time_zone`] for a computed zone. Its type stays the same if the optimizer folds the zone
 /// into a literal.
-pub(crate) fn at_row_zone() -> ScalarUDF {
+pub fn at_row_zone() -> ScalarUDF {
     let signature = Signature::any(2, Volatility::Immutable);
     ScalarUDF::new_from_impl(AtTimeZone { is_per_row: true, signature })
 }

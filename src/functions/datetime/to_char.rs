@@ -15,14 +15,14 @@ use datafusion::functions::datetime::to_char::ToCharFunc;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
+use swath_common::calendar::SECONDS_PER_DAY;
+use swath_common::error::Error;
+use swath_common::time_zone::{is_utc, ticks_per_second};
+use swath_common::zone::{array_formatter, exceeds_tables};
+use swath_common::zone_offsets::ZoneOffsets;
 
-use crate::common::calendar::SECONDS_PER_DAY;
-use crate::common::error::Error;
-use crate::common::time_zone::{is_utc, ticks_per_second};
-use crate::common::zone::{array_formatter, exceeds_tables};
-use crate::common::zone_offsets::ZoneOffsets;
-use crate::functions::array_udf;
-use crate::functions::errors::quote_value;
+use crate::array_udf;
+use crate::errors::quote_value;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// 1970-01-01 as a day of the common era.
@@ -41,7 +41,7 @@ pub(crate) fn to_char() -> ScalarUDF {
 }
 
 /// The name of [`checked_format`].
-pub(crate) const CHECKED_FORMAT: &str = "swath_checked_format";
+pub const CHECKED_FORMAT: &str = "swath_checked_format";
 
 /// Returns a computed format of `to_char`, unless it is a template such as `YYYY-MM`. Only literal
 /// templates are translated, so any other would be copied to the result.

@@ -25,14 +25,14 @@ use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 use datafusion::prelude::SessionContext;
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::time_zone::UTC;
+use swath_common::zone::{TABLES_END, has_time_outside};
 
 use super::normalize::{normalize_instants, with_late_offsets};
-use crate::common::error::{Detail, Error, ErrorCode};
-use crate::common::time_zone::UTC;
-use crate::common::zone::{TABLES_END, has_time_outside};
-use crate::functions::cast::from_string::cast_array;
-use crate::functions::cast::timestamp_range::find_far_timestamp;
-use crate::functions::errors::quote_value;
+use crate::cast::from_string::cast_array;
+use crate::cast::timestamp_range::find_far_timestamp;
+use crate::errors::quote_value;
 
 /// The most seconds that fit in 64-bit nanoseconds.
 const SECONDS_MAX: f64 = 9_223_372_036.0;

@@ -11,9 +11,9 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::Result;
 use datafusion::common::cast::{as_int64_array, as_interval_mdn_array};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs};
+use swath_common::zone::{Zone, is_named};
 
 use super::arithmetic::add_interval;
-use crate::common::zone::{Zone, is_named};
 
 /// The lists for a start, a stop and a step that is not zero. `None` for other kinds of series.
 pub(crate) fn zoned_series(

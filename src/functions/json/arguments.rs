@@ -5,9 +5,9 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarFunctionArgs;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::nested_to_string;
+use crate::cast::nested_to_string;
 
 /// Recursion over the deepest document needs less stack than this.
 const STACK_LEN_BYTES: usize = if cfg!(debug_assertions) { 4 << 20 } else { 1 << 20 };
@@ -41,7 +41,7 @@ pub(super) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// The error for a call with the wrong number of arguments; `syntax` reads like `f(a, b)`.
-pub(crate) fn wrong_arguments(syntax: &str) -> Error {
+pub fn wrong_arguments(syntax: &str) -> Error {
     let name = syntax.split_once('(').map_or(syntax, |(name, _)| name);
     Error::sql(format!("`{name}` does not accept these arguments"))
         .with_code(ErrorCode::InvalidParameterValue)

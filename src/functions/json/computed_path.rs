@@ -17,9 +17,9 @@ use super::select::Selector;
 use super::value::Json;
 
 /// `json -> path`
-pub(crate) const COMPUTED_JSON: &str = "swath_json_extract";
+pub const COMPUTED_JSON: &str = "swath_json_extract";
 /// `json ->> path`
-pub(crate) const COMPUTED_TEXT: &str = "swath_json_extract_string";
+pub const COMPUTED_TEXT: &str = "swath_json_extract_string";
 
 /// Adds both functions to a context that has the functions for keys.
 pub(crate) fn register(context: &SessionContext) {
@@ -123,6 +123,6 @@ impl ScalarUDFImpl for ComputedPath {
 }
 
 /// Whether a string is a JSONPath or a JSON Pointer.
-pub(crate) fn is_path(key: &str) -> bool {
+pub fn is_path(key: &str) -> bool {
     key.starts_with('/') || path::starts_at_root(key)
 }

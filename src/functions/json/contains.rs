@@ -8,8 +8,8 @@ use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
 use serde_json::Value;
 
-use crate::functions::array_udf;
-use crate::functions::errors::invalid_json;
+use crate::array_udf;
+use crate::errors::invalid_json;
 
 /// The function.
 pub(crate) fn json_contains() -> ScalarUDF {

@@ -11,16 +11,16 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
     Volatility,
 };
+use swath_common::error::Result;
 
 use super::arguments::{json_strings, with_stack, wrong_arguments};
 use super::edit::{self, Edit, Nulls};
 use super::structure::structure_of;
 use super::value::{Json, RawJson};
 use super::{path, scan};
-use crate::common::error::Result;
 
 /// The function that `json_array` is rewritten to. Its arguments are JSON.
-pub(crate) const JSON_ARRAY: &str = "swath_json_array";
+pub const JSON_ARRAY: &str = "swath_json_array";
 
 type Kernel = fn(&[Option<&str>]) -> Result<Option<String>>;
 

@@ -9,13 +9,13 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{ColumnarValue, Expr, ScalarUDF, lit};
 use serde::{Deserialize, Serialize};
+use swath_common::logical_type::LogicalType;
+use swath_common::nested_values::{map_field, map_items, map_values_at};
+use swath_common::values::display::json::mark_json;
 
-use crate::common::logical_type::LogicalType;
-use crate::common::nested_values::{map_field, map_items, map_values_at};
-use crate::functions::cast::json_uuid::cast_to_json;
-use crate::functions::cast::nested_to_string::{convert_in_parts, json};
-use crate::functions::polymorphic_function::polymorphic_udf;
-use crate::values::display::json::mark_json;
+use crate::cast::json_uuid::cast_to_json;
+use crate::cast::nested_to_string::{convert_in_parts, json};
+use crate::polymorphic_function::polymorphic_udf;
 
 const ENCODE: &str = "swath_encode_json";
 /// The same function for a whole value. It has its own name because its result has the type JSON.
@@ -23,29 +23,29 @@ const EMBED: &str = "swath_embed_json";
 
 /// A step into a nested value. A map counts as a list of structs.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum Step {
+pub enum Step {
     Items,
     Field(usize),
 }
 
 /// The values to write as JSON.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Encoding {
-    pub(crate) steps: Vec<Step>,
+pub struct Encoding {
+    pub steps: Vec<Step>,
     /// The paths within those values, as for [`map_values_at`], that lead to JSON. It is embedded.
     embedded: Vec<Vec<String>>,
 }
 
 impl Encoding {
     /// Writes a whole value of a logical type.
-    pub(crate) fn new(logical_type: Option<&LogicalType>) -> Self {
+    pub fn new(logical_type: Option<&LogicalType>) -> Self {
         let paths = logical_type.map(LogicalType::json_paths).unwrap_or_default();
         let embedded = paths.iter().map(|path| path.iter().map(ToString::to_string).collect());
         Encoding { steps: Vec::new(), embedded: embedded.collect() }
     }
 
     /// Also returns the type of the result, which a typed NULL carries to the function.
-    pub(crate) fn call(&self, value: Expr, given: &DataType) -> Result<(Expr, DataType)> {
+    pub fn call(&self, value: Expr, given: &DataType) -> Result<(Expr, DataType)> {
         let result_type =
             self.apply(&new_empty_array(given), &self.steps, &json)?.data_type().clone();
         Ok((self.call_named(ENCODE, value, ScalarValue::try_from(&result_type)?), result_type))
@@ -76,7 +76,7 @@ impl Encoding {
 }
 
 /// Converts a nested value that contains JSON to one document.
-pub(crate) fn to_document(value: Expr, logical_type: &LogicalType) -> Expr {
+pub fn to_document(value: Expr, logical_type: &LogicalType) -> Expr {
     Encoding::new(Some(logical_type)).call_named(EMBED, value, ScalarValue::Utf8View(None))
 }
 

@@ -18,16 +18,15 @@ use super::path;
 use super::value::Json;
 
 /// Lists the children of the value at a path.
-pub(crate) const JSON_EACH: &str = "swath_json_each";
+pub const JSON_EACH: &str = "swath_json_each";
 /// Lists the value at a path and all its descendants.
-pub(crate) const JSON_TREE: &str = "swath_json_tree";
+pub const JSON_TREE: &str = "swath_json_tree";
 /// The name of an unnested item.
-pub(crate) const ENTRY: &str = "__swath_entry";
+pub const ENTRY: &str = "__swath_entry";
 /// The columns of both.
-pub(crate) const COLUMNS: [&str; 8] =
-    ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];
+pub const COLUMNS: [&str; 8] = ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];
 /// Those of type JSON.
-pub(crate) const JSON_COLUMNS: [&str; 2] = ["value", "atom"];
+pub const JSON_COLUMNS: [&str; 2] = ["value", "atom"];
 
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     [false, true].into_iter().map(|is_recursive| {

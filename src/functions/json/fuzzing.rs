@@ -55,12 +55,12 @@ fn check(text: &str, row_count: usize, paths: &[&str]) {
 #[cfg(test)]
 mod tests {
     use datafusion_functions_json::udfs::{json_length_udf, json_object_keys_udf};
+    use swath_testing::mutations::check_mutations;
 
     use super::super::children;
     use super::super::index::CHILDREN_MAX;
     use super::super::value::Json;
     use super::*;
-    use crate::common::mutations::check_mutations;
 
     #[test]
     fn mutated_documents_agree_with_the_general_parser() {

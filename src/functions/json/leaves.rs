@@ -14,10 +14,10 @@ use datafusion::logical_expr::ScalarUDF;
 
 use super::arguments::with_stack;
 use super::value::Json;
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// Takes a document and a constant mask.
-pub(crate) const QUOTE_LEAVES: &str = "swath_quote_json_leaves";
+pub const QUOTE_LEAVES: &str = "swath_quote_json_leaves";
 
 pub(super) fn function() -> ScalarUDF {
     array_udf(QUOTE_LEAVES, vec![DataType::Utf8View; 2], DataType::Utf8View, |arrays| {

@@ -16,25 +16,25 @@ use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use swath_common::nested_values::map_values_at;
 
 use super::arguments::{json_strings, with_stack};
 use super::path::{self, Step};
 use super::select::Selector;
 use super::value::{Json, RawJson};
-use crate::common::nested_values::map_values_at;
 
 /// For more paths into a document, building its tree costs less than a scan for each.
 const SCANS_MAX: usize = 4;
 
 /// The JSON at a path without wildcards.
-pub(crate) const JSON_AT: &str = "swath_json_at";
+pub const JSON_AT: &str = "swath_json_at";
 /// The same with wildcards or a list of paths. It has its own name because a list does not have the
 /// type JSON.
-pub(crate) const JSON_MATCHES: &str = "swath_json_matches";
+pub const JSON_MATCHES: &str = "swath_json_matches";
 /// The unquoted string at a path.
-pub(crate) const TEXT_AT: &str = "swath_json_text_at";
+pub const TEXT_AT: &str = "swath_json_text_at";
 /// The name of the type at a path.
-pub(crate) const TYPE_AT: &str = "swath_json_type_at";
+pub const TYPE_AT: &str = "swath_json_type_at";
 
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     [Kind::Exists, Kind::Value, Kind::Json, Kind::Matches, Kind::Text, Kind::Type].into_iter().map(

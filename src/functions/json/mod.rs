@@ -1,35 +1,35 @@
 //! JSON functions, which extend those of `datafusion-functions-json`.
 
-pub(crate) mod arguments;
+pub mod arguments;
 pub(crate) mod catalog;
 mod children;
-pub(crate) mod computed_path;
+pub mod computed_path;
 pub(crate) mod contains;
 mod deep;
-pub(crate) mod documents;
+pub mod documents;
 mod edit;
-pub(crate) mod encode;
-pub(crate) mod entries;
+pub mod encode;
+pub mod entries;
 #[cfg(any(test, fuzzing))]
-pub(crate) mod fuzzing;
+pub mod fuzzing;
 mod index;
-pub(crate) mod leaves;
-pub(crate) mod lookup;
-pub(crate) mod path;
+pub mod leaves;
+pub mod lookup;
+pub mod path;
 mod projection;
 pub(super) mod scan;
 mod select;
 pub(crate) mod strict;
-pub(crate) mod structure;
-pub(crate) mod transform;
+pub mod structure;
+pub mod transform;
 mod truncation;
-pub(crate) mod unquote;
+pub mod unquote;
 mod value;
 
 use datafusion::logical_expr::ScalarUDF;
 
 /// Whether the function with this lower-case name is in the JSON category.
-pub(crate) fn is_json_function(name: &str) -> bool {
+pub fn is_json_function(name: &str) -> bool {
     super::registry::is_in_catalog(name, &[catalog::FUNCTIONS])
 }
 

@@ -2,9 +2,10 @@
 
 use std::borrow::Cow;
 
+use swath_common::error::{Error, ErrorCode, Result};
+
 use super::value::{DEPTH_MAX, Json, excerpt, too_deep};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::errors::quote_value;
+use crate::errors::quote_value;
 
 /// One step of a path.
 #[derive(Debug)]
@@ -69,17 +70,17 @@ pub(super) fn parse(path: &str) -> Result<Vec<Step<'_>>> {
 }
 
 /// Whether a path can select several values.
-pub(crate) fn has_wildcard(path: &str) -> bool {
+pub fn has_wildcard(path: &str) -> bool {
     parse(path).is_ok_and(|steps| steps.iter().any(Step::is_wildcard))
 }
 
 /// Whether a path has an index such as `[#-1]`.
-pub(crate) fn counts_from_end(path: &str) -> bool {
+pub fn counts_from_end(path: &str) -> bool {
     parse(path).is_ok_and(|steps| steps.iter().any(|step| matches!(step, Step::FromEnd(_))))
 }
 
 /// Whether a string is a path from `$`, and not a key such as `$oid`.
-pub(crate) fn starts_at_root(text: &str) -> bool {
+pub fn starts_at_root(text: &str) -> bool {
     text == "$" || text.starts_with("$.") || text.starts_with("$[")
 }
 
@@ -125,7 +126,7 @@ fn parse_steps(mut rest: &str) -> Option<Vec<Step<'_>>> {
 }
 
 /// Parses a key up to its closing quote, and returns what follows.
-pub(crate) fn split_quoted_key(text: &str) -> Option<(String, &str)> {
+pub fn split_quoted_key(text: &str) -> Option<(String, &str)> {
     let (mut key, mut characters) = (String::new(), text.chars());
     loop {
         match characters.next()? {

@@ -25,9 +25,9 @@ use serde::de::IgnoredAny;
 use super::deep::check_reachable;
 use super::truncation::is_truncated;
 use super::{children, index};
-use crate::functions::cast::table::decoded;
-use crate::functions::errors::invalid_json;
-use crate::functions::polymorphic_function::polymorphic_udf;
+use crate::cast::table::decoded;
+use crate::errors::invalid_json;
+use crate::polymorphic_function::polymorphic_udf;
 
 /// Returns its first argument, unless that is a truncated or too deep document.
 pub(crate) const COMPLETE: &str = "swath_complete_json";

@@ -4,9 +4,10 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use swath_common::error::{Error, ErrorCode, Result};
+
 use super::value::{Json, excerpt, too_deep};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::errors::quote_value;
+use crate::errors::quote_value;
 
 /// The planner and Arrow recurse over types, so these must be much shallower than documents.
 const TYPE_DEPTH_MAX: usize = 32;
@@ -71,7 +72,7 @@ pub(super) enum Shape {
 }
 
 /// The distinct names of the scalar types in a structure, which only the planner can resolve.
-pub(crate) fn scalar_type_names(structure: &str) -> Result<Vec<String>> {
+pub fn scalar_type_names(structure: &str) -> Result<Vec<String>> {
     Ok(Shape::parse(structure)?.1)
 }
 
@@ -86,7 +87,7 @@ impl Shape {
 }
 
 /// Replaces each comma before a closing bracket by a space, which keeps the positions in errors.
-pub(crate) fn blank_trailing_commas(structure: &str) -> String {
+pub fn blank_trailing_commas(structure: &str) -> String {
     let (mut is_quoted, mut is_escaped) = (false, false);
     let blanked = structure.char_indices().map(|(at, character)| {
         is_quoted ^= character == '"' && !is_escaped;

@@ -19,20 +19,20 @@ use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
+use swath_common::sql_type::sql_type_name;
 
 use super::arguments::{json_strings, with_stack, wrong_arguments};
 use super::projection::{self, Column};
 use super::structure::Shape;
 use super::value::{Json, excerpt};
-use crate::common::error::{Error, ErrorCode};
-use crate::common::sql_type::sql_type_name;
-use crate::functions::cast::from_string;
-use crate::functions::errors::quote_value;
+use crate::cast::from_string;
+use crate::errors::quote_value;
 
 /// The function that gives NULL for what does not fit the structure.
-pub(crate) const FROM_JSON: &str = "swath_from_json";
+pub const FROM_JSON: &str = "swath_from_json";
 /// The function that fails instead.
-pub(crate) const FROM_JSON_STRICT: &str = "swath_from_json_strict";
+pub const FROM_JSON_STRICT: &str = "swath_from_json_strict";
 
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     [false, true].into_iter().map(|is_strict| {

@@ -4,8 +4,9 @@
 //! the brackets of that kind outside strings. That takes bitmasks of 64 bytes, at a fraction of the
 //! cost of validation (Langdale and Lemire, "Parsing Gigabytes of JSON per Second", 2019).
 
+use swath_common::cpu::{BLOCK_LEN, find_bytes, prefix_xor_by_steps, with_best_instructions};
+
 use super::scan;
-use crate::common::cpu::{BLOCK_LEN, find_bytes, prefix_xor_by_steps, with_best_instructions};
 
 /// Whether a text starts an object or an array, and does not end with its closing bracket.
 pub(super) fn is_truncated(text: &str) -> bool {

@@ -8,13 +8,13 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{ColumnarValue, Expr, ScalarUDF, lit};
+use swath_common::nested_values::map_values_at;
 
 use super::value::Json;
-use crate::common::nested_values::map_values_at;
-use crate::functions::polymorphic_function::polymorphic_udf;
+use crate::polymorphic_function::polymorphic_udf;
 
 /// Unquotes the JSON values that a path of field names leads to, as for [`map_values_at`].
-pub(crate) fn call(value: Expr, path: &[&str]) -> Expr {
+pub fn call(value: Expr, path: &[&str]) -> Expr {
     function().call([value].into_iter().chain(path.iter().map(|name| lit(*name))).collect())
 }
 

@@ -7,10 +7,10 @@ use std::borrow::Cow;
 use std::fmt::{self, Write};
 
 use serde::de::IgnoredAny;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 
 use super::scan;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::functions::errors::invalid_json;
+use crate::errors::invalid_json;
 
 /// The most levels of a document, and the most steps of a path.
 pub(super) const DEPTH_MAX: usize = 1000;

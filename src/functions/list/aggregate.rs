@@ -17,14 +17,14 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::{Column, Literal};
 use datafusion::prelude::SessionContext;
+use swath_common::error::Error;
 
 use super::totals;
-use crate::common::error::Error;
-use crate::functions::aggregate::grouped::one_group;
-use crate::functions::errors::wrong_argument_type;
+use crate::aggregate::grouped::one_group;
+use crate::errors::wrong_argument_type;
 
 /// The aggregates that can be applied to a list.
-pub(crate) const AGGREGATES: [&str; 20] = [
+pub const AGGREGATES: [&str; 20] = [
     "avg",
     "bit_and",
     "bit_or",
@@ -48,7 +48,7 @@ pub(crate) const AGGREGATES: [&str; 20] = [
 ];
 
 /// The list aggregate that also takes a constant.
-pub(crate) const QUANTILE: &str = "quantile_cont";
+pub const QUANTILE: &str = "quantile_cont";
 
 /// Registers the list aggregates in a context that has the aggregates.
 pub(crate) fn register(context: &SessionContext) {

@@ -1,12 +1,12 @@
 //! Registry entries for the list (array) functions, in alphabetical order.
 
-use crate::functions::registry::Parameter::{Item, List, Other};
-use crate::functions::registry::Property::{
+use crate::registry::Parameter::{Item, List, Other};
+use crate::registry::Property::{
     CombinesLists, ComparesArguments, Constructor, EquatesArguments, ListsArguments,
     NeedsDefaultListField, PicksItem, PicksValue, SearchesList, SortsItems, TakesLambda,
     UnifiesArguments,
 };
-use crate::functions::registry::{Entry, function, unlisted};
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -18,25 +18,25 @@ use datafusion::logical_expr::{
     HigherOrderUDF, HigherOrderUDFImpl, LambdaArgument, LambdaParametersProgress,
     ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, ValueOrLambda, Volatility,
 };
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind};
 
-use crate::common::error::{Detail, Error, ErrorCode, ErrorKind};
-use crate::functions::bounds::Bounds;
-use crate::functions::bounds::size::{Views, array_bytes};
+use crate::bounds::Bounds;
+use crate::bounds::size::{Views, array_bytes};
 
 /// `swath_caught(given -> x)`, which implements TRY: x, or NULL for the rows in which it fails. The
 /// lambda's parameter is always true.
-pub(crate) const CAUGHT: &str = "swath_caught";
+pub const CAUGHT: &str = "swath_caught";
 /// The name of that parameter.
-pub(crate) const GIVEN: &str = "swath_given";
+pub const GIVEN: &str = "swath_given";
 /// `swath_named(1, 2, (a, b) -> a + b)`: applies a lambda to values.
-pub(crate) const NAMED: &str = "swath_named";
+pub const NAMED: &str = "swath_named";
 pub(crate) const REDUCE: &str = "list_reduce";
 const BOUND: &str = "swath_bound";
 /// The function that wraps each list item in a struct of its `value` and its 1-based `number`.
-pub(crate) const NUMBERED: &str = "swath_numbered";
+pub const NUMBERED: &str = "swath_numbered";
 
 /// The higher-order functions of this module.
-pub(crate) fn functions() -> [HigherOrderUDF; 4] {
+pub fn functions() -> [HigherOrderUDF; 4] {
     [
         function(LambdaKind::Catch, CAUGHT, &[]),
         function(LambdaKind::Name, NAMED, &[]),
@@ -46,7 +46,7 @@ pub(crate) fn functions() -> [HigherOrderUDF; 4] {
 }
 
 /// Like [`NAMED`], but nullable only if its lambda is, so that it can wrap a bound expression.
-pub(crate) fn bound() -> HigherOrderUDF {
+pub fn bound() -> HigherOrderUDF {
     function(LambdaKind::Name, BOUND, &[])
 }
 
@@ -290,7 +290,7 @@ fn item_of(list: &DataType) -> Result<FieldRef> {
         | DataType::ListView(item)
         | DataType::LargeListView(item) => Ok(Arc::clone(item)),
         other => {
-            plan_err!("expected a list, got {}", crate::common::sql_type::sql_type_name(other))
+            plan_err!("expected a list, got {}", swath_common::sql_type::sql_type_name(other))
         }
     }
 }

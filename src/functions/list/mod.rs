@@ -1,12 +1,12 @@
 //! List (array) functions, including those that take a lambda.
 
-pub(crate) mod aggregate;
+pub mod aggregate;
 pub(crate) mod append;
 pub(crate) mod catalog;
 pub(crate) mod flatten;
-pub(crate) mod higher_order;
+pub mod higher_order;
 pub(crate) mod length;
-pub(crate) mod push_front;
+pub mod push_front;
 pub(crate) mod range;
 pub(crate) mod select;
 pub(crate) mod set_ops;

@@ -7,7 +7,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable};
 
 /// Puts the list last. It is the argument with more dimensions, or else the untyped NULL or `[]`,
 /// which can have any number of them.
-pub(crate) fn order_arguments(args: &mut [Expr], schema: &DFSchema) {
+pub fn order_arguments(args: &mut [Expr], schema: &DFSchema) {
     let depth = |arg: &Expr| {
         arg.get_type(schema)
             .ok()

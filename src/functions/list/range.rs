@@ -18,11 +18,11 @@ use datafusion::functions_nested::range::{gen_series_udf, range_udf};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
+use swath_common::error::{Error, ErrorCode};
+use swath_common::values::parse::parse_interval;
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::datetime::zoned_series;
-use crate::functions::operators::{INTERVAL_TIMES, NANOS_PER_DAY};
-use crate::values::parse::parse_interval;
+use crate::datetime::zoned_series;
+use crate::operators::{INTERVAL_TIMES, NANOS_PER_DAY};
 
 /// `range`, under the name of the one it replaces.
 pub(crate) fn range() -> ScalarUDF {

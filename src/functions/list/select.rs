@@ -8,11 +8,11 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, Int64Array};
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::comparison_key::comparator;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::comparison_key::comparator;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::{quote_value, wrong_argument_type};
-use crate::functions::polymorphic_function::{
+use crate::errors::{quote_value, wrong_argument_type};
+use crate::polymorphic_function::{
     Call, ListShape, Lists, cast_strictly, element_type, gather, list_of, polymorphic_udf,
 };
 
@@ -123,7 +123,7 @@ fn grade_up(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// Sorts each list as the second and third arguments say. `emit` gets the position of each element
 /// among all elements and within its list.
-pub(in crate::functions) fn sort_positions(
+pub(crate) fn sort_positions(
     call: &Call<'_>,
     lists: &Lists,
     mut emit: impl FnMut(usize, usize),

@@ -21,8 +21,8 @@ use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 
-use crate::functions::bounds::Bounds;
-use crate::functions::bounds::size::{element_count, elements};
+use crate::bounds::Bounds;
+use crate::bounds::size::{element_count, elements};
 
 /// The three functions, under the names of those they replace.
 pub(crate) fn functions() -> [ScalarUDF; 3] {

@@ -9,11 +9,11 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::Result;
 
-use crate::functions::aggregate::compensated_sum::{Statistic, Total};
-use crate::functions::aggregate::mad::{mad_of_decimals, mad_of_doubles};
-use crate::functions::aggregate::quantile_cont::{median_of_decimals, median_of_doubles};
-use crate::functions::aggregate::value_lists::append_items;
-use crate::functions::aggregate::{list_moments, sum};
+use crate::aggregate::compensated_sum::{Statistic, Total};
+use crate::aggregate::mad::{mad_of_decimals, mad_of_doubles};
+use crate::aggregate::quantile_cont::{median_of_decimals, median_of_doubles};
+use crate::aggregate::value_lists::append_items;
+use crate::aggregate::{list_moments, sum};
 
 /// The aggregate of each list, or `None` if there is no kernel for it.
 pub(super) fn compute(

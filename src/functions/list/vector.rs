@@ -12,10 +12,10 @@ use datafusion::arrow::array::{
 use datafusion::arrow::datatypes::{DataType, Float32Type, Float64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::errors::wrong_argument_type;
-use crate::functions::polymorphic_function::{
+use crate::errors::wrong_argument_type;
+use crate::polymorphic_function::{
     Call, ListShape, Lists, cast_strictly, element_type, list_of, polymorphic_udf,
 };
 

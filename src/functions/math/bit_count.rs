@@ -10,7 +10,7 @@ use datafusion::logical_expr::{
     TypeSignatureClass, Volatility,
 };
 
-use crate::functions::ANY_INTEGER;
+use crate::ANY_INTEGER;
 
 pub(crate) fn function() -> ScalarUDF {
     let whole = Coercion::new_exact(TypeSignatureClass::Integer);

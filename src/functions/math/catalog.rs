@@ -1,7 +1,7 @@
 //! Registry entries for the math functions, in alphabetical order.
 
-use crate::functions::registry::Property::HiddenInExplain;
-use crate::functions::registry::{Entry, function, unlisted};
+use crate::registry::Property::HiddenInExplain;
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

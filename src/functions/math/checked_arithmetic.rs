@@ -1,7 +1,7 @@
 //! Checked integer arithmetic: `+`, `-`, `*` and unary minus are exact or an error.
 //!
 //! DataFusion evaluates these operators with wrapping kernels. The rule
-//! [`crate::optimizer::analyzer::checked_arithmetic`] replaces them by these functions, which print
+//! The analyzer rule `checked_arithmetic` replaces them by these functions, which print
 //! like the operators so that column names do not change.
 
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use datafusion::physical_expr_common::datum::apply;
 ///
 /// `a + b - c` becomes one call with three arguments, because the planning time of nested calls
 /// grows with the cube of their depth.
-pub(crate) fn checked(left: &Expr, operator: Operator, right: &Expr) -> Option<Expr> {
+pub fn checked(left: &Expr, operator: Operator, right: &Expr) -> Option<Expr> {
     let operation = match operator {
         Operator::Plus => Operation::Add,
         Operator::Minus => Operation::Subtract,
@@ -41,7 +41,7 @@ pub(crate) fn checked(left: &Expr, operator: Operator, right: &Expr) -> Option<E
 }
 
 /// The checked unary minus.
-pub(crate) fn checked_negative(inner: &Expr) -> Expr {
+pub fn checked_negative(inner: &Expr) -> Expr {
     call(CheckedArithmetic::new(Vec::new()), vec![inner.clone()])
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
 }
 
 /// Whether a function is the checked form of `a - b`.
-pub(crate) fn is_subtraction(function: &ScalarUDF) -> bool {
+pub fn is_subtraction(function: &ScalarUDF) -> bool {
     let checked =
         (function.inner().as_ref() as &dyn std::any::Any).downcast_ref::<CheckedArithmetic>();
     checked.is_some_and(|checked| checked.operations == [Operation::Subtract])
@@ -69,7 +69,7 @@ fn call(function: CheckedArithmetic, args: Vec<Expr>) -> Expr {
 }
 
 /// Whether an expression is a result of [`checked`], and therefore an integer.
-pub(crate) fn is_chain(expr: &Expr) -> bool {
+pub fn is_chain(expr: &Expr) -> bool {
     chain_of(expr).is_some()
 }
 
@@ -198,8 +198,9 @@ fn negate(args: &[ColumnarValue]) -> Result<ColumnarValue> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::logical_expr::{ident, lit};
+
+    use super::*;
 
     #[test]
     fn chains_are_flat_and_have_the_names_of_operators() {

@@ -14,9 +14,9 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{
     BinaryExpr, Expr, ExprSchemable, Operator, ScalarUDF, Signature, Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_function::udf_with_signature;
+use crate::array_function::udf_with_signature;
 
 pub(crate) const NAME: &str = "swath_decimal_product";
 const SCALE: i8 = 20;

@@ -2,13 +2,13 @@
 
 pub(crate) mod bit_count;
 pub(crate) mod catalog;
-pub(crate) mod checked_arithmetic;
+pub mod checked_arithmetic;
 pub(crate) mod decimal_product;
 pub(crate) mod finite;
 pub(crate) mod log;
 pub(crate) mod random;
-pub(crate) mod range_check;
-pub(crate) mod round;
+pub mod range_check;
+pub mod round;
 pub(crate) mod round_even;
 pub(crate) mod shift_right;
 pub(crate) mod special;

@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// `random()`: a DOUBLE from 0 to below 1.
 pub(crate) fn random() -> ScalarUDF {

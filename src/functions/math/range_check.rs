@@ -2,6 +2,8 @@
 //!
 //! Without them a sum of decimals could have 39 digits and print as a different number.
 
+use std::sync::Arc;
+
 use datafusion::arrow::array::{ArrayRef, AsArray, Float64Array};
 use datafusion::arrow::datatypes::{
     DataType, Decimal128Type, Decimal256Type, DecimalType, Float64Type,
@@ -10,22 +12,20 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use std::sync::Arc;
-
-use crate::common::error::{Error, ErrorCode};
+use swath_common::error::{Error, ErrorCode};
 
 /// Checks that a decimal has at most 38 digits, or 76 if it has 256 bits.
-pub(crate) fn decimal() -> ScalarUDF {
+pub fn decimal() -> ScalarUDF {
     Bound::Decimal.function()
 }
 
 /// Rounds a DOUBLE to the nearest integer, with ties to even as in IEEE 754.
-pub(crate) fn round_to_integer() -> ScalarUDF {
+pub fn round_to_integer() -> ScalarUDF {
     Bound::Whole.function()
 }
 
 /// The identity function. It hides a cast from the optimizer rules that would remove it.
-pub(crate) fn identity() -> ScalarUDF {
+pub fn identity() -> ScalarUDF {
     Bound::Kept.function()
 }
 

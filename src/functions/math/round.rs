@@ -18,7 +18,7 @@ use datafusion::logical_expr::{
 };
 
 /// `round`, under the name of the one it replaces.
-pub(crate) fn round() -> ScalarUDF {
+pub fn round() -> ScalarUDF {
     let signature = Signature::user_defined(Volatility::Immutable);
     ScalarUDF::new_from_impl(Round { inner: math::round(), signature })
 }
@@ -79,9 +79,9 @@ impl ScalarUDFImpl for Round {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let wanted = args.return_type().clone();
         if self.truncates_integer(&wanted) {
-            args.return_field = Arc::new(Field::new("", crate::functions::ANY_INTEGER, true));
+            args.return_field = Arc::new(Field::new("", crate::ANY_INTEGER, true));
             args.arg_fields[0] = Arc::clone(&args.return_field);
-            args.args[0] = args.args[0].cast_to(&crate::functions::ANY_INTEGER, None)?;
+            args.args[0] = args.args[0].cast_to(&crate::ANY_INTEGER, None)?;
             return self.inner.invoke_with_args(args)?.cast_to(&wanted, None);
         }
         if let (Some(places), Some(field)) = (args.args.get_mut(1), args.arg_fields.get_mut(1))

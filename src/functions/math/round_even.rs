@@ -16,7 +16,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use crate::functions::errors::wrong_argument_type;
+use crate::errors::wrong_argument_type;
 
 /// `swath_break_ties(x, decimals)`.
 pub(crate) fn break_ties() -> ScalarUDF {

@@ -8,9 +8,9 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::ANY_INTEGER;
+use crate::ANY_INTEGER;
 
 pub(crate) const NAME: &str = "swath_shift_right";
 

@@ -14,9 +14,9 @@ use datafusion::common::{Result, plan_err};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
+use crate::array_udf;
 
 const HUGEINT: DataType = DataType::Decimal128(38, 0);
 

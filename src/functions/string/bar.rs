@@ -9,7 +9,7 @@ use datafusion::common::cast::as_float64_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// `bar(x, low, high, width)`: a bar whose length shows the position of x between low and high.
 pub(super) fn bar() -> ScalarUDF {

@@ -6,11 +6,11 @@ use datafusion::arrow::array::UInt64Array;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
 use super::{TEXT, integer_to_string};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
-use crate::functions::errors::quote_value;
+use crate::array_udf;
+use crate::errors::quote_value;
 
 /// The byte size functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {

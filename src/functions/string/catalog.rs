@@ -1,9 +1,7 @@
 //! Registry entries for the string functions, in alphabetical order.
 
-use crate::functions::registry::Property::{
-    EquatesArguments, Expensive, ReadsString, RejectsLists,
-};
-use crate::functions::registry::{Entry, function};
+use crate::registry::Property::{EquatesArguments, Expensive, ReadsString, RejectsLists};
+use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -13,7 +13,7 @@ use md5::Md5;
 use sha1::{Digest, Sha1};
 
 use super::TEXT;
-use crate::functions::array_function::overloaded_udf;
+use crate::array_function::overloaded_udf;
 
 /// Holds every unsigned 128-bit number.
 const MD5_NUMBER: DataType = DataType::Decimal256(39, 0);

@@ -11,11 +11,11 @@ use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 
 use super::TEXT;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_function::{array_udf, overloaded_udf};
-use crate::functions::errors::{quote_value, wrong_argument_type};
+use crate::array_function::{array_udf, overloaded_udf};
+use crate::errors::{quote_value, wrong_argument_type};
 
 const DIGITS: &[u8; 36] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 

@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
 
 use super::TEXT;
 use super::similarity::{compare_pairs, is_slow};
-use crate::functions::bounds::Bounds;
+use crate::bounds::Bounds;
 
 /// `levenshtein`, under the name of the one it replaces.
 pub(super) fn levenshtein() -> ScalarUDF {

@@ -7,7 +7,7 @@ use datafusion::logical_expr::{ScalarUDF, Signature, Volatility};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::string_to_string;
-use crate::functions::array_function::udf_with_signature;
+use crate::array_function::udf_with_signature;
 
 /// The encoding functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {

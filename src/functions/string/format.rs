@@ -14,11 +14,11 @@ use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::error::Error;
 
-use crate::common::error::Error;
-use crate::functions::bounds::Bounds;
-use crate::functions::cast::nested_to_string;
-use crate::functions::errors::quote_value;
+use crate::bounds::Bounds;
+use crate::cast::nested_to_string;
+use crate::errors::quote_value;
 
 /// `format` and `printf`.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {

@@ -6,7 +6,7 @@
 use datafusion::logical_expr::ScalarUDF;
 
 /// The name of the function that translates a pattern.
-pub(crate) const TO_REGEX: &str = "swath_glob_to_regex";
+pub const TO_REGEX: &str = "swath_glob_to_regex";
 
 const NO_CHARACTER: &str = r"[^\s\S]";
 

@@ -10,11 +10,11 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
 use super::TEXT;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
-use crate::functions::errors::quote_value;
+use crate::array_udf;
+use crate::errors::quote_value;
 
 type Kernel = fn(&dyn Datum, &dyn Datum) -> Result<BooleanArray, ArrowError>;
 

@@ -8,23 +8,23 @@ mod digits;
 mod edit_distance;
 mod encoding;
 pub(crate) mod format;
-pub(crate) mod glob;
+pub mod glob;
 mod like_escape;
 mod pad;
 mod path;
-pub(crate) mod re2;
+pub mod re2;
 pub(crate) mod regexp;
 pub(super) mod regexp_cache;
 pub(crate) mod regexp_catalog;
-pub(crate) mod regexp_extract;
+pub mod regexp_extract;
 pub(crate) mod regexp_fast_path;
 mod regexp_match;
-pub(crate) mod regexp_options;
+pub mod regexp_options;
 mod reverse;
 mod shift_left;
-pub(crate) mod similar_to;
+pub mod similar_to;
 mod similarity;
-pub(crate) mod slice;
+pub mod slice;
 mod split;
 mod split_part;
 pub(crate) mod substring;
@@ -37,11 +37,10 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::logical_expr::ScalarUDF;
-
-use crate::common::error::Error;
-use crate::functions::array_udf;
-
 pub(crate) use shift_left::shift_left;
+use swath_common::error::Error;
+
+use crate::array_udf;
 
 const TEXT: DataType = DataType::Utf8View;
 

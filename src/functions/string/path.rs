@@ -9,11 +9,11 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::{ScalarUDF, Signature, Volatility};
+use swath_common::error::{Error, ErrorCode};
 
 use super::TEXT;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_function::{overloaded_udf, udf_with_signature};
-use crate::functions::errors::quote_value;
+use crate::array_function::{overloaded_udf, udf_with_signature};
+use crate::errors::quote_value;
 
 type Separators = &'static [char];
 

@@ -19,8 +19,8 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{ColumnarValue, Expr, ExprSchemable, ScalarUDF, lit};
 
 use super::TEXT;
-use crate::functions::cast::table::decoded;
-use crate::functions::polymorphic_function::{Call, polymorphic_udf};
+use crate::cast::table::decoded;
+use crate::polymorphic_function::{Call, polymorphic_udf};
 
 pub(crate) const NAME: &str = "swath_from_re2";
 
@@ -61,7 +61,7 @@ fn translate_batch(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// A pattern in the syntax of the `regex` crate. An invalid one stays, for the compiler to report.
-pub(crate) fn translate(pattern: &str) -> Cow<'_, str> {
+pub fn translate(pattern: &str) -> Cow<'_, str> {
     translate_if_needed(pattern).map_or(Cow::Borrowed(pattern), Cow::Owned)
 }
 

@@ -15,13 +15,13 @@ use datafusion::logical_expr::{
 use regex::Regex;
 use regex_syntax::ast::Ast;
 use regex_syntax::ast::parse::Parser;
+use swath_common::error::Error;
 
 use super::regexp_cache::Patterns;
 use super::regexp_fast_path::Steps;
-use crate::common::error::Error;
-use crate::functions::bounds::Bounds;
-use crate::functions::bounds::size::VIEW_BYTES;
-use crate::functions::errors::quote_value;
+use crate::bounds::Bounds;
+use crate::bounds::size::VIEW_BYTES;
+use crate::errors::quote_value;
 
 /// The search for one match can read the whole rest of a string.
 const MATCHES_PER_CHECK: usize = 128;

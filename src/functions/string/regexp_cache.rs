@@ -8,9 +8,9 @@ use std::rc::Rc;
 
 use datafusion::common::hash_utils::RandomState;
 use regex::Regex;
+use swath_common::error::{Error, Result};
 
-use crate::common::error::{Error, Result};
-use crate::functions::errors::quote_value;
+use crate::errors::quote_value;
 
 /// A compiled pattern can take megabytes.
 const RECENT_MAX: usize = 8;

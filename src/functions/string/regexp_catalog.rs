@@ -1,7 +1,7 @@
 //! Registry entries for the regular expression functions, in alphabetical order.
 
-use crate::functions::registry::Property::{Expensive, HiddenInExplain, TakesRegex};
-use crate::functions::registry::{Entry, function, unlisted};
+use crate::registry::Property::{Expensive, HiddenInExplain, TakesRegex};
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -22,7 +22,7 @@ use regex::{CaptureLocations, Regex};
 use super::TEXT;
 use super::regexp_cache::{Patterns, compile};
 use super::regexp_fast_path::Search;
-use crate::functions::bounds::calls::without_bounds;
+use crate::bounds::calls::without_bounds;
 
 const NAME: &str = "regexp_extract";
 
@@ -119,12 +119,12 @@ impl Extractor {
 }
 
 /// Whether a function is this one, and not a program's function of the same name.
-pub(crate) fn is_function(function: &ScalarUDF) -> bool {
+pub fn is_function(function: &ScalarUDF) -> bool {
     function.name() == NAME && without_bounds(function).inner().is::<RegexpExtract>()
 }
 
 /// Whether the pattern is valid, and would run the capture engine for several of the groups.
-pub(crate) fn is_one_pass_faster(pattern: &str, groups: &BTreeSet<i64>) -> bool {
+pub fn is_one_pass_faster(pattern: &str, groups: &BTreeSet<i64>) -> bool {
     let needs_engine = |group: &&i64| {
         u32::try_from(**group).is_ok_and(|group| Search::new(pattern, group).is_none())
     };
@@ -134,12 +134,12 @@ pub(crate) fn is_one_pass_faster(pattern: &str, groups: &BTreeSet<i64>) -> bool 
 }
 
 /// A struct with the result of `regexp_extract` for each group, in the fields [`field_name`].
-pub(crate) fn call_groups(string: Expr, pattern: Expr, groups: &BTreeSet<i64>) -> Expr {
+pub fn call_groups(string: Expr, pattern: Expr, groups: &BTreeSet<i64>) -> Expr {
     let groups = groups.iter().map(|group| lit(*group));
     groups_function().call([string, pattern].into_iter().chain(groups).collect())
 }
 
-pub(crate) fn field_name(position: usize) -> String {
+pub fn field_name(position: usize) -> String {
     format!("g{position}")
 }
 

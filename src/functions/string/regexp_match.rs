@@ -10,10 +10,10 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
+use swath_common::error::Error;
 
 use super::TEXT;
 use super::regexp_cache::Patterns;
-use crate::common::error::Error;
 
 /// `regexp_match(string, pattern [, flags])`
 pub(super) fn function() -> ScalarUDF {

@@ -6,15 +6,15 @@ use datafusion::arrow::array::{ArrayRef, StringViewArray};
 use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
 use super::{TEXT, re2};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_function::array_udf;
+use crate::array_function::array_udf;
 
-pub(crate) const NAME: &str = "swath_regexp_options";
+pub const NAME: &str = "swath_regexp_options";
 
 /// DuckDB's options that the `regex` crate has no flag for.
-pub(crate) const NOT_FLAGS: [char; 4] = ['c', 'l', 'n', 'p'];
+pub const NOT_FLAGS: [char; 4] = ['c', 'l', 'n', 'p'];
 
 /// `swath_regexp_options(pattern, options)`: a pattern that needs no options.
 pub(super) fn function() -> ScalarUDF {

@@ -7,9 +7,9 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::common::cast::as_int64_array;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// `x << n`, or an error where bits would be lost.
 pub(crate) fn shift_left() -> ScalarUDF {

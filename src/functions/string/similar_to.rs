@@ -8,13 +8,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::StringViewArray;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::error::{Error, Result};
 
 use super::{TEXT, re2};
-use crate::common::error::{Error, Result};
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// The name of the function of a pattern and its ESCAPE string, which is NULL without that clause.
-pub(crate) const TO_REGEX: &str = "swath_similar_to_regex";
+pub const TO_REGEX: &str = "swath_similar_to_regex";
 
 pub(super) fn function() -> ScalarUDF {
     array_udf(TO_REGEX, vec![TEXT, TEXT], TEXT, |arrays| {
@@ -24,7 +24,7 @@ pub(super) fn function() -> ScalarUDF {
     })
 }
 
-pub(crate) fn translate(pattern: &str, escape: Option<&str>) -> Result<String> {
+pub fn translate(pattern: &str, escape: Option<&str>) -> Result<String> {
     if escape.is_none() && !pattern.contains('%') {
         return Ok(format!("^(?:{})$", re2::translate(pattern)));
     }

@@ -8,13 +8,13 @@ use datafusion::arrow::datatypes::{Float64Type, Int64Type};
 use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::{ScalarUDF, Signature, Volatility};
+use swath_common::error::{Error, ErrorCode};
 
 use super::TEXT;
 use super::edit_distance::damerau_levenshtein;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_function::udf_with_bounds;
-use crate::functions::bounds::{Bounds, STEPS_PER_CHECK};
-use crate::functions::errors::quote_value;
+use crate::array_function::udf_with_bounds;
+use crate::bounds::{Bounds, STEPS_PER_CHECK};
+use crate::errors::quote_value;
 
 /// The similarity functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {

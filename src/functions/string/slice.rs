@@ -12,10 +12,10 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ExprSchemable, GetFieldAccess, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature, Volatility, lit,
 };
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
-use crate::functions::struct_map::lookup;
+use crate::array_udf;
+use crate::struct_map::lookup;
 
 /// `typeof(x)`: the type of a value as SQL writes it.
 pub(crate) fn type_of() -> ScalarUDF {
@@ -46,7 +46,7 @@ pub(crate) fn sparkline() -> ScalarUDF {
 /// Plans the subscripts that DataFusion lacks: `text[i]`, `text[i:j]`, and `map[key]` for a key
 /// that is not a literal. Also plans `substring` as our function.
 #[derive(Debug)]
-pub(crate) struct StringSlicePlanner;
+pub struct StringSlicePlanner;
 
 impl ExprPlanner for StringSlicePlanner {
     fn plan_substring(&self, args: Vec<Expr>) -> Result<PlannerResult<Vec<Expr>>> {
@@ -173,7 +173,7 @@ impl ScalarUDFImpl for TypeOf {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let name = crate::common::sql_type::sql_type_name(args.arg_fields[0].data_type());
+        let name = swath_common::sql_type::sql_type_name(args.arg_fields[0].data_type());
         Ok(ColumnarValue::Scalar(ScalarValue::Utf8View(Some(name))))
     }
 }

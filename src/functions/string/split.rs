@@ -8,7 +8,7 @@ use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
 
 use super::TEXT;
-use crate::functions::array_udf;
+use crate::array_udf;
 
 /// `split_text(text, separator)`: the parts of a string, or its characters if the separator is
 /// empty.

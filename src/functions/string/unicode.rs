@@ -11,7 +11,7 @@ use unicode_normalization::char::is_combining_mark;
 use unicode_segmentation::UnicodeSegmentation;
 
 use super::{TEXT, string_to_string};
-use crate::functions::array_function::{array_udf, overloaded_udf};
+use crate::array_function::{array_udf, overloaded_udf};
 
 /// The functions of this module.
 pub(super) fn functions() -> Vec<ScalarUDF> {

@@ -1,7 +1,7 @@
 //! Registry entries for the struct, map and union functions, in alphabetical order.
 
-use crate::functions::registry::Property::{Constructor, EquatesArguments, Replaceable};
-use crate::functions::registry::{Entry, function};
+use crate::registry::Property::{Constructor, EquatesArguments, Replaceable};
+use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -10,11 +10,10 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ExpressionPlacement, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature,
 };
-
-use crate::common::units::STRUCT_FIELD;
+use swath_common::units::STRUCT_FIELD;
 
 /// The function of a struct and one field name.
-pub(crate) fn function() -> ScalarUDF {
+pub fn function() -> ScalarUDF {
     StructField(GetFieldFunc::new()).into()
 }
 

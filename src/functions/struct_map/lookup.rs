@@ -8,16 +8,16 @@ use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::comparison_key::equality_key;
 
-use crate::common::comparison_key::equality_key;
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::from_string::cast_array;
+use crate::cast::common_type::{Context, common_type};
+use crate::cast::from_string::cast_array;
 
 /// The name of [`function`].
-pub(crate) const NAME: &str = "swath_map_lookup";
+pub const NAME: &str = "swath_map_lookup";
 
 /// `map[key]`: the value of a key, or NULL if the key is absent.
-pub(crate) fn function() -> ScalarUDF {
+pub fn function() -> ScalarUDF {
     ScalarUDF::new_from_impl(MapLookup { signature: Signature::any(2, Volatility::Immutable) })
 }
 

@@ -9,16 +9,14 @@ use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::comparison_key::comparator;
+use swath_common::error::{Error, ErrorCode};
 
 use super::structs::flatten;
-use crate::common::comparison_key::comparator;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::from_string::cast_array;
-use crate::functions::errors::{quote_value, wrong_argument_type};
-use crate::functions::polymorphic_function::{
-    Call, ListShape, element_type, gather, polymorphic_udf,
-};
+use crate::cast::common_type::{Context, common_type};
+use crate::cast::from_string::cast_array;
+use crate::errors::{quote_value, wrong_argument_type};
+use crate::polymorphic_function::{Call, ListShape, element_type, gather, polymorphic_udf};
 
 pub(crate) fn functions() -> [ScalarUDF; 2] {
     [
@@ -40,11 +38,7 @@ fn map_of(key: &DataType, value: &DataType) -> DataType {
 }
 
 /// Builds maps from the keys and the values of all their entries.
-pub(in crate::functions) fn build_maps(
-    shape: ListShape,
-    keys: ArrayRef,
-    values: ArrayRef,
-) -> Result<ArrayRef> {
+pub(crate) fn build_maps(shape: ListShape, keys: ArrayRef, values: ArrayRef) -> Result<ArrayRef> {
     let fields = entry_fields(keys.data_type(), values.data_type());
     let entries = StructArray::try_new(fields.clone(), vec![keys, values], None)?;
     let (offsets, nulls) = shape.into_parts()?;

@@ -10,13 +10,13 @@ use datafusion::arrow::compute::{concat, is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::ScalarUDF;
+use swath_common::comparison_key::comparator;
+use swath_common::error::{Error, ErrorCode};
 
-use crate::common::comparison_key::comparator;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::from_string::cast_array;
-use crate::functions::errors::wrong_argument_type;
-use crate::functions::polymorphic_function::{Call, ListShape, gather, list_of, polymorphic_udf};
+use crate::cast::common_type::{Context, common_type};
+use crate::cast::from_string::cast_array;
+use crate::errors::wrong_argument_type;
+use crate::polymorphic_function::{Call, ListShape, gather, list_of, polymorphic_udf};
 
 const UPDATE: &str = "struct_update";
 

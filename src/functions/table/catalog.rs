@@ -1,8 +1,8 @@
 //! Registry entries for the table functions, in alphabetical order.
 
-use crate::functions::registry::Parameter::{Item, Other};
-use crate::functions::registry::Property::Series;
-use crate::functions::registry::{Entry, function};
+use crate::registry::Parameter::{Item, Other};
+use crate::registry::Property::Series;
+use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -2,4 +2,4 @@
 //! they need the state of the statement. Only their catalog and their scalar parts are here.
 
 pub(crate) mod catalog;
-pub(crate) mod summary;
+pub mod summary;

@@ -9,11 +9,10 @@ use datafusion::common::cast::as_struct_array;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-
-use crate::values::display::Values;
+use swath_common::values::display::Values;
 
 /// The name of [`function`]. Its argument is the row as a struct.
-pub(crate) const NAME: &str = "swath_summary";
+pub const NAME: &str = "swath_summary";
 
 pub(crate) fn function() -> ScalarUDF {
     ScalarUDF::new_from_impl(Summary { signature: Signature::any(1, Volatility::Immutable) })

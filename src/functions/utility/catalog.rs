@@ -1,7 +1,7 @@
 //! Registry entries for the utility functions, in alphabetical order.
 
-use crate::functions::registry::Property::{ReturnsUuid, ScanMetadata, TakesLambda};
-use crate::functions::registry::{Entry, Property, function, unlisted};
+use crate::registry::Property::{ReturnsUuid, ScanMetadata, TakesLambda};
+use crate::registry::{Entry, Property, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

@@ -15,12 +15,12 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::Result;
 use datafusion::logical_expr::{ScalarUDF, Signature, Volatility};
+use swath_common::comparison_key::interval_length;
 use twox_hash::XxHash64;
 
-use crate::common::comparison_key::interval_length;
-use crate::functions::array_function::udf_with_signature;
-use crate::functions::datetime::nanos_per;
-use crate::functions::errors::wrong_argument_type;
+use crate::array_function::udf_with_signature;
+use crate::datetime::nanos_per;
+use crate::errors::wrong_argument_type;
 
 /// Seeds that separate values of different kinds with the same bytes. An exact number is seeded
 /// with its scale, which is less than these.

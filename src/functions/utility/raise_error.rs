@@ -6,8 +6,7 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-
-use crate::common::error::{Error, ErrorCode};
+use swath_common::error::{Error, ErrorCode};
 
 /// The function. It is volatile so that the optimizer neither evaluates it ahead of time nor moves
 /// it to where it would see other rows.

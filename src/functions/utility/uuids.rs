@@ -11,11 +11,11 @@ use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use swath_common::error::{Error, ErrorCode};
 use uuid::Uuid;
 
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
-use crate::functions::errors::quote_value;
+use crate::array_udf;
+use crate::errors::quote_value;
 
 /// The UUID functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {

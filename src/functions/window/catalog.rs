@@ -1,7 +1,7 @@
 //! Registry entries for the window functions, in alphabetical order.
 
-use crate::functions::registry::Property::{KeepsCanonicalNan, OrderSensitive, PicksValue};
-use crate::functions::registry::{Entry, function};
+use crate::registry::Property::{KeepsCanonicalNan, OrderSensitive, PicksValue};
+use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[

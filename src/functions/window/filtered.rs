@@ -16,11 +16,11 @@ use datafusion::logical_expr::{
 };
 
 /// What the names of these functions start with.
-pub(crate) const PREFIX: &str = "swath_filtered_";
+pub const PREFIX: &str = "swath_filtered_";
 
 /// The form of an aggregate that takes a condition after its other arguments, which have been
 /// coerced.
-pub(crate) fn function(inner: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
+pub fn function(inner: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
     let name = format!("{PREFIX}{}", inner.name());
     let signature = Signature::variadic_any(Volatility::Immutable);
     Arc::new(Filtered { name, inner, signature }.into())

@@ -1,7 +1,7 @@
 //! Window functions, and aggregates over sliding frames.
 
 pub(crate) mod catalog;
-pub(crate) mod filtered;
-pub(crate) mod general;
-pub(crate) mod navigation;
+pub mod filtered;
+pub mod general;
+pub mod navigation;
 pub(crate) mod sliding_aggregate;

@@ -37,24 +37,24 @@ pub(crate) fn register(context: &SessionContext) {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Options {
-    pub(crate) ignores_nulls: bool,
+pub struct Options {
+    pub ignores_nulls: bool,
     /// Whether the call gets its rows in the opposite order, which another window has sorted.
-    pub(crate) is_reversed: bool,
+    pub is_reversed: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Navigation {
+pub struct Navigation {
     inner: Arc<WindowUDF>,
-    pub(crate) options: Options,
+    pub options: Options,
 }
 
 impl Navigation {
-    pub(crate) fn downcast(function: &WindowUDF) -> Option<&Navigation> {
+    pub fn downcast(function: &WindowUDF) -> Option<&Navigation> {
         function.inner().downcast_ref()
     }
 
-    pub(crate) fn with_options(&self, options: Options) -> Arc<WindowUDF> {
+    pub fn with_options(&self, options: Options) -> Arc<WindowUDF> {
         Arc::new(Navigation { inner: Arc::clone(&self.inner), options }.into())
     }
 

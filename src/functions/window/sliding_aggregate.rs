@@ -24,9 +24,9 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::prelude::SessionContext;
+use swath_common::window::two_stacks::SlidingQueue;
 
-use crate::common::window::two_stacks::SlidingQueue;
-use crate::functions::bounds::frames::with_frame_checks;
+use crate::bounds::frames::with_frame_checks;
 
 /// Aggregates whose states are a few numbers.
 const MERGED_FROM_STATES: [&str; 21] = [

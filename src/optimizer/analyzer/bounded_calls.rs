@@ -1,5 +1,5 @@
 //! Makes string, list and lambda functions check the bounds of their statement. See
-//! [`crate::functions::bounds`].
+//! [`swath_functions::bounds`].
 //!
 //! It is the last analyzer rule, so it sees the calls that the others add, and precedes constant
 //! folding.
@@ -9,10 +9,9 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::AnalyzerRule;
-
-use crate::common::traverse::TraverseSubqueries;
-use crate::functions::bounds::calls::{bound_calls, needs_bounds};
-use crate::plan::inspect::any_expr;
+use swath_common::traverse::TraverseSubqueries;
+use swath_functions::bounds::calls::{bound_calls, needs_bounds};
+use swath_plan::inspect::any_expr;
 
 #[derive(Debug)]
 pub(crate) struct BoundedCalls;

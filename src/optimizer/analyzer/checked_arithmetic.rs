@@ -8,9 +8,9 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator};
+use swath_functions::math::checked_arithmetic;
 
-use crate::functions::math::checked_arithmetic;
-use crate::optimizer::rule::ExprRule;
+use crate::rule::ExprRule;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
@@ -83,10 +83,11 @@ const MAGNITUDE_MAX: u64 = 1 << 33;
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::arrow::datatypes::{Field, Schema};
     use datafusion::common::ToDFSchema;
     use datafusion::logical_expr::{cast, col, lit};
+
+    use super::*;
 
     #[test]
     fn operators_stay_where_nothing_can_overflow() {

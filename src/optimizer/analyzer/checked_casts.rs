@@ -8,12 +8,12 @@ use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PREC
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, try_cast};
+use swath_functions::cast::from_string;
+use swath_functions::cast::table::{counts_time_of_day, intermediate_type};
+use swath_functions::math::range_check;
 
-use crate::functions::cast::from_string;
-use crate::functions::cast::table::{counts_time_of_day, intermediate_type};
-use crate::functions::math::range_check;
-use crate::optimizer::rule::ExprRule;
-use crate::optimizer::tree::has_right_operand;
+use crate::rule::ExprRule;
+use crate::tree::has_right_operand;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
@@ -24,7 +24,7 @@ fn needs_check(expr: &Expr) -> bool {
         Expr::BinaryExpr(both) => {
             matches!(both.op, Operator::Plus | Operator::Minus | Operator::Multiply)
         }
-        other => crate::optimizer::is_cast(other),
+        other => crate::is_cast(other),
     }
 }
 
@@ -34,21 +34,21 @@ fn is_list_of(list: &DataType, is_it: fn(&DataType) -> bool) -> bool {
 
 fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let is_try = matches!(expr, Expr::TryCast(_));
-    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+    if let Some((inner, into)) = crate::cast_parts(&mut expr)
         && let source = inner.get_type(schema)?
         && (counts_time_of_day(&source, into)
             || (&source, into) == (&DataType::Float64, &DataType::Float32))
     {
         return from_string::call(std::mem::take(inner), into, is_try).map(Transformed::yes);
     }
-    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+    if let Some((inner, into)) = crate::cast_parts(&mut expr)
         && let Some(step) = intermediate_type(&inner.get_type(schema)?, into)
     {
         let value = std::mem::take(inner);
         *inner = if is_try { try_cast(value, step) } else { cast(value, step) };
         return Ok(Transformed::yes(expr));
     }
-    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+    if let Some((inner, into)) = crate::cast_parts(&mut expr)
         && is_list_of(into, DataType::is_integer)
     {
         let source_type = inner.get_type(schema)?;
@@ -59,7 +59,7 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         *inner = cast(std::mem::take(inner), DataType::new_list(whole, true));
         return Ok(Transformed::yes(expr));
     }
-    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+    if let Some((inner, into)) = crate::cast_parts(&mut expr)
         && into.is_integer()
     {
         let rounded: fn(Expr) -> Expr = match inner.get_type(schema)? {

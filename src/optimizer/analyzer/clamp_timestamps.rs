@@ -10,10 +10,10 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, cast, lit};
+use swath_common::traverse::Traverse;
+use swath_functions::datetime;
 
-use crate::common::traverse::Traverse;
-use crate::functions::datetime;
-use crate::optimizer::rule::ExprRule;
+use crate::rule::ExprRule;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
@@ -21,7 +21,7 @@ pub(crate) const RULE: ExprRule =
 
 fn is_comparison(expr: &Expr) -> bool {
     match expr {
-        Expr::BinaryExpr(both) => crate::plan::inspect::compares(both.op),
+        Expr::BinaryExpr(both) => swath_plan::inspect::compares(both.op),
         Expr::Between(_) => true,
         _ => false,
     }

@@ -8,9 +8,9 @@ use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use swath_functions::operators;
 
-use crate::functions::operators;
-use crate::optimizer::rule::ExprRule;
+use crate::rule::ExprRule;
 
 /// The rule.
 pub(crate) const RULE: ExprRule = ExprRule {

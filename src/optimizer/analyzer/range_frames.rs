@@ -25,16 +25,16 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, WindowFrame, WindowFrameBound, WindowFrameUnits, cast, lit,
 };
 use datafusion::optimizer::AnalyzerRule;
+use swath_common::traverse::TraverseSubqueries;
+use swath_functions::cast::table::decoded;
+use swath_functions::comparison::keys::KeyFunction;
+use swath_functions::datetime::nanos_per;
+use swath_functions::operators::NANOS_PER_DAY;
+use swath_functions::window::general::GeneralWindow;
+use swath_functions::window::general::spec::{Bound, Exclude, Spec, Units};
 
 use super::time_zones::is_utc;
-use crate::common::traverse::TraverseSubqueries;
-use crate::functions::cast::table::decoded;
-use crate::functions::comparison::keys::KeyFunction;
-use crate::functions::datetime::nanos_per;
-use crate::functions::operators::NANOS_PER_DAY;
-use crate::functions::window::general::GeneralWindow;
-use crate::functions::window::general::spec::{Bound, Exclude, Spec, Units};
-use crate::optimizer::with_expressions;
+use crate::with_expressions;
 
 /// The rule.
 #[derive(Debug)]

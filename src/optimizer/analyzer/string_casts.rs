@@ -10,15 +10,15 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
-
-use crate::functions::cast::nested_to_string::{self, has_custom_format};
-use crate::functions::cast::table::{
+use swath_functions::cast::nested_to_string::{self, has_custom_format};
+use swath_functions::cast::table::{
     TypeClass, counts_seconds, counts_time_of_day, intermediate_type,
 };
-use crate::functions::cast::{from_string, implicit};
-use crate::functions::datetime;
-use crate::optimizer::rule::ExprRule;
-use crate::optimizer::{cast_parts, is_cast};
+use swath_functions::cast::{from_string, implicit};
+use swath_functions::datetime;
+
+use crate::rule::ExprRule;
+use crate::{cast_parts, is_cast};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 

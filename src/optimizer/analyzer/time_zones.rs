@@ -18,14 +18,14 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
+use swath_common::traverse::Traverse;
+use swath_common::zone::has_daylight_saving;
+use swath_functions::cast::from_string;
+use swath_functions::datetime;
+use swath_functions::list::higher_order::CAUGHT;
 
-use crate::common::traverse::Traverse;
-use crate::common::zone::has_daylight_saving;
-use crate::functions::cast::from_string;
-use crate::functions::datetime;
-use crate::functions::list::higher_order::CAUGHT;
-use crate::optimizer::rule::ExprRule;
-use crate::optimizer::tree::has_right_operand;
+use crate::rule::ExprRule;
+use crate::tree::has_right_operand;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
@@ -39,7 +39,7 @@ fn may_involve_time_zone(expr: &Expr) -> bool {
                 || is_try_cast(call)
         }
         Expr::BinaryExpr(both) => matches!(both.op, Operator::Plus | Operator::Minus),
-        other => crate::optimizer::is_cast(other),
+        other => crate::is_cast(other),
     }
 }
 
@@ -136,7 +136,7 @@ fn add_interval(expr: Expr, is_instant: impl Fn(&Expr) -> bool) -> Transformed<E
 
 fn convert_local_times(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let is_try = matches!(expr, Expr::TryCast(_));
-    let Some((inner, target)) = crate::optimizer::cast_parts(&mut expr) else {
+    let Some((inner, target)) = crate::cast_parts(&mut expr) else {
         return Ok(Transformed::no(expr));
     };
     if !inner.get_type(schema).is_ok_and(|source| applies_offset(&source, target)) {

@@ -12,9 +12,9 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, NullEquality, Result};
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, Join, JoinType, LogicalPlan};
+use swath_common::traverse::TraverseSubqueries;
 
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::cardinality::estimate;
+use crate::cardinality::estimate;
 
 /// Moves the equalities with aggregate results from the keys of joins to their filters.
 ///

@@ -2,16 +2,16 @@
 //!
 //! DataFusion decides this from the statistics of physical operators, which assume a fixed
 //! selectivity for most filters and so undo the choices of [`super::join_reorder`]. The planner
-//! turns that off if [`crate::optimizer::cardinality`] can estimate every join.
+//! turns that off if [`crate::cardinality`] can estimate every join.
 
 use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Projection};
+use swath_common::traverse::TraverseSubqueries;
 
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::cardinality::estimate;
+use crate::cardinality::estimate;
 
 /// The plan with its build sides chosen; `None` if it has no join, or one without an estimate.
 ///

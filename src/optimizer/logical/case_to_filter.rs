@@ -16,12 +16,12 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Expr, ExprFunctionExt, ExprSchemable, LogicalPlan, Operator, lit, when,
 };
+use swath_common::traverse::contains_subquery;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::builders::{add_column, column, count_star, projected};
+use swath_plan::expr_properties::can_fail;
 
-use crate::common::traverse::contains_subquery;
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::rule::AggregateRule;
-use crate::plan::builders::{add_column, column, count_star, projected};
-use crate::plan::expr_properties::can_fail;
+use crate::rule::AggregateRule;
 
 /// The rule.
 pub(crate) const RULE: AggregateRule = AggregateRule { name: "case_to_filter", replacement };

@@ -1,5 +1,5 @@
 //! Common subplan elimination: finds aggregates to plan separately from the rest of a statement.
-//! [`crate::exec::shared_subplan`] computes each of them once.
+//! [`swath_exec::shared_subplan`] computes each of them once.
 //!
 //! Two kinds qualify: aggregates that are used more than once, as in a view that is read
 //! twice, and very wide aggregates without GROUP BY. Every output of the latter is a constant, and
@@ -13,10 +13,10 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::traverse::TraverseSubqueries;
+use swath_plan::inspect::{any_expr, any_node};
 
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::synthetic_scan::{ScanId, scan_in_place_of};
-use crate::plan::inspect::{any_expr, any_node};
+use crate::synthetic_scan::{ScanId, scan_in_place_of};
 
 /// An aggregate with more constant outputs than this is hidden from the operators above it.
 const CONSTANTS_MAX: usize = 64;
@@ -90,7 +90,7 @@ pub(super) fn copies_may_differ(plan: &LogicalPlan) -> Result<bool> {
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn replace_with_table(
+pub fn replace_with_table(
     plan: LogicalPlan,
     subplan: &LogicalPlan,
     id_of_copy: impl Fn(usize) -> ScanId,

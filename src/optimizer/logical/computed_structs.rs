@@ -13,9 +13,8 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, HashMap, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
-
-use crate::common::traverse::TraverseSubqueries;
-use crate::common::units::STRUCT_FIELD;
+use swath_common::traverse::TraverseSubqueries;
+use swath_common::units::STRUCT_FIELD;
 
 /// Splits the projections that compute a struct or map repeatedly.
 ///

@@ -19,26 +19,26 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{Cast, EmptyRelation, Expr, ExprSchemable, LogicalPlan, Values};
 use datafusion::physical_expr::create_physical_expr;
+use swath_common::traverse::{TraverseSubqueries, contains_subquery};
+use swath_exec::shared_subplan::column_name;
+use swath_plan::builders::{column, projected};
+use swath_plan::inspect::any_node;
 
-use crate::common::traverse::{TraverseSubqueries, contains_subquery};
-use crate::exec::shared_subplan::column_name;
-use crate::optimizer::synthetic_scan::{ScanId, scan_in_place_of};
-use crate::optimizer::trace;
-use crate::plan::builders::{column, projected};
-use crate::plan::inspect::any_node;
+use crate::synthetic_scan::{ScanId, scan_in_place_of};
+use crate::trace;
 
 /// Shorter lists stay in the plan of a query, where rules can use their values.
 const FOLDED_ROWS_MIN: usize = 100;
 
 /// The result of a bound plan that has nothing but literals and casts, or is a SELECT without FROM.
-pub(crate) fn evaluate(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch> {
+pub fn evaluate(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch> {
     let rows = if is_constant(plan) { evaluate_node(plan, state)? } else { simplify(plan, state)? };
     trace::record_rule("constant_rows");
     Some(rows)
 }
 
 /// Whether [`evaluate`] may have a result, because a plan reads no table.
-pub(crate) fn reads_nothing(plan: &LogicalPlan) -> bool {
+pub fn reads_nothing(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::SubqueryAlias(alias) => reads_nothing(&alias.input),
         LogicalPlan::Projection(projection) => reads_nothing(&projection.input),
@@ -47,13 +47,13 @@ pub(crate) fn reads_nothing(plan: &LogicalPlan) -> bool {
 }
 
 /// Whether [`fold_values`] may change a plan.
-pub(crate) fn has_long_values(plan: &LogicalPlan) -> Result<bool> {
+pub fn has_long_values(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| Ok(is_long(node)))
 }
 
 /// Replaces the long VALUES lists of a bound plan by scans of their rows. Equal lists get equal
 /// scans, so that the copies of a CTE or a view stay equal.
-pub(crate) fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+pub fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
     let mut scans: HashMap<LogicalPlan, LogicalPlan> = HashMap::new();
     plan.transform_down_deep(|node| {
         if !is_long(&node) {

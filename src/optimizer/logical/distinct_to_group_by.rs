@@ -22,9 +22,9 @@ use datafusion::logical_expr::{
     Aggregate, AggregateUDF, Expr, ExprSchemable, LogicalPlan, Projection, cast, lit,
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_functions::aggregate::sum;
 
-use crate::functions::aggregate::sum;
-use crate::optimizer::rule::AggregateRule;
+use crate::rule::AggregateRule;
 
 /// The rule.
 pub(crate) const RULE: AggregateRule =

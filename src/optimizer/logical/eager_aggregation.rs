@@ -23,11 +23,11 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
     Aggregate, Expr, ExprSchemable, Join, JoinType, LogicalPlan, Projection, cast,
 };
+use swath_common::traverse::TraverseSubqueries;
+use swath_functions::aggregate::partial_state::Decomposed;
+use swath_plan::expr_properties::can_fail;
 
-use crate::common::traverse::TraverseSubqueries;
-use crate::functions::aggregate::partial_state::Decomposed;
-use crate::optimizer::cardinality::estimate;
-use crate::plan::expr_properties::can_fail;
+use crate::cardinality::estimate;
 
 /// Fewer rows are aggregated in less time than another aggregate takes to start.
 const ROWS_MIN: f64 = 100_000.0;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, ExprSchema, Result};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection};
+use swath_common::traverse::contains_subquery;
 
-use crate::common::traverse::contains_subquery;
-use crate::optimizer::rule::AggregateRule;
+use crate::rule::AggregateRule;
 
 /// The rule.
 pub(crate) const RULE: AggregateRule =

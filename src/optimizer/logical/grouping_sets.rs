@@ -18,12 +18,12 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Projection, Union, lit};
+use swath_common::traverse::Traverse;
+use swath_functions::aggregate::partial_state::Decomposed;
+use swath_plan::inspect::any_node;
 
 use super::common_subplan::copies_may_differ;
-use crate::common::traverse::Traverse;
-use crate::functions::aggregate::partial_state::Decomposed;
-use crate::optimizer::cardinality::estimate;
-use crate::plan::inspect::any_node;
+use crate::cardinality::estimate;
 
 /// Each set is a branch of the plan, so more of them take too long to plan.
 pub(crate) const SETS_MAX: usize = 64;

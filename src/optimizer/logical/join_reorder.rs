@@ -22,11 +22,11 @@ use datafusion::logical_expr::{
     Expr, Filter, Join, JoinConstraint, JoinType, LogicalPlan, LogicalPlanBuilder,
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_common::traverse::{Traverse, contains_subquery};
+use swath_functions::comparison::keys::KeyFunction;
+use swath_plan::inspect::any_expr;
 
-use crate::common::traverse::{Traverse, contains_subquery};
-use crate::functions::comparison::keys::KeyFunction;
-use crate::optimizer::cardinality::{self, Estimate};
-use crate::plan::inspect::any_expr;
+use crate::cardinality::{self, Estimate};
 
 /// Up to this many inputs, all orders are considered.
 const ALL_ORDERS_MAX: usize = 8;

@@ -15,9 +15,8 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, Projection, lit};
 use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-
-use crate::common::traverse::Traverse;
-use crate::functions::aggregate::grouped::list_head;
+use swath_common::traverse::Traverse;
+use swath_functions::aggregate::grouped::list_head;
 
 /// The rule.
 #[derive(Debug)]

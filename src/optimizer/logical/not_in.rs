@@ -17,10 +17,10 @@ use datafusion::functions_aggregate::count::count;
 use datafusion::logical_expr::{
     Expr, Filter, Join, JoinType, LogicalPlan, LogicalPlanBuilder, cast, lit, scalar_subquery, when,
 };
+use swath_common::traverse::TraverseSubqueries;
 
 use super::common_subplan::copies_may_differ;
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::cardinality::estimate;
+use crate::cardinality::estimate;
 
 /// Fewer rows are put into a hash table in less time than the second subquery takes to start.
 const ROWS_MIN: f64 = 50_000.0;
@@ -58,10 +58,8 @@ fn is_filtered_scan(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::TableScan(scan) => scan.fetch.is_none(),
         LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::SubqueryAlias(_) => {
-            !crate::plan::inspect::any_expr(plan, |expr| {
-                Ok(matches!(expr, Expr::ScalarSubquery(_)))
-            })
-            .unwrap_or(true)
+            !swath_plan::inspect::any_expr(plan, |expr| Ok(matches!(expr, Expr::ScalarSubquery(_))))
+                .unwrap_or(true)
                 && plan.inputs().into_iter().all(is_filtered_scan)
         }
         _ => false,

@@ -17,8 +17,7 @@ use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan};
 use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-
-use crate::plan::expr_properties::{propagates_null, rejects_null};
+use swath_plan::expr_properties::{propagates_null, rejects_null};
 
 /// The positions of the columns of a plan in which NULL drops a row.
 type Positions = BTreeSet<usize>;

@@ -15,7 +15,7 @@ use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Projection};
 use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use crate::optimizer::cardinality::estimate;
+use crate::cardinality::estimate;
 
 /// With fewer rows in the padded input, the order does not matter.
 const ROWS_MIN: f64 = 2_000.0;

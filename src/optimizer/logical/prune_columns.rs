@@ -10,9 +10,8 @@ use std::collections::HashSet;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, TableScanBuilder};
-
-use crate::common::traverse::Traverse;
-use crate::plan::inspect::{any_expr, any_node};
+use swath_common::traverse::Traverse;
+use swath_plan::inspect::{any_expr, any_node};
 
 type Names = HashSet<String>;
 

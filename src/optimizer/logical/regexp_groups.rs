@@ -16,13 +16,13 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::core::expr_fn::get_field;
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
+use swath_common::traverse::{Traverse, TraverseSubqueries, contains_subquery};
+use swath_functions::bounds::calls::bound_calls;
+use swath_functions::string::regexp_extract;
+use swath_plan::builders::{add_column, filter};
+use swath_plan::inspect::any_expr;
 
-use crate::common::traverse::{Traverse, TraverseSubqueries, contains_subquery};
-use crate::functions::bounds::calls::bound_calls;
-use crate::functions::string::regexp_extract;
-use crate::optimizer::tree::with_expressions;
-use crate::plan::builders::{add_column, filter};
-use crate::plan::inspect::any_expr;
+use crate::tree::with_expressions;
 
 /// The string and the pattern of a call.
 type Match = (Expr, Expr);

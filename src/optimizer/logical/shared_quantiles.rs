@@ -13,11 +13,10 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions::core::expr_fn::get_field;
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, lit};
-
-use crate::common::traverse::TraverseSubqueries;
-use crate::common::units::HIDDEN;
-use crate::functions::aggregate::quantiles;
-use crate::plan::builders::{column, projected};
+use swath_common::traverse::TraverseSubqueries;
+use swath_common::units::HIDDEN;
+use swath_functions::aggregate::quantiles;
+use swath_plan::builders::{column, projected};
 
 /// Merges the quantiles in each aggregate of an optimized plan.
 ///

@@ -10,15 +10,14 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::logical_expr::{Distinct, Expr, FetchType, LogicalPlan, Sort, SortExpr};
-
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
-use crate::functions::registry::{Property, has_property};
-use crate::plan::inspect::any_node;
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::inspect::any_node;
 
 /// Which ties are broken. Each additional sort key costs time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ties {
+pub enum Ties {
     /// Only those among groups below a small LIMIT.
     OfFirstGroups,
     All,
@@ -28,7 +27,7 @@ pub(crate) enum Ties {
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn break_ties(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
+pub fn break_ties(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
     let below_limits = |node: LogicalPlan| {
         let LogicalPlan::Limit(limit) = &node else { return Ok(Transformed::no(node)) };
         match (limit.get_fetch_type(), ties) {
@@ -48,7 +47,7 @@ pub(crate) fn break_ties(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
 }
 
 /// Whether all ties must be broken and some remain that only a single task breaks repeatably.
-pub(crate) fn needs_single_task(plan: &LogicalPlan, ties: Ties) -> bool {
+pub fn needs_single_task(plan: &LogicalPlan, ties: Ties) -> bool {
     ties == Ties::All && has_unbroken_ties(plan)
 }
 
@@ -102,7 +101,7 @@ fn add_tie_breakers(plan: LogicalPlan, ties: Ties) -> Result<Transformed<Logical
     };
     Ok(match tie_breaking_keys(&input, written, ties).filter(|keys| !keys.is_empty()) {
         Some(keys) => {
-            crate::optimizer::trace::record_rule("tie_break");
+            crate::trace::record_rule("tie_break");
             let expr = [written, &keys].concat();
             Transformed::yes(LogicalPlan::Sort(Sort { expr, input, fetch }))
         }

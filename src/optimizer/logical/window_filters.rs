@@ -10,11 +10,11 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::Case;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, WindowFunctionDefinition};
+use swath_functions::aggregate::moving::MovingAggregate;
+use swath_functions::registry::{Property, has_property};
+use swath_functions::window::filtered;
 
-use crate::functions::aggregate::moving::MovingAggregate;
-use crate::functions::registry::{Property, has_property};
-use crate::functions::window::filtered;
-use crate::optimizer::tree::rewrite_exprs;
+use crate::tree::rewrite_exprs;
 
 /// Rewrites `sum(x) FILTER (WHERE c) OVER w` to `sum(CASE WHEN c THEN x END) OVER w`, which has a
 /// kernel, and likewise the other aggregates that skip NULLs. The rest become [`filtered`] calls.

@@ -13,10 +13,9 @@ use datafusion::logical_expr::{
     Expr, Filter, LogicalPlan, Projection, Window, WindowFunctionDefinition, lit,
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-
-use crate::common::traverse::Traverse;
-use crate::functions::aggregate::frame_quantile;
-use crate::functions::window::general::GeneralWindow;
+use swath_common::traverse::Traverse;
+use swath_functions::aggregate::frame_quantile;
+use swath_functions::window::general::GeneralWindow;
 
 /// The rule.
 #[derive(Debug)]

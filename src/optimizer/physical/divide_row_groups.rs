@@ -13,11 +13,11 @@ use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
+use swath_exec::expr::has_expensive_call;
+use swath_exec::parquet_scan::{SelectiveParquetSource, divide_row_groups};
+use swath_exec::property_barrier::PropertyBarrierExec;
 
-use crate::exec::expr::has_expensive_call;
-use crate::exec::parquet_scan::{SelectiveParquetSource, divide_row_groups};
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::optimizer::tree::{Plan, replace_operators};
+use crate::tree::{Plan, replace_operators};
 
 /// Divides the row groups of the scans whose tasks call expensive functions.
 ///

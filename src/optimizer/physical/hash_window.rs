@@ -1,5 +1,5 @@
 //! Replaces DataFusion's window operators, and the sorts below them, by
-//! [`crate::exec::window`].
+//! [`swath_exec::window`].
 //!
 //! The plan is complete by now, so operators above a window may rely on its sorted output, and
 //! users expect it too. The rule therefore tracks from the root whether the row order is needed.
@@ -21,11 +21,11 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{ExecutionPlanProperties, InputOrderMode};
+use swath_exec::property_barrier::PropertyBarrierExec;
+use swath_exec::window::{HashWindowExec, OutputOrder, Window};
+use swath_functions::registry::{Property, has_property};
 
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::window::{HashWindowExec, OutputOrder, Window};
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::tree::{Plan, has_windows};
+use crate::tree::{Plan, has_windows};
 
 /// Replaces the windows of a plan that [`HashWindowExec`] supports.
 ///

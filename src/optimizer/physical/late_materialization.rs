@@ -1,5 +1,5 @@
 //! Late materialization: a top-N over wide Parquet files reads the remaining columns only for the
-//! rows that it returns. The operator is in [`crate::exec::late_materialization`].
+//! rows that it returns. The operator is in [`swath_exec::late_materialization`].
 
 use std::sync::Arc;
 
@@ -24,12 +24,12 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use parquet::arrow::RowNumber;
+use swath_exec::late_materialization::{LateColumns, LateMaterializationExec};
+use swath_exec::{Expr, column_indices, remap_columns, substitute_columns};
+use swath_formats::parquet::compressed_len;
 
 use super::parquet_filter_pushdown::first_layout;
-use crate::exec::late_materialization::{LateColumns, LateMaterializationExec};
-use crate::exec::{Expr, column_indices, remap_columns, substitute_columns};
-use crate::formats::parquet::compressed_len;
-use crate::optimizer::rule::OperatorRule;
+use crate::rule::OperatorRule;
 
 /// More rows than this lie in so many pages that nothing is saved.
 const COUNT_MAX: usize = 256;

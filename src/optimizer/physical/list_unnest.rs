@@ -1,14 +1,14 @@
-//! List unnest: replaces DataFusion's operator by [`crate::exec::unnest`] where it has one list.
+//! List unnest: replaces DataFusion's operator by [`swath_exec::unnest`] where it has one list.
 
 use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::unnest::UnnestExec;
+use swath_exec::unnest::ListUnnestExec;
 
-use crate::exec::unnest::ListUnnestExec;
-use crate::optimizer::rule::OperatorRule;
-use crate::optimizer::tree::Plan;
+use crate::rule::OperatorRule;
+use crate::tree::Plan;
 
 /// The rule. It runs after filter pushdown, which knows only DataFusion's operator.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "list_unnest", replacement };

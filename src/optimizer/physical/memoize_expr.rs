@@ -1,5 +1,5 @@
 //! Faster expressions in filters and projections: expensive string functions are evaluated once for
-//! repeated strings, and decimals and dates get kernels. See [`crate::exec::expr::accelerate`].
+//! repeated strings, and decimals and dates get kernels. See [`swath_exec::expr::accelerate`].
 
 use std::sync::Arc;
 
@@ -8,9 +8,9 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use swath_exec::expr::accelerate;
 
-use crate::exec::expr::accelerate;
-use crate::optimizer::rule::OperatorRule;
+use crate::rule::OperatorRule;
 
 /// The rule. It runs last, because other rules inspect expressions. Aggregates accelerate their
 /// own.

@@ -17,9 +17,9 @@ use datafusion::physical_expr::expressions::{
     BinaryExpr as PhysicalBinaryExpr, Column as PhysicalColumn, Literal,
 };
 use datafusion::physical_plan::ExecutionPlan;
+use swath_common::values::canonical_nan;
 
-use crate::optimizer::rule::OperatorRule;
-use crate::values::canonical_nan;
+use crate::rule::OperatorRule;
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "nan_pruning", replacement };

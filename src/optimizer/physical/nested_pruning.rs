@@ -20,17 +20,17 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::unnest::UnnestExec;
+use swath_common::traverse::Traverse;
+use swath_exec::expr::field_usage::FieldUsage;
+use swath_exec::parquet_scan::SelectiveParquetSource;
+use swath_exec::partitioned_top_n::PartitionedTopNExec;
+use swath_exec::property_barrier::PropertyBarrierExec;
+use swath_exec::unnest::ListUnnestExec;
+use swath_exec::window::HashWindowExec;
+use swath_exec::window::calls::window_calls;
+use swath_formats::parquet::decode::Usage;
 
-use crate::common::traverse::Traverse;
-use crate::exec::expr::field_usage::FieldUsage;
-use crate::exec::parquet_scan::SelectiveParquetSource;
-use crate::exec::partitioned_top_n::PartitionedTopNExec;
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::unnest::ListUnnestExec;
-use crate::exec::window::HashWindowExec;
-use crate::exec::window::calls::window_calls;
-use crate::formats::parquet::decode::Usage;
-use crate::optimizer::tree::Plan;
+use crate::tree::Plan;
 
 /// The pass. It follows [`super::parquet_scan`], and knows only DataFusion's aggregates and joins.
 ///

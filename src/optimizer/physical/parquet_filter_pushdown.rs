@@ -2,7 +2,7 @@
 //!
 //! DataFusion uses the filters of a Parquet scan only to prune row groups and pages. With this rule
 //! the columns of a filter are decoded first, and the other columns only for the rows that pass.
-//! [`crate::exec::expr::adaptive_filter`] switches a filter off while it is not selective.
+//! [`swath_exec::expr::adaptive_filter`] switches a filter off while it is not selective.
 //!
 //! Letting extra rows through is correct: the statement's own filter stays above the scan, and the
 //! dynamic filters of joins and top-N only save work.
@@ -26,11 +26,11 @@ use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use swath_exec::expr::adaptive_filter::AdaptiveFilterExpr;
+use swath_formats::file_source::FilePlan;
+use swath_formats::parquet::{ParquetLayout, compressed_len};
 
-use crate::exec::expr::adaptive_filter::AdaptiveFilterExpr;
-use crate::formats::file_source::FilePlan;
-use crate::formats::parquet::{ParquetLayout, compressed_len};
-use crate::optimizer::rule::OperatorRule;
+use crate::rule::OperatorRule;
 
 /// The other columns must be this many times as large as the filter's: decoding scattered rows
 /// takes longer than decoding all of them. With columns of equal size, TPC-H q06 is slower.

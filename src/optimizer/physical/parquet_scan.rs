@@ -1,4 +1,4 @@
-//! Selection of [`crate::exec::parquet_scan`] for Parquet files, which takes over the filter
+//! Selection of [`swath_exec::parquet_scan`] for Parquet files, which takes over the filter
 //! above the scan.
 //!
 //! The rule runs on a finished plan, so a replacement has the properties of what it replaces.
@@ -16,13 +16,13 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use swath_common::traverse::Traverse;
+use swath_common::values::canonical_nan;
+use swath_exec::expr::has_expensive_call;
+use swath_exec::parquet_scan::SelectiveParquetSource;
+use swath_exec::property_barrier::PropertyBarrierExec;
 
-use crate::common::traverse::Traverse;
-use crate::exec::expr::has_expensive_call;
-use crate::exec::parquet_scan::SelectiveParquetSource;
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::optimizer::tree::{Plan, replace_operators};
-use crate::values::canonical_nan;
+use crate::tree::{Plan, replace_operators};
 
 /// Replaces the Parquet scans that our decoder supports.
 ///

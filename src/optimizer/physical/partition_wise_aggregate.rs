@@ -27,7 +27,7 @@ use datafusion::physical_plan::repartition::BatchPartitioner;
 use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
-use crate::optimizer::rule::OperatorRule;
+use crate::rule::OperatorRule;
 
 /// If a task would get more than this many times its share, an exchange is better.
 const SKEW_MAX: f64 = 1.5;

@@ -1,5 +1,5 @@
 //! Per-group top-N: `row_number() ... <= n` and `rank() ... <= n` keep only the first rows of each
-//! group before sorting. The operator is in [`crate::exec::partitioned_top_n`].
+//! group before sorting. The operator is in [`swath_exec::partitioned_top_n`].
 //!
 //! DataFusion has a rule for this, which is off by default and must stay off. It mistakes any
 //! column after those of the window's input for the row number (55.2: an index is not mapped
@@ -19,10 +19,10 @@ use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowUDFExpr};
+use swath_common::normalized_key;
+use swath_exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 
-use crate::common::normalized_key;
-use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
-use crate::optimizer::rule::OperatorRule;
+use crate::rule::OperatorRule;
 
 /// For more rows of each group, sorting is faster.
 const COUNT_MAX: usize = 64;

@@ -1,5 +1,5 @@
 //! Predicate reordering: the conjuncts of a filter are evaluated in order of cost. The expression
-//! is in [`crate::exec::expr::conjunction`].
+//! is in [`swath_exec::expr::conjunction`].
 //!
 //! DataFusion cannot see which columns the rewritten filter makes constant. Windows above the
 //! filter rely on that, so it has to be declared for them.
@@ -11,9 +11,8 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
-
-use crate::exec::expr::conjunction::ConjunctionExpr;
-use crate::exec::property_barrier::PropertyBarrierExec;
+use swath_exec::expr::conjunction::ConjunctionExpr;
+use swath_exec::property_barrier::PropertyBarrierExec;
 
 /// The rule. It runs last, because other rules inspect conjunctions.
 #[derive(Debug)]
@@ -33,8 +32,8 @@ impl PhysicalOptimizerRule for PredicateReorder {
         plan: Arc<dyn ExecutionPlan>,
         _: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let has_windows = crate::optimizer::has_windows(&plan)?;
-        crate::optimizer::tree::replace_operators(plan, |plan| {
+        let has_windows = crate::has_windows(&plan)?;
+        crate::tree::replace_operators(plan, |plan| {
             let Some(filter) = plan.downcast_ref::<FilterExec>() else { return Ok(None) };
             let all = ConjunctionExpr::new(filter.predicate(), &filter.input().schema())?;
             let Some(all) = all else { return Ok(None) };

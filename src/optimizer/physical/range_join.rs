@@ -1,5 +1,5 @@
 //! Range join selection: a join whose filter compares its inputs by `<`, `<=`, `>` or `>=` uses
-//! [`crate::exec::range_join`] instead of filtering every pair of rows with equal keys.
+//! [`swath_exec::range_join`] instead of filtering every pair of rows with equal keys.
 //!
 //! The rule runs on a finished plan, so a replacement has the properties of the join it replaces.
 
@@ -16,10 +16,10 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
+use swath_exec::hash_join::{Alternative, find_alternatives};
+use swath_exec::range_join::{JoinSpec, RangeJoinExec};
 
-use crate::exec::hash_join::{Alternative, find_alternatives};
-use crate::exec::range_join::{JoinSpec, RangeJoinExec};
-use crate::optimizer::tree::{Plan, replace_operators};
+use crate::tree::{Plan, replace_operators};
 
 /// Replaces joins by range joins.
 ///

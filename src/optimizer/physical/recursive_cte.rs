@@ -1,12 +1,12 @@
-//! Recursive CTEs: replaces DataFusion's operator by [`crate::exec::recursive_cte`].
+//! Recursive CTEs: replaces DataFusion's operator by [`swath_exec::recursive_cte`].
 
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::recursive_query::RecursiveQueryExec;
+use swath_exec::recursive_cte::RecursiveCteExec;
 
-use crate::exec::recursive_cte::RecursiveCteExec;
-use crate::optimizer::rule::OperatorRule;
-use crate::optimizer::tree::Plan;
+use crate::rule::OperatorRule;
+use crate::tree::Plan;
 
 /// The rule. Every plan needs it, because only our operator fills the work tables of the binder.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "recursive_cte", replacement };

@@ -1,4 +1,4 @@
-//! Unpivot: replaces the unnest that a wide UNPIVOT is bound as by [`crate::exec::unpivot`].
+//! Unpivot: replaces the unnest that a wide UNPIVOT is bound as by [`swath_exec::unpivot`].
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::unnest::UnnestExec;
+use swath_common::units::HIDDEN;
+use swath_exec::unpivot::UnpivotExec;
+use swath_plan::UNPIVOT_LIST;
 
-use crate::common::units::HIDDEN;
-use crate::exec::unpivot::UnpivotExec;
-use crate::optimizer::rule::OperatorRule;
-use crate::optimizer::tree::Plan;
-use crate::plan::UNPIVOT_LIST;
+use crate::rule::OperatorRule;
+use crate::tree::Plan;
 
 /// The rule. It runs before projections move into scans, and before any rule relies on an order.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "unpivot", replacement };

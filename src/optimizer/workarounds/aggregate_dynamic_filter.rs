@@ -15,7 +15,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 /// # Errors
 /// When traversing the plan fails.
 pub(crate) fn are_bounds_safe(plan: &LogicalPlan) -> Result<bool> {
-    let has_others = crate::plan::inspect::any_node(plan, |node| {
+    let has_others = swath_plan::inspect::any_node(plan, |node| {
         Ok(matches!(node, LogicalPlan::RecursiveQuery(_))
             || matches!(node, LogicalPlan::Aggregate(aggregate)
             if aggregate.group_expr.is_empty()

@@ -11,10 +11,10 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, SortExpr};
+use swath_common::traverse::Traverse;
+use swath_functions::registry::{Property, has_property, is_cacheable};
 
-use crate::common::traverse::Traverse;
-use crate::functions::registry::{Property, has_property, is_cacheable};
-use crate::optimizer::rule::AggregateRule;
+use crate::rule::AggregateRule;
 
 /// The rule. It runs last, because simplification and the rewrite of DISTINCT ON make such keys.
 pub(crate) const RULE: AggregateRule = AggregateRule { name: "aggregate_order_by", replacement };

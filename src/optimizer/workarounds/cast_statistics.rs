@@ -9,10 +9,9 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
-
-use crate::common::traverse::TraverseSubqueries;
-use crate::functions::cast::opaque;
-use crate::plan::inspect::{any_expr, any_node, schema_within};
+use swath_common::traverse::TraverseSubqueries;
+use swath_functions::cast::opaque;
+use swath_plan::inspect::{any_expr, any_node, schema_within};
 
 /// Runs on the optimized plan, so that the other rules still see the casts of columns.
 pub(crate) fn hide_statistics(plan: LogicalPlan) -> Result<LogicalPlan> {

@@ -15,11 +15,11 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalSortExpr, create_physical_expr};
+use swath_common::traverse::Traverse;
+use swath_common::units::HIDDEN;
+use swath_plan::builders::{columns_of, projected};
 
-use crate::common::traverse::Traverse;
-use crate::common::units::HIDDEN;
-use crate::optimizer::tree::map_named_expressions;
-use crate::plan::builders::{columns_of, projected};
+use crate::tree::map_named_expressions;
 
 /// The rule. It runs after expressions have been simplified.
 #[derive(Debug)]

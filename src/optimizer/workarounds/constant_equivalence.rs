@@ -11,7 +11,7 @@
 //! Likewise, columns that are equal below grouping sets differ where only one of them is grouped.
 //! And an aggregate takes a constant key for a sorted one, but fails to compare it if it is nested.
 //!
-//! The rule hides such properties with a [`crate::exec::property_barrier`], which describes the
+//! The rule hides such properties with a [`swath_exec::property_barrier`], which describes the
 //! effects. The same barrier fixes another ordering defect of DataFusion 55: a sort above an
 //! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped. The rule must
 //! run before all rules that use orderings.
@@ -27,9 +27,9 @@ use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use swath_exec::property_barrier::PropertyBarrierExec;
 
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::optimizer::OperatorRule;
+use crate::OperatorRule;
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "constant_equivalence", replacement };

@@ -26,12 +26,11 @@ use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-
-use crate::common::traverse::Traverse;
+use swath_common::traverse::Traverse;
 
 /// DataFusion's rule, with barriers.
 #[derive(Debug)]
-pub(crate) struct GuardedFilterPushdown(pub Arc<dyn PhysicalOptimizerRule + Send + Sync>);
+pub struct GuardedFilterPushdown(pub Arc<dyn PhysicalOptimizerRule + Send + Sync>);
 
 impl PhysicalOptimizerRule for GuardedFilterPushdown {
     fn name(&self) -> &str {
@@ -57,8 +56,8 @@ impl PhysicalOptimizerRule for GuardedFilterPushdown {
         if !plan.transformed {
             return self.0.optimize(plan.data, config);
         }
-        crate::optimizer::trace::record_rule("filter_barriers");
-        crate::optimizer::replace_operators(self.0.optimize(plan.data, config)?, |plan| {
+        crate::trace::record_rule("filter_barriers");
+        crate::replace_operators(self.0.optimize(plan.data, config)?, |plan| {
             Ok(plan
                 .downcast_ref::<FilterBarrierExec>()
                 .map(|FilterBarrierExec(inner)| Arc::clone(inner)))

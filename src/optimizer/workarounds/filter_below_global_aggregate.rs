@@ -18,7 +18,7 @@ pub(crate) fn rewrite(
     if !must_stay_above(&plan) {
         return rule.rewrite(plan, config);
     }
-    crate::optimizer::trace::record_rule("filter_below_global_aggregate");
+    crate::trace::record_rule("filter_below_global_aggregate");
     Ok(Transformed::no(plan))
 }
 

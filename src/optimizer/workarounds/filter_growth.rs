@@ -9,10 +9,10 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_plan::builders::filter;
+use swath_plan::expr_properties::{can_fail, node_count};
 
 use super::filter_below_global_aggregate;
-use crate::plan::builders::filter;
-use crate::plan::expr_properties::{can_fail, node_count};
 
 /// A predicate as it is written may use a column this often, whatever its definition.
 const FREE_USES_MAX: usize = 4;
@@ -37,7 +37,7 @@ pub(crate) fn rewrite(
         }
         _ => return filter_below_global_aggregate::rewrite(rule, plan, config),
     };
-    crate::optimizer::trace::record_rule("filter_growth");
+    crate::trace::record_rule("filter_growth");
     // A condition that can fail must not see the rows that another one rejects.
     let stays =
         |condition: &Expr| grows(condition, projection) || can_fail(condition, &projection.schema);

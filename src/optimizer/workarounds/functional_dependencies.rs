@@ -1,5 +1,5 @@
 //! Workaround: the rules that rely on functional dependencies get corrected ones.
-//! [`crate::plan::dependencies`] describes the defects.
+//! [`swath_plan::dependencies`] describes the defects.
 
 use std::sync::Arc;
 
@@ -7,8 +7,7 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-
-use crate::plan::dependencies::{recompute, with_own_keys};
+use swath_plan::dependencies::{recompute, with_own_keys};
 
 /// Before a rule that relies on keys: leaves an aggregate only its group key, and UNNEST no key.
 #[derive(Debug)]

@@ -10,10 +10,10 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
+use swath_common::traverse::TraverseSubqueries;
+use swath_plan::inspect::schema_within;
 
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::tree::map_named_expressions;
-use crate::plan::inspect::schema_within;
+use crate::tree::map_named_expressions;
 
 /// The rule.
 #[derive(Debug)]

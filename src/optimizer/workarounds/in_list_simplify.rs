@@ -19,9 +19,9 @@ use datafusion::logical_expr::{
     ScalarUDF, ScalarUDFImpl, Signature, Volatility, lit,
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_common::traverse::Traverse;
 
-use crate::common::traverse::Traverse;
-use crate::optimizer::tree::map_named_expressions;
+use crate::tree::map_named_expressions;
 
 /// The name of the identity function, which appears in no executed plan.
 const NAME: &str = "swath_apart";
@@ -51,7 +51,7 @@ pub(crate) fn rewrite(
     if !wrapped.transformed {
         return rule.rewrite(wrapped.data, config);
     }
-    crate::optimizer::trace::record_rule("in_list_simplify");
+    crate::trace::record_rule("in_list_simplify");
     let simplified = rule.rewrite(wrapped.data, config)?;
     let is_changed = simplified.transformed;
     let mut names = names.into_iter();
@@ -67,7 +67,7 @@ pub(crate) fn rewrite(
 
 /// Whether a node has an IN list, or an OR that may become one.
 fn has_lists(plan: &LogicalPlan) -> Result<bool> {
-    crate::plan::inspect::any_expr(plan, |part| {
+    swath_plan::inspect::any_expr(plan, |part| {
         let is_or = matches!(part, Expr::BinaryExpr(binary) if binary.op == Operator::Or);
         Ok(is_or || matches!(part, Expr::InList(_)))
     })

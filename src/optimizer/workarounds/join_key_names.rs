@@ -11,10 +11,10 @@ use std::collections::HashSet;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, Result};
 use datafusion::logical_expr::{Expr, Join, LogicalPlan};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_common::units::HIDDEN;
 
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::common::units::HIDDEN;
-use crate::optimizer::is_cast;
+use crate::is_cast;
 
 /// Gives each computed join key a unique alias, and qualifies the columns of join filters. It must
 /// be the last step before physical planning, because rebuilding a join removes these aliases.

@@ -10,8 +10,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator};
 use datafusion::optimizer::AnalyzerRule;
-
-use crate::common::traverse::TraverseSubqueries;
+use swath_common::traverse::TraverseSubqueries;
 
 /// The rule.
 #[derive(Debug, Default)]
@@ -24,7 +23,7 @@ impl AnalyzerRule for JoinLiteralOrder {
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
         plan.transform_up_deep(|plan| {
-            crate::optimizer::with_expressions(plan, |expr| Ok(move_literal_right(expr)))
+            crate::with_expressions(plan, |expr| Ok(move_literal_right(expr)))
         })
         .data()
     }

@@ -13,10 +13,10 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::LambdaVariable;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::projection::ProjectionExec;
+use swath_common::traverse::Traverse;
 
-use crate::common::traverse::Traverse;
-use crate::optimizer::rule::OperatorRule;
-use crate::optimizer::tree::Plan;
+use crate::rule::OperatorRule;
+use crate::tree::Plan;
 
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "lambda_positions", replacement };
 

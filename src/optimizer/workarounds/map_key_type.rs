@@ -6,11 +6,11 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable};
+use swath_common::comparison_key::needs_equality_key;
+use swath_common::values::nested::entry_types;
+use swath_functions::struct_map::lookup;
 
-use crate::common::comparison_key::needs_equality_key;
-use crate::functions::struct_map::lookup;
-use crate::optimizer::rule::ExprRule;
-use crate::values::nested::entry_types;
+use crate::rule::ExprRule;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =

@@ -9,8 +9,7 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{ExpressionPlacement, JoinType, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-
-use crate::plan::inspect::{any_expr, any_node};
+use swath_plan::inspect::{any_expr, any_node};
 
 /// Applies the rule, which rewrites a whole plan, unless the plan has such a join.
 pub(crate) fn rewrite(
@@ -21,7 +20,7 @@ pub(crate) fn rewrite(
     if !any_node(&plan, is_affected)? {
         return rule.rewrite(plan, config);
     }
-    crate::optimizer::trace::record_rule("mark_join_fields");
+    crate::trace::record_rule("mark_join_fields");
     Ok(Transformed::no(plan))
 }
 

@@ -11,7 +11,7 @@ pub(crate) mod cast_statistics;
 pub(crate) mod computed_sort_keys;
 pub(crate) mod constant_equivalence;
 pub(crate) mod disabled_rules;
-pub(crate) mod filter_barriers;
+pub mod filter_barriers;
 pub(crate) mod filter_below_global_aggregate;
 pub(crate) mod filter_growth;
 pub(crate) mod functional_dependencies;

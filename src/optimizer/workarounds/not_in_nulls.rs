@@ -16,10 +16,10 @@ use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::utils::{split_conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Projection, try_cast};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_common::traverse::Traverse;
+use swath_plan::builders::filter;
 
-use crate::common::traverse::Traverse;
-use crate::optimizer::analyzer::decorrelate::rewrite_in_as_counts;
-use crate::plan::builders::filter;
+use crate::analyzer::decorrelate::rewrite_in_as_counts;
 
 /// Applies the rule after such conditions are rewritten.
 pub(crate) fn rewrite(
@@ -43,7 +43,7 @@ fn rewrite_node(
     if !split_conjunction(&filter_node.predicate).into_iter().any(is_affected) {
         return rule.rewrite(plan, config);
     }
-    crate::optimizer::trace::record_rule("not_in_nulls");
+    crate::trace::record_rule("not_in_nulls");
     let rewrite_condition = |condition: Expr| match condition {
         Expr::InSubquery(ref test) if is_constant(test) => rewrite_in_as_counts(condition, schema),
         Expr::InSubquery(test) if hides_nulls(&test, schema) => with_nullable_subquery(test),

@@ -12,8 +12,7 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{NullEquality, Result};
 use datafusion::logical_expr::{JoinType, LogicalPlan, Projection};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-
-use crate::common::traverse::{Traverse, TraverseSubqueries};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
 
 /// Applies a rule that would otherwise mix the two kinds of key.
 pub(crate) fn rewrite(
@@ -28,10 +27,10 @@ pub(crate) fn rewrite(
             false => rule.rewrite(plan, config),
         };
     }
-    if !crate::plan::inspect::any_node(&plan, |node| Ok(equates_nulls(node)))? {
+    if !swath_plan::inspect::any_node(&plan, |node| Ok(equates_nulls(node)))? {
         return rule.rewrite(plan, config);
     }
-    crate::optimizer::trace::record_rule("null_equality");
+    crate::trace::record_rule("null_equality");
     let isolated = plan.transform_up_deep(|node| match equates_nulls(&node) {
         true => isolate_join(node),
         false => Ok(Transformed::no(node)),

@@ -4,10 +4,10 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable};
+use swath_functions::struct_map::field;
 
 use super::map_key_type::is_field_access;
-use crate::functions::struct_map::field;
-use crate::optimizer::rule::ExprRule;
+use crate::rule::ExprRule;
 
 /// The rule.
 pub(crate) const RULE: ExprRule = ExprRule {

@@ -11,7 +11,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
-use crate::optimizer::OperatorRule;
+use crate::OperatorRule;
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "range_ordering", replacement };

@@ -11,9 +11,9 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::functions::string::expr_fn::contains;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, binary_expr, lit, when};
+use swath_common::traverse::Traverse;
 
-use crate::common::traverse::Traverse;
-use crate::optimizer::rule::ExprRule;
+use crate::rule::ExprRule;
 
 /// The rule. It runs before type coercion, which then gives the new pattern its type.
 pub(crate) const RULE: ExprRule =

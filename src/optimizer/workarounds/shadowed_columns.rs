@@ -28,8 +28,8 @@ pub(crate) fn rewrite(
     };
     // The rule fails if it puts the computed column and its input into one schema.
     let is_unchanged = rewritten.as_ref().is_ok_and(|plan| !plan.transformed);
-    if !is_unchanged && crate::plan::inspect::any_node(&plan, is_affected)? {
-        crate::optimizer::trace::record_rule("shadowed_columns");
+    if !is_unchanged && swath_plan::inspect::any_node(&plan, is_affected)? {
+        crate::trace::record_rule("shadowed_columns");
         return Ok(Transformed::no(plan));
     }
     match rewritten {
@@ -50,7 +50,7 @@ fn has_all_columns(plan: &LogicalPlan, original: &LogicalPlan) -> Result<bool> {
             && expressions.iter().flat_map(Expr::column_refs).any(is_missing))
     };
     Ok(original.schema().columns().iter().all(|column| plan.schema().has_column(column))
-        && !crate::plan::inspect::any_node(plan, lacks_input)?)
+        && !swath_plan::inspect::any_node(plan, lacks_input)?)
 }
 
 fn shadows_input(projection: &Projection) -> bool {

@@ -14,7 +14,7 @@ pub(crate) fn protect(mut plan: LogicalPlan) -> LogicalPlan {
     if let LogicalPlan::Aggregate(aggregate) = &mut plan
         && would_collide(&aggregate.aggr_expr)
     {
-        crate::optimizer::trace::record_rule("shifted_sum_names");
+        crate::trace::record_rule("shifted_sum_names");
         for call in &mut aggregate.aggr_expr {
             let (table, name) = call.qualified_name();
             *call = std::mem::take(call).unalias().alias_qualified(table, name);

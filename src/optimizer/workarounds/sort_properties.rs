@@ -7,7 +7,7 @@
 //!   join has made equal to another.
 //! - A union loses the order of its inputs if different columns are equal in each of them.
 //!
-//! A [`crate::exec::property_barrier`] hides these properties. The rule must run before sorts are
+//! A [`swath_exec::property_barrier`] hides these properties. The rule must run before sorts are
 //! enforced.
 
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::union::UnionExec;
+use swath_common::traverse::Traverse;
+use swath_exec::property_barrier::PropertyBarrierExec;
+use swath_exec::window::calls::window_calls;
 
-use crate::common::traverse::Traverse;
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::exec::window::calls::window_calls;
-use crate::optimizer::{OperatorRule, Plan};
+use crate::{OperatorRule, Plan};
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "sort_properties", replacement };

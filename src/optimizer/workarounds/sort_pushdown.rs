@@ -2,7 +2,7 @@
 //!
 //! Below a LIMIT, the sort changes which rows the limit takes, and it keeps too few of them if
 //! there is an OFFSET (apache/datafusion#24958). Below an aggregate of sorted input, a top-N counts
-//! rows instead of groups (apache/datafusion#24932). A [`crate::exec::property_barrier`] stops
+//! rows instead of groups (apache/datafusion#24932). A [`swath_exec::property_barrier`] stops
 //! both. The rule must run before sorts are enforced.
 
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use swath_common::traverse::Traverse;
+use swath_exec::property_barrier::PropertyBarrierExec;
 
-use crate::common::traverse::Traverse;
-use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::optimizer::{OperatorRule, Plan};
+use crate::{OperatorRule, Plan};
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "sort_pushdown", replacement };

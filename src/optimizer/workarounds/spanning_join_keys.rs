@@ -8,11 +8,11 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_common::traverse::TraverseSubqueries;
+use swath_plan::inspect::any_node;
 
 use super::null_equality::{self, isolate_join};
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::trace;
-use crate::plan::inspect::any_node;
+use crate::trace;
 
 /// Applies the rule, with its other guard, to a whole plan.
 pub(crate) fn rewrite(

@@ -8,9 +8,8 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-
-use crate::common::traverse::TraverseSubqueries;
-use crate::plan::inspect::{any_expr, any_node};
+use swath_common::traverse::TraverseSubqueries;
+use swath_plan::inspect::{any_expr, any_node};
 
 /// The rule. It runs right after `push_down_leaf_projections`.
 #[derive(Debug)]
@@ -31,7 +30,7 @@ impl OptimizerRule for StaleSchemas {
         {
             return Ok(Transformed::no(plan));
         }
-        crate::optimizer::trace::record_rule("stale_schemas");
+        crate::trace::record_rule("stale_schemas");
         plan.transform_up_deep(|node| match reads_extracted_field(&node) {
             true => node.recompute_schema().map(Transformed::yes),
             false => Ok(Transformed::no(node)),

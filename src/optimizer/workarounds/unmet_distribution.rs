@@ -5,10 +5,10 @@
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::physical_plan::ChildSatisfactionOptions;
+use swath_common::error::{Detail, Error};
 
-use crate::common::error::{Detail, Error};
-use crate::optimizer::rule::OperatorRule;
-use crate::optimizer::tree::Plan;
+use crate::rule::OperatorRule;
+use crate::tree::Plan;
 
 pub(crate) const RULE: OperatorRule =
     OperatorRule { name: "unmet_distribution", replacement: check };

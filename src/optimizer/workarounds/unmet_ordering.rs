@@ -10,8 +10,8 @@ use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::sorts::sort::SortExec;
 
-use crate::optimizer::rule::OperatorRule;
-use crate::optimizer::tree::Plan;
+use crate::rule::OperatorRule;
+use crate::tree::Plan;
 
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "unmet_ordering", replacement };
 

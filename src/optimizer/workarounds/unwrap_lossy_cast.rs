@@ -8,17 +8,14 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator};
+use swath_common::traverse::Traverse;
+use swath_functions::math::range_check;
 
-use crate::common::traverse::Traverse;
-use crate::functions::math::range_check;
-use crate::optimizer::ExprRule;
+use crate::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: ExprRule = ExprRule {
-    name: "unwrap_lossy_cast",
-    is_wanted: crate::optimizer::is_cast,
-    change: hide_lossy_cast,
-};
+pub(crate) const RULE: ExprRule =
+    ExprRule { name: "unwrap_lossy_cast", is_wanted: crate::is_cast, change: hide_lossy_cast };
 
 fn hide_lossy_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Expr::AggregateFunction(call) = &mut expr {
@@ -29,7 +26,7 @@ fn hide_lossy_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr
         call.params.args = bare.collect::<Result<_>>()?;
         return Ok(Transformed::yes(expr));
     }
-    let is_lossy = match crate::optimizer::cast_parts(&mut expr) {
+    let is_lossy = match crate::cast_parts(&mut expr) {
         Some((inner, into)) => is_lossy(&inner.get_type(schema)?, into),
         None => false,
     };

@@ -11,10 +11,10 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_plan::builders::filter;
 
 use super::filter_growth;
-use crate::optimizer::analyzer::volatile_calls::contains_call;
-use crate::plan::builders::filter;
+use crate::analyzer::volatile_calls::contains_call;
 
 /// Applies the rule, with its other guards, where it cannot reach a volatile predicate.
 pub(crate) fn rewrite(
@@ -25,7 +25,7 @@ pub(crate) fn rewrite(
     if !is_affected(&plan) {
         return filter_growth::rewrite(rule, plan, config);
     }
-    crate::optimizer::trace::record_rule("volatile_predicates");
+    crate::trace::record_rule("volatile_predicates");
     let LogicalPlan::Filter(filter_node) = plan else { return Ok(Transformed::no(plan)) };
     // The other conditions get a filter of their own, which the rule visits next.
     let (volatile, stable): (Vec<_>, Vec<_>) =

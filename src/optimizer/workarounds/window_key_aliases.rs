@@ -7,9 +7,9 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use swath_common::traverse::TraverseSubqueries;
 
-use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::with_expressions;
+use crate::with_expressions;
 
 /// Applies the rule, and removes the aliases within the keys of windows.
 pub(crate) fn rewrite(
@@ -26,7 +26,7 @@ pub(crate) fn rewrite(
         other => Ok(Transformed::no(other)),
     })?;
     if plan.transformed {
-        crate::optimizer::trace::record_rule("window_key_aliases");
+        crate::trace::record_rule("window_key_aliases");
     }
     Ok(Transformed::yes(plan.data))
 }

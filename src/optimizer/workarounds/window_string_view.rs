@@ -11,8 +11,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Projection, Window, cast};
-
-use crate::common::traverse::Traverse;
+use swath_common::traverse::Traverse;
 
 /// Copies the strings that pass through the unpartitioned windows of an optimized plan.
 ///

@@ -10,30 +10,30 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::files::{
+    default_permissions, is_device, open_device, sync_directory, sync_file,
+};
+use swath_common::platform::paths::{canonicalize, mkdir_command};
+use swath_common::platform::rename::persist;
+use swath_common::platform::root::Pinned;
+use swath_storage::object_store::{self, Objects};
+use swath_storage::sandbox::Sandbox;
+use swath_storage::table_format::check_outside_table;
 use tempfile::NamedTempFile;
 
 use super::check_outside_declared;
 use super::compressor::{Compressor, Handle};
 use super::fs_ops::{Disk, lock_new_stage};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::files::{
-    default_permissions, is_device, open_device, sync_directory, sync_file,
-};
-use crate::common::platform::paths::{canonicalize, mkdir_command};
-use crate::common::platform::rename::persist;
-use crate::common::platform::root::Pinned;
-use crate::output::format::OutputFormat;
-use crate::storage::object_store::{self, Objects};
-use crate::storage::sandbox::Sandbox;
-use crate::storage::table_format::check_outside_table;
+use crate::format::OutputFormat;
 
 /// The prefix of temporary files.
 const TEMP_FILE_PREFIX: &str = ".swath-";
 
 /// A file that is being written.
 #[derive(Debug)]
-pub(crate) struct OutputFile {
+pub struct OutputFile {
     target: PathBuf,
     mode: PublishMode,
     compressor: Arc<Mutex<Compressor>>,
@@ -56,7 +56,7 @@ enum PublishMode {
 
 impl OutputFile {
     /// [`Self::create`], after creating the missing local directories.
-    pub(crate) fn create_with_parents(
+    pub fn create_with_parents(
         target: &Path,
         objects: &Objects,
         sandbox: &Sandbox,
@@ -75,7 +75,7 @@ impl OutputFile {
     /// # Errors
     /// When the directory cannot be written to, is outside the sandbox, or is part of a table with
     /// a log, such as Delta Lake.
-    pub(crate) fn create(target: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+    pub fn create(target: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
         sandbox.check_target(target)?;
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         if target.to_str().is_some_and(object_store::is_url) {
@@ -141,7 +141,7 @@ impl OutputFile {
     }
 
     /// Starts a temporary file that is uploaded to the URL `target` when it is published.
-    pub(in crate::output) fn upload(target: &Path, objects: &Objects) -> Result<Self> {
+    pub(crate) fn upload(target: &Path, objects: &Objects) -> Result<Self> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let temp_file = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
         let file = temp_file.as_file().try_clone().map_err(fail)?;
@@ -152,7 +152,7 @@ impl OutputFile {
     }
 
     /// Sets whether publishing may replace an existing file. The default is true.
-    pub(crate) fn with_may_replace(self, may_replace: bool) -> Self {
+    pub fn with_may_replace(self, may_replace: bool) -> Self {
         match self.mode {
             PublishMode::Replace(temp_file, pinned) if !may_replace => {
                 OutputFile { mode: PublishMode::CreateNew(temp_file, pinned), ..self }
@@ -168,11 +168,7 @@ impl OutputFile {
     ///
     /// # Errors
     /// When it cannot be opened.
-    pub(crate) fn open_for_append(
-        target: &Path,
-        objects: &Objects,
-        sandbox: &Sandbox,
-    ) -> Result<Self> {
+    pub fn open_for_append(target: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
         sandbox.check_target(target)?;
         Objects::check_writable(&target.to_string_lossy())?;
         check_outside_table(target, objects, sandbox)?;
@@ -211,13 +207,12 @@ impl OutputFile {
     }
 
     /// The path or URL of the file. For a file of a multi-file commit, this is its staged path.
-    pub(crate) fn target(&self) -> &Path {
+    pub fn target(&self) -> &Path {
         &self.target
     }
 
     /// The open target, if it is written without a temporary file, as a device is.
-    #[cfg(feature = "shell")]
-    pub(crate) fn direct_file(&self) -> Option<&File> {
+    pub fn direct_file(&self) -> Option<&File> {
         match &self.mode {
             PublishMode::Direct(file) => Some(file),
             _ => None,
@@ -228,7 +223,7 @@ impl OutputFile {
     ///
     /// # Errors
     /// When the disk is full, or the file does not hold what was written.
-    pub(crate) fn check(&self, format: OutputFormat, row_count: u64) -> Result<u64> {
+    pub fn check(&self, format: OutputFormat, row_count: u64) -> Result<u64> {
         let check = || {
             self.compressor.lock().finish()?;
             let file = match &self.mode {
@@ -249,12 +244,12 @@ impl OutputFile {
     ///
     /// # Errors
     /// When the disk is full or the rename fails. The target is then unchanged.
-    pub(crate) fn publish(self) -> Result<()> {
+    pub fn publish(self) -> Result<()> {
         self.publish_unless_canceled(&CommitPoint::default())
     }
 
     /// Like [`OutputFile::publish`], but fails if the statement is canceled first.
-    pub(crate) fn publish_unless_canceled(self, commit_point: &CommitPoint) -> Result<()> {
+    pub fn publish_unless_canceled(self, commit_point: &CommitPoint) -> Result<()> {
         let fail = |error: &io::Error| Error::cannot_write(&self.target, error);
         let finished = self.compressor.lock().finish();
         finished.map_err(|error| fail(&error))?;
@@ -280,8 +275,7 @@ impl OutputFile {
     }
 
     /// Writes the whole content of the file, and publishes it.
-    #[cfg(feature = "shell")]
-    pub(crate) fn publish_bytes(self, bytes: &[u8]) -> Result<()> {
+    pub fn publish_bytes(self, bytes: &[u8]) -> Result<()> {
         self.handle()
             .write_all(bytes)
             .map_err(|error| Error::cannot_write(&self.target, &error))?;
@@ -289,7 +283,7 @@ impl OutputFile {
     }
 
     /// Returns a writer for the content of the file.
-    pub(crate) fn handle(&self) -> Handle {
+    pub fn handle(&self) -> Handle {
         Handle { compressor: Arc::clone(&self.compressor), len_bytes: Arc::default() }
     }
 }

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::thread::{Builder, JoinHandle};
 
-use crate::common::platform::files::sync_data;
+use swath_common::platform::files::sync_data;
 
 /// A sync starts once this much has been written since the start of the previous one.
 const UNSYNCED_LEN_MIN_BYTES: usize = 8 << 20;

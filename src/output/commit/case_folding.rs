@@ -9,12 +9,13 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::paths::{FOLDS_NAMES, canonicalize, path_text};
+use swath_storage::sandbox::Sandbox;
+
 use super::Commit;
 use super::fs_ops::STAGE_LOCK;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::{FOLDS_NAMES, canonicalize, path_text};
-use crate::output::key_and_value;
-use crate::storage::sandbox::Sandbox;
+use crate::key_and_value;
 
 impl Commit {
     /// Fails if a partition of this commit resolves to the directory of another value below `root`,
@@ -54,7 +55,7 @@ impl Commit {
 }
 
 /// Rejects a path that names one partition value, but resolves to the directory of another.
-pub(crate) fn check_partition_spelling(path: &Path, sandbox: &Sandbox) -> Result<()> {
+pub fn check_partition_spelling(path: &Path, sandbox: &Sandbox) -> Result<()> {
     for typed in path.ancestors().take_while(|_| FOLDS_NAMES) {
         if let Some(partition) = parse_partition(typed)
             && sandbox.allows(typed)
@@ -82,8 +83,8 @@ fn parse_partition(directory: &Path) -> Option<(String, Option<String>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::PartitionedWriteOptions;
-    use crate::output::commit::IfExists;
+    use crate::PartitionedWriteOptions;
+    use crate::commit::IfExists;
 
     fn append(target: &Path, directories: &[&str]) -> bool {
         let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..Default::default() };

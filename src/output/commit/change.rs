@@ -10,6 +10,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::platform::files::common_permissions;
+use swath_common::platform::paths::{canonicalize, path_text};
 
 use super::destination::{Destination, join};
 use super::journal::Journal;
@@ -18,32 +21,29 @@ use super::publish::bump_versions;
 use super::replace::STEM_LEN_MAX_BYTES;
 use super::row_change_lock::{RowChangeLock, dataset_root};
 use super::{Commit, DirectoryVersion, JOURNAL};
-use crate::common::error::{Error, Result};
-use crate::common::platform::files::common_permissions;
-use crate::common::platform::paths::{canonicalize, path_text};
-use crate::output::partition::names::record_varchar_keys;
-use crate::output::{
+use crate::partition::names::record_varchar_keys;
+use crate::{
     FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
 };
 
 /// Creates the replacement of a file. It can be called on any thread.
-pub(crate) type CreateFile = Box<dyn FnOnce() -> Result<OutputFile> + Send>;
+pub type CreateFile = Box<dyn FnOnce() -> Result<OutputFile> + Send>;
 
 /// How files with new rows are written.
 #[derive(Clone)]
-pub(crate) struct NewFiles {
-    pub(crate) schema: SchemaRef,
+pub struct NewFiles {
+    pub schema: SchemaRef,
     /// The positions of the partition keys, which are the last columns.
-    pub(crate) keys: Vec<usize>,
+    pub keys: Vec<usize>,
     /// For each key, whether its directories have a leading zero, as in `month=01`.
-    pub(crate) is_padded: Vec<bool>,
-    pub(crate) file: FileOptions,
-    pub(crate) options: PartitionedWriteOptions,
+    pub is_padded: Vec<bool>,
+    pub file: FileOptions,
+    pub options: PartitionedWriteOptions,
 }
 
 /// All clones share one commit. If they are dropped before it is published, nothing changes.
 #[derive(Clone)]
-pub(crate) struct DirectoryChange {
+pub struct DirectoryChange {
     commit: Arc<Mutex<Commit>>,
     new: NewFiles,
 }
@@ -51,7 +51,7 @@ pub(crate) struct DirectoryChange {
 impl DirectoryChange {
     /// `read` has each file of the table: its path below `target`, and its metadata when it was
     /// listed. The other methods take positions in this list.
-    pub(crate) fn begin(
+    pub fn begin(
         target: &Path,
         mut read: Vec<(PathBuf, Metadata)>,
         row_lock: Option<&RowChangeLock>,
@@ -72,7 +72,7 @@ impl DirectoryChange {
 
     /// Marks a file for removal, and returns a function that creates its replacement, if it needs
     /// one. `only_deletes` means that the remaining rows keep their values.
-    pub(crate) fn replace(&self, file: usize, only_deletes: bool) -> Result<CreateFile> {
+    pub fn replace(&self, file: usize, only_deletes: bool) -> Result<CreateFile> {
         let mut commit = self.commit.lock();
         let (path, metadata) = commit.read[file].clone();
         let absolute = commit.target.join(&path);
@@ -103,7 +103,7 @@ impl DirectoryChange {
     }
 
     /// Returns a writer for new rows. Its files stay staged until [`DirectoryChange::publish`].
-    pub(crate) fn row_writer(&self) -> Result<PartitionedWriter> {
+    pub fn row_writer(&self) -> Result<PartitionedWriter> {
         let NewFiles { schema, keys, file, options, .. } = self.new.clone();
         let (destination, format) = (Box::new(self.clone()), OutputFormat::Parquet);
         let writer = PartitionedWriter::new(destination, format, file, options, schema, keys)?;
@@ -111,7 +111,7 @@ impl DirectoryChange {
     }
 
     /// Adds a file without rows, which records the columns.
-    pub(crate) fn add_empty_file(&self, partition: &str) -> Result<()> {
+    pub fn add_empty_file(&self, partition: &str) -> Result<()> {
         let NewFiles { schema, keys, options, .. } = &self.new;
         let count = schema.fields().len() - if options.keeps_keys { 0 } else { keys.len() };
         let mut schema = Arc::unwrap_or_clone(record_varchar_keys(schema, keys));
@@ -124,7 +124,7 @@ impl DirectoryChange {
     }
 
     /// With a `read_version`, even an append since that version is a conflict.
-    pub(crate) fn publish(&self, read_version: Option<DirectoryVersion>) -> Result<()> {
+    pub fn publish(&self, read_version: Option<DirectoryVersion>) -> Result<()> {
         let mut commit = self.commit.lock();
         commit.read_version = read_version;
         let published = match &commit.transaction {

@@ -59,7 +59,7 @@ impl Compressor {
 
 /// Writes to an [`OutputFile`](super::atomic_file::OutputFile) that is not yet published.
 #[derive(Debug)]
-pub(crate) struct Handle {
+pub struct Handle {
     pub(super) compressor: Arc<Mutex<Compressor>>,
     pub(super) len_bytes: Arc<AtomicU64>,
 }

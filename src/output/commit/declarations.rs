@@ -10,12 +10,12 @@ use std::{fs, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::paths::canonicalize;
+use swath_storage::sandbox::Sandbox;
 
 use super::markers::{list_markers, read_markers};
 use super::{Commit, JOURNAL, new_id};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::canonicalize;
-use crate::storage::sandbox::Sandbox;
 
 const DECLARED: &str = "declared";
 /// The number of bytes that fit in a file name after Base64 encoding.
@@ -23,22 +23,22 @@ const CHUNK_LEN_BYTES: usize = 120;
 
 /// The declarations that a write has enforced, and those that apply after it.
 #[derive(Debug, Clone)]
-pub(crate) struct DeclarationsChange {
-    pub(crate) before: Option<String>,
-    pub(crate) after: Option<String>,
+pub struct DeclarationsChange {
+    pub before: Option<String>,
+    pub after: Option<String>,
 }
 
 impl DeclarationsChange {
-    pub(crate) fn unchanged(text: Option<String>) -> Self {
+    pub fn unchanged(text: Option<String>) -> Self {
         DeclarationsChange { before: text.clone(), after: text }
     }
 }
 
-pub(crate) fn declarations_directory(target: &Path) -> PathBuf {
+pub fn declarations_directory(target: &Path) -> PathBuf {
     target.join(JOURNAL).join(DECLARED)
 }
 
-pub(crate) fn has_declarations(target: &Path) -> bool {
+pub fn has_declarations(target: &Path) -> bool {
     fs::read_dir(declarations_directory(target)).is_ok_and(|mut entries| entries.next().is_some())
 }
 
@@ -58,7 +58,7 @@ pub(super) fn read_declarations(target: &Path) -> io::Result<Option<String>> {
 ///
 /// # Errors
 /// When there is such a directory.
-pub(crate) fn check_outside_declared(path: &Path, sandbox: &Sandbox) -> Result<()> {
+pub fn check_outside_declared(path: &Path, sandbox: &Sandbox) -> Result<()> {
     let resolve = |existing: &Path| {
         Some(canonicalize(existing).ok()?.join(path.strip_prefix(existing).ok()?))
     };

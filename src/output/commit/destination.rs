@@ -4,15 +4,15 @@
 
 use datafusion::arrow::array::RecordBatch;
 use parking_lot::Mutex;
+use swath_common::error::Result;
+use swath_common::platform::paths::path_text;
 
 use super::Commit;
 use super::atomic_file::OutputFile;
-use crate::common::error::Result;
-use crate::common::platform::paths::path_text;
-use crate::output::partition::writer::WrittenFile;
+use crate::partition::writer::WrittenFile;
 
 /// A local directory, a directory in an object store, or a Delta table.
-pub(in crate::output) trait Destination: Send + Sync {
+pub(crate) trait Destination: Send + Sync {
     /// Converts the rows of the query to the columns that are written.
     fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
         Ok(batch.clone())
@@ -52,7 +52,7 @@ impl Destination for Mutex<Commit> {
 }
 
 /// Appends a name to a directory or URL, which may be empty.
-pub(in crate::output) fn join(directory: &str, name: &str) -> String {
+pub(crate) fn join(directory: &str, name: &str) -> String {
     match directory {
         "" => name.to_string(),
         _ => format!("{}/{name}", directory.trim_end_matches('/')),

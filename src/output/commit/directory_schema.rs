@@ -11,20 +11,20 @@ use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{FieldRef, Fields};
+use swath_common::platform::paths::{canonicalize, path_text};
+use swath_formats::compression::Compression;
+use swath_formats::parquet::{self, ParquetLayout};
+use swath_formats::source_file::{Identity, SourceFile};
+use swath_storage::sandbox::Sandbox;
 
 use super::journal::JournalState;
 use super::listing::collect_files;
 use super::row_change_lock::dataset_root;
-use crate::common::platform::paths::{canonicalize, path_text};
-use crate::formats::compression::Compression;
-use crate::formats::parquet::{self, ParquetLayout};
-use crate::formats::source_file::{Identity, SourceFile};
-use crate::output::key_and_value;
-use crate::storage::sandbox::Sandbox;
+use crate::key_and_value;
 
 /// What appended files must be compatible with.
 #[derive(Debug)]
-pub(crate) struct DirectorySchema {
+pub struct DirectorySchema {
     /// The columns of the first readable Parquet file.
     columns: Option<Fields>,
     /// The partition keys and the extension of each kind of file.
@@ -35,7 +35,7 @@ pub(crate) struct DirectorySchema {
 
 impl DirectorySchema {
     /// Lists the whole directory.
-    pub(crate) fn read(root: &Path, sandbox: &Sandbox) -> io::Result<Self> {
+    pub fn read(root: &Path, sandbox: &Sandbox) -> io::Result<Self> {
         let mut files = Vec::new();
         collect_files(root, Path::new(""), &mut files)?;
         let invisible = find_invisible_files(root, sandbox);
@@ -57,7 +57,7 @@ impl DirectorySchema {
     }
 
     /// Takes the schema from a file that a reader has found in the directory.
-    pub(crate) fn from_file(
+    pub fn from_file(
         root: &Path,
         file: &SourceFile,
         footer: Option<&ParquetLayout>,
@@ -72,7 +72,7 @@ impl DirectorySchema {
     }
 
     /// The same for any file in the directory. Returns `None` if it is unreadable or not committed.
-    pub(crate) fn read_sample(
+    pub fn read_sample(
         root: &Path,
         path: &Path,
         is_parquet: bool,

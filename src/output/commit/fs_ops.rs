@@ -6,10 +6,10 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
-use crate::common::platform::files::sync_file;
-use crate::common::platform::locks::{OPENS_DIRECTORIES, try_advisory_lock};
-use crate::common::platform::rename::{exchange, rename};
-use crate::storage::sandbox::Sandbox;
+use swath_common::platform::files::sync_file;
+use swath_common::platform::locks::{OPENS_DIRECTORIES, try_advisory_lock};
+use swath_common::platform::rename::{exchange, rename};
+use swath_storage::sandbox::Sandbox;
 
 /// The file in a staging directory that its writer keeps locked.
 pub(super) const STAGE_LOCK: &str = ".swath.lock";
@@ -18,15 +18,15 @@ const SWEPT_SUFFIX: &str = "-swept";
 
 /// The local file system, restricted to a sandbox.
 #[derive(Debug, Clone)]
-pub(in crate::output) struct Disk(pub(in crate::output) Sandbox);
+pub(crate) struct Disk(pub(crate) Sandbox);
 
 impl Disk {
-    pub(in crate::output) fn create_dir(&self, path: &Path) -> io::Result<()> {
+    pub(crate) fn create_dir(&self, path: &Path) -> io::Result<()> {
         fail_point()?;
         fs::create_dir(self.0.pin(path)?)
     }
 
-    pub(in crate::output) fn create_dir_all(&self, path: &Path) -> io::Result<()> {
+    pub(crate) fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         let missing: Vec<_> =
             path.ancestors().take_while(|directory| !directory.is_dir()).collect();
         missing.into_iter().rev().try_for_each(|directory| match self.create_dir(directory) {
@@ -36,7 +36,7 @@ impl Disk {
         })
     }
 
-    pub(in crate::output) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         fail_point()?;
         let mut file =
             self.0.open_with(path, File::options().write(true).create(true).truncate(true))?;
@@ -51,20 +51,20 @@ impl Disk {
         self.0.open_with(path, File::options().write(true).create_new(true)).map(drop)
     }
 
-    pub(in crate::output) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+    pub(crate) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         fail_point()?;
         rename(self.0.pin(from)?, self.0.pin(to)?)
     }
 
     /// Swaps two directories: atomically where the system supports it, otherwise in three renames.
-    pub(in crate::output) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
+    pub(crate) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         fail_point()?;
         let pinned = (self.0.pin(one)?, self.0.pin(other)?);
         exchange(pinned.0.as_ref(), pinned.1.as_ref())
     }
 
     /// Deletes a file if it exists.
-    pub(in crate::output) fn remove_file(&self, path: &Path) -> io::Result<()> {
+    pub(crate) fn remove_file(&self, path: &Path) -> io::Result<()> {
         fail_point()?;
         match self.0.pin(path).and_then(fs::remove_file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -73,13 +73,13 @@ impl Disk {
     }
 
     /// Deletes a staged file or directory. If that fails, the next writer sweeps it.
-    pub(in crate::output) fn discard(&self, path: &Path) {
+    pub(crate) fn discard(&self, path: &Path) {
         let remove = if path.is_dir() { fs::remove_dir_all } else { fs::remove_file };
         let _ = self.0.pin(path).and_then(remove);
     }
 
     /// Deletes the staged files and directories of crashed writers, which are no longer locked.
-    pub(in crate::output) fn sweep(&self, directory: &Path, prefix: &str) {
+    pub(crate) fn sweep(&self, directory: &Path, prefix: &str) {
         for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             // After an interrupted non-atomic exchange, `-old` may be the only copy of the data.
@@ -121,7 +121,7 @@ impl Disk {
     }
 
     /// Makes the entries of a directory survive a power failure.
-    pub(in crate::output) fn sync_directory(&self, path: &Path) -> io::Result<()> {
+    pub(crate) fn sync_directory(&self, path: &Path) -> io::Result<()> {
         fail_point()?;
         match self.0.sync_directory(path) {
             // Some file systems cannot sync directories.

@@ -34,17 +34,17 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::platform::identity::Inode;
+use swath_storage::sandbox::resolve_links;
 
 use super::fs_ops::Disk;
 use super::load_record::{list_load_parts, load_part_path};
 use super::new_id;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::platform::identity::Inode;
-use crate::storage::sandbox::resolve_links;
 
 /// The name of the journal directory.
-pub(crate) const JOURNAL: &str = ".swath";
+pub const JOURNAL: &str = ".swath";
 /// The directory of the version file. It is small enough to be listed in one atomic call.
 const VERSIONS: &str = "versions";
 /// The file in which writers of the first release keep the version.
@@ -185,7 +185,7 @@ impl Journal {
 }
 
 /// Rejects relative paths that lead outside the target, through `..`, a root or a symbolic link.
-pub(in crate::output) fn check_within(
+pub(crate) fn check_within(
     target: &Path,
     files: impl IntoIterator<Item = impl AsRef<Path>>,
 ) -> io::Result<()> {
@@ -207,7 +207,7 @@ pub(in crate::output) fn check_within(
 }
 
 /// Rejects a journal that is a symbolic link or contains one.
-pub(in crate::output) fn check_journal(journal: &Path) -> io::Result<()> {
+pub(crate) fn check_journal(journal: &Path) -> io::Result<()> {
     let listing = fs::read_dir(journal).into_iter().flatten().flatten();
     let mut kinds = listing.filter_map(|entry| entry.file_type().ok());
     if journal.is_symlink() || kinds.any(|kind| kind.is_symlink()) {
@@ -234,15 +234,15 @@ fn read_regular_file(path: &Path) -> io::Result<Option<Vec<u8>>> {
 
 /// The journal of a canonical directory before and after one commit, both read under its lock.
 #[derive(Debug)]
-pub(crate) struct JournalStep {
-    pub(crate) directory: PathBuf,
-    pub(crate) before: JournalState,
-    pub(crate) after: JournalState,
+pub struct JournalStep {
+    pub directory: PathBuf,
+    pub before: JournalState,
+    pub after: JournalState,
 }
 
 /// The version and the unfinished entries of a journal at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct JournalState {
+pub struct JournalState {
     legacy_version: Vec<u8>,
     versions: BTreeSet<OsString>,
     pub(super) changes: Vec<(String, Change)>,
@@ -253,7 +253,7 @@ impl JournalState {
     ///
     /// # Errors
     /// When the journal cannot be read.
-    pub(crate) fn read(directory: &Path) -> io::Result<Option<Self>> {
+    pub fn read(directory: &Path) -> io::Result<Option<Self>> {
         let journal = directory.join(JOURNAL);
         if !journal.is_dir() || journal.is_symlink() {
             return Ok(None);
@@ -266,7 +266,7 @@ impl JournalState {
 
     /// The state that recovery leaves. It changes with each commit, but not when the entry of a
     /// crashed writer is rolled back or completed.
-    pub(crate) fn after_recovery(&self) -> Self {
+    pub fn after_recovery(&self) -> Self {
         match self.changes.iter().rfind(|(name, _)| name.starts_with("commit-")) {
             Some((name, _)) => JournalState { versions: [name.into()].into(), ..Self::default() },
             None => JournalState { changes: Vec::new(), ..self.clone() },
@@ -275,7 +275,7 @@ impl JournalState {
 
     /// The files that readers must skip: those added by an uncommitted entry, and those removed by
     /// a committed one. Paths are relative to the directory.
-    pub(crate) fn invisible_files(&self) -> impl Iterator<Item = &Path> {
+    pub fn invisible_files(&self) -> impl Iterator<Item = &Path> {
         self.changes.iter().flat_map(|(name, change)| {
             let paths = if name.starts_with("begin-") { &change.add } else { &change.remove };
             paths.iter().map(PathBuf::as_path)

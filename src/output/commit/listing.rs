@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
 
+use swath_common::platform::identity::DirectoryId;
+
 use super::{JOURNAL, JournalState};
-use crate::common::platform::identity::DirectoryId;
 
 /// The state of a directory at one moment, for optimistic concurrency control. Every commit changes
 /// it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DirectoryVersion {
+pub struct DirectoryVersion {
     directory: DirectoryId,
     journal: JournalState,
     /// The size and modification time of each file. Other programs and writers to a subdirectory do
@@ -23,7 +24,7 @@ impl DirectoryVersion {
     ///
     /// # Errors
     /// When the directory or its journal cannot be read.
-    pub(crate) fn read(directory: &Path) -> io::Result<Self> {
+    pub fn read(directory: &Path) -> io::Result<Self> {
         let (found, journal) =
             (DirectoryId::read(directory)?, JournalState::read(directory)?.unwrap_or_default());
         let mut files = Vec::new();
@@ -38,13 +39,13 @@ impl DirectoryVersion {
     }
 
     /// The paths of the files, relative to the directory.
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
         self.files.iter().map(|(path, _)| path.as_path())
     }
 }
 
 /// Whether a directory has any entry other than its journal.
-pub(crate) fn contains_files(directory: &Path) -> io::Result<bool> {
+pub fn contains_files(directory: &Path) -> io::Result<bool> {
     match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),

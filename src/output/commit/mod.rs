@@ -45,37 +45,39 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 use std::{fs, io};
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::paths::canonicalize;
+use swath_common::platform::rename::REPLACES_DIRECTORIES;
+use swath_storage::catalog::check_no_catalog_below;
+use swath_storage::load_record::Load;
+
 use self::atomic_file::OutputFile;
-pub(crate) use self::case_folding::check_partition_spelling;
-pub(crate) use self::change::{CreateFile, DirectoryChange, NewFiles};
-pub(crate) use self::declarations::{
+pub use self::case_folding::check_partition_spelling;
+pub use self::change::{CreateFile, DirectoryChange, NewFiles};
+pub use self::declarations::{
     DeclarationsChange, check_outside_declared, declarations_directory, has_declarations,
 };
-pub(crate) use self::directory_schema::DirectorySchema;
+pub use self::directory_schema::DirectorySchema;
 use self::fs_ops::Disk;
 use self::journal::batch_marker_name;
-pub(crate) use self::journal::{JOURNAL, JournalState, JournalStep};
+pub use self::journal::{JOURNAL, JournalState, JournalStep};
 pub(super) use self::journal::{check_journal, check_within};
-pub(crate) use self::listing::{DirectoryVersion, contains_files};
-pub(crate) use self::origins::{Origin, OriginFinder, origin_key};
+pub use self::listing::{DirectoryVersion, contains_files};
+pub use self::origins::{Origin, OriginFinder, origin_key};
 use self::overwrite_guard::check_safe_to_overwrite;
-pub(crate) use self::overwrite_guard::find_foreign_directory;
+pub use self::overwrite_guard::find_foreign_directory;
 use self::own_files::OwnFiles;
+pub use self::pending::DirectoryChanges;
 use self::pending::PendingChanges;
-pub(crate) use self::pending::{DirectoryChanges, PendingDirectories};
+pub(crate) use self::pending::PendingDirectories;
 pub(crate) use self::prepared::PreparedDirectory;
-pub(crate) use self::replace::Replacement;
-pub(crate) use self::row_change_lock::RowChangeLock;
-pub(crate) use self::stage::STAGED_SUFFIX;
+pub use self::replace::Replacement;
+pub use self::row_change_lock::RowChangeLock;
+pub use self::stage::STAGED_SUFFIX;
 use self::stage::Stage;
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use super::transaction::PendingWrites;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::canonicalize;
-use crate::common::platform::rename::REPLACES_DIRECTORIES;
-use crate::storage::catalog::check_no_catalog_below;
-use crate::storage::load_record::Load;
 
 /// The longest BATCH name whose hexadecimal encoding fits in a file name.
 const BATCH_LEN_MAX: usize = 120;
@@ -84,7 +86,7 @@ pub(super) const STAGE_PREFIX: &str = "stage-";
 
 /// What to do when the target directory already contains files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum IfExists {
+pub enum IfExists {
     /// Fail.
     #[default]
     Error,
@@ -98,7 +100,7 @@ pub(crate) enum IfExists {
 
 impl IfExists {
     /// Whether existing files remain, so that the new ones must be compatible with them.
-    pub(crate) fn keeps_existing_files(self) -> bool {
+    pub fn keeps_existing_files(self) -> bool {
         matches!(self, IfExists::Append | IfExists::ReplacePartitions)
     }
 }

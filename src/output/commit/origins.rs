@@ -18,12 +18,12 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use swath_formats::source_file::Identity;
+use swath_storage::load_record::{hash, hash_stamp};
+use swath_storage::sandbox::Sandbox;
 
 use super::JOURNAL;
 use super::markers::list_markers;
-use crate::formats::source_file::Identity;
-use crate::storage::load_record::{hash, hash_stamp};
-use crate::storage::sandbox::Sandbox;
 
 /// These infixes follow the stem of a replaced file. They sort next to its extension, so files keep
 /// their order.
@@ -39,7 +39,7 @@ const KEYS_PER_MARKER: usize = 16;
 
 /// Identifies one version of a file within a dataset, independently of the location of the dataset.
 /// A file that was made by deleting rows from another inherits its key.
-pub(crate) fn origin_key(path: &Path, stamp: u64) -> u64 {
+pub fn origin_key(path: &Path, stamp: u64) -> u64 {
     let mut names = path.iter().rev().map(|name| name.to_string_lossy());
     let name = names.next().unwrap_or_default();
     inherited_key(&name).unwrap_or_else(|| {
@@ -107,7 +107,7 @@ fn read_markers_by_id(directory: &Path) -> io::Result<MarkersById> {
 
 /// Where the rows of a file come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub enum Origin {
     /// The file replaced no other file.
     Original,
     /// Its rows are unchanged rows of the files with these keys.
@@ -117,17 +117,17 @@ pub(crate) enum Origin {
 }
 
 /// Finds the origins of files. It reads the journal of each directory once.
-pub(crate) struct OriginFinder {
+pub struct OriginFinder {
     sandbox: Sandbox,
     markers: HashMap<PathBuf, MarkersById>,
 }
 
 impl OriginFinder {
-    pub(crate) fn new(sandbox: Sandbox) -> Self {
+    pub fn new(sandbox: Sandbox) -> Self {
         OriginFinder { sandbox, markers: HashMap::new() }
     }
 
-    pub(crate) fn find(&mut self, path: &Path) -> Origin {
+    pub fn find(&mut self, path: &Path) -> Origin {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if let Some(key) = inherited_key(&name) {
             return Origin::Files(vec![key]);

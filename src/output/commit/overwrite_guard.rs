@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use swath_common::error::{Error, Result};
+use swath_storage::sandbox::Sandbox;
+
 use super::JOURNAL;
-use crate::common::error::{Error, Result};
-use crate::storage::sandbox::Sandbox;
 
 /// Fails if the directory contains the working directory, or hidden entries such as `.git`.
 pub(super) fn check_safe_to_overwrite(directory: &Path, sandbox: &Sandbox) -> Result<()> {
@@ -38,7 +39,7 @@ fn has_concealed_entry(directory: &Path, sandbox: &Sandbox) -> bool {
 
 /// The name of a hidden directory at any depth, other than journals, stages and Jupyter
 /// checkpoints. In a worktree or a submodule, `.git` is a file, and it counts too.
-pub(crate) fn find_foreign_directory(directory: &Path) -> Option<String> {
+pub fn find_foreign_directory(directory: &Path) -> Option<String> {
     let mut directories = fs::read_dir(directory).ok()?.flatten().filter(|entry| {
         entry.file_name() == ".git" || entry.file_type().is_ok_and(|kind| kind.is_dir())
     });

@@ -7,11 +7,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::paths::path_text;
+
 use super::Commit;
 use super::origins::{COMPACTED, PATCH};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::path_text;
-use crate::output::{OutputFormat, PartitionedWriteOptions, key_and_value};
+use crate::{OutputFormat, PartitionedWriteOptions, key_and_value};
 
 /// The digits to which the number of a file is padded.
 const NUMBER_LEN: usize = 5;

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use swath_storage::catalog::check_no_catalog_below;
+
 use super::listing::collect_files;
 use super::{Commit, IfExists};
-use crate::output::partition::names::{is_code, key_and_value, legacy_name, resolve_null_word};
-use crate::storage::catalog::check_no_catalog_below;
+use crate::partition::names::{is_code, key_and_value, legacy_name, resolve_null_word};
 
 impl Commit {
     /// The directory for a partition. Its legacy name is used if only that exists and the commit

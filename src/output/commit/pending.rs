@@ -12,6 +12,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::commit_point::transaction_ended;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::paths::canonicalize;
+use swath_storage::load_record::Load;
+use swath_storage::sandbox::resolve_links;
 
 use super::declarations::read_declarations;
 use super::directory_schema::DirectorySchema;
@@ -21,19 +26,14 @@ use super::listing::collect_files;
 use super::load_record::{PART_LEN_MAX_BYTES, read_load_record};
 use super::stage::{STAGED_SUFFIX, Stage};
 use super::{Commit, DeclarationsChange, DirectoryVersion, IfExists, JOURNAL, STAGE_PREFIX};
-use crate::common::commit_point::transaction_ended;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::canonicalize;
-use crate::storage::load_record::Load;
-use crate::storage::sandbox::resolve_links;
 
 /// The directories that an open transaction has changed.
 #[derive(Debug)]
-pub(crate) struct PendingDirectories(Mutex<Option<DirectoryChanges>>);
+pub struct PendingDirectories(Mutex<Option<DirectoryChanges>>);
 
 /// The changes of a transaction at one moment, by canonical directory path. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct DirectoryChanges(pub(super) BTreeMap<PathBuf, Arc<PendingChanges>>);
+pub struct DirectoryChanges(pub(super) BTreeMap<PathBuf, Arc<PendingChanges>>);
 
 /// The net effect of some statements on one directory. Paths are relative to it.
 #[derive(Debug, Clone)]
@@ -105,16 +105,16 @@ impl Default for PendingDirectories {
 }
 
 impl PendingDirectories {
-    pub(crate) fn changes(&self) -> DirectoryChanges {
+    pub fn changes(&self) -> DirectoryChanges {
         self.0.lock().clone().unwrap_or_default()
     }
 
-    pub(in crate::output) fn restore(&self, changes: DirectoryChanges) {
+    pub(crate) fn restore(&self, changes: DirectoryChanges) {
         *self.0.lock() = Some(changes);
     }
 
     /// Ends the transaction, so that later writes fail. Dropping the result undoes its writes.
-    pub(in crate::output) fn end(&self) -> DirectoryChanges {
+    pub(crate) fn end(&self) -> DirectoryChanges {
         self.0.lock().take().unwrap_or_default()
     }
 
@@ -164,7 +164,7 @@ impl DirectoryChanges {
     }
 
     /// Finds a changed directory that equals, contains or is inside the canonical `path`.
-    pub(in crate::output) fn find_overlap(&self, path: &Path) -> Option<&PathBuf> {
+    pub(crate) fn find_overlap(&self, path: &Path) -> Option<&PathBuf> {
         self.0.keys().find(|root| root.starts_with(path) || path.starts_with(root))
     }
 
@@ -180,7 +180,7 @@ impl DirectoryChanges {
     }
 
     /// The staged path of a new file, or of a directory that contains new files.
-    pub(crate) fn find_staged(&self, path: &Path) -> Option<PathBuf> {
+    pub fn find_staged(&self, path: &Path) -> Option<PathBuf> {
         let (changes, path) = self.locate(path)?;
         Some(match *changes.added_below(&path).next()? == path {
             true => changes.workspace.staged_path(&path),
@@ -189,18 +189,18 @@ impl DirectoryChanges {
     }
 
     /// The names of the new files in a directory, and of its subdirectories that have some.
-    pub(crate) fn staged_names(&self, directory: &Path) -> BTreeSet<String> {
+    pub fn staged_names(&self, directory: &Path) -> BTreeSet<String> {
         let Some((changes, path)) = self.locate(directory) else { return BTreeSet::new() };
         let names = changes.added_below(&path).filter_map(|it| it.iter().nth(path.iter().count()));
         names.map(|name| name.to_string_lossy().into_owned()).collect()
     }
 
-    pub(crate) fn is_removed(&self, file: &Path) -> bool {
+    pub fn is_removed(&self, file: &Path) -> bool {
         self.locate(file).is_some_and(|(changes, path)| changes.removed.contains_key(&path))
     }
 
     /// The declarations of a directory, as the transaction sees them.
-    pub(crate) fn read_declarations(&self, directory: &Path) -> io::Result<Option<String>> {
+    pub fn read_declarations(&self, directory: &Path) -> io::Result<Option<String>> {
         match self.get(directory).and_then(|changes| changes.declarations.as_ref()) {
             Some(change) => Ok(change.after.clone()),
             None => read_declarations(directory),
@@ -208,7 +208,7 @@ impl DirectoryChanges {
     }
 
     /// The parts of the load record of a directory, as the transaction sees them.
-    pub(crate) fn read_load_record(&self, directory: &Path) -> io::Result<HashSet<String>> {
+    pub fn read_load_record(&self, directory: &Path) -> io::Result<HashSet<String>> {
         let changes = self.get(directory);
         let load = changes.and_then(|changes| changes.load.as_deref());
         let mut parts = match load.and_then(|load| load.base.clone()) {

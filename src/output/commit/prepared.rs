@@ -9,6 +9,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::Result;
+use swath_common::platform::paths::path_text;
+use swath_storage::sandbox::Sandbox;
+use swath_storage::table_format::TableFormat;
+
 use super::directory_schema::DirectorySchema;
 use super::journal::batch_marker_name;
 use super::listing::collect_files;
@@ -17,14 +23,9 @@ use super::origins::{COMPACTED, PATCH};
 use super::pending::{DirectoryChanges, PendingChanges};
 use super::row_change_lock::dataset_root;
 use super::{Commit, DirectoryVersion, JOURNAL, Replacement, RowChangeLock};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::Result;
-use crate::common::platform::paths::path_text;
-use crate::storage::sandbox::Sandbox;
-use crate::storage::table_format::TableFormat;
 
 /// Changes that had no conflict when they were checked.
-pub(crate) struct PreparedDirectory {
+pub struct PreparedDirectory {
     commit: Commit,
     _row_lock: Option<RowChangeLock>,
     changes: Arc<PendingChanges>,
@@ -32,7 +33,7 @@ pub(crate) struct PreparedDirectory {
 
 impl DirectoryChanges {
     /// Waits for concurrent row changes in these directories, and checks for conflicts.
-    pub(in crate::output) fn prepare(
+    pub(crate) fn prepare(
         self,
         sandbox: &Sandbox,
         commit_point: &CommitPoint,
@@ -54,17 +55,17 @@ impl DirectoryChanges {
 }
 
 impl PreparedDirectory {
-    pub(in crate::output) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.commit.target
     }
 
     /// Whether it depends on all rows that the transaction has seen in the directory.
-    pub(in crate::output) fn is_exclusive(&self) -> bool {
+    pub(crate) fn is_exclusive(&self) -> bool {
         self.changes.read_version.is_some()
     }
 
     /// Publishes the changes. This step cannot be canceled.
-    pub(in crate::output) fn commit(mut self) -> Result<()> {
+    pub(crate) fn commit(mut self) -> Result<()> {
         self.commit.commit_point = CommitPoint::default();
         self.commit.publish_change().map_err(|error| self.commit.to_error(&error))
     }

@@ -7,17 +7,18 @@ use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::open_files::OpenFiles;
+use swath_common::platform::paths::portable_path;
+use swath_common::platform::rename::REPLACES_DIRECTORIES;
+
 use super::journal::{Change, Journal, batch_marker_name};
 use super::listing::{collect_files, contains_files};
 use super::{
     Commit, DirectoryVersion, IfExists, JOURNAL, check_within, load_record, origins,
     parent_and_name,
 };
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::open_files::OpenFiles;
-use crate::common::platform::paths::portable_path;
-use crate::common::platform::rename::REPLACES_DIRECTORIES;
-use crate::output::key_and_value;
+use crate::key_and_value;
 
 impl Commit {
     /// Makes all files visible. Returns false if another writer committed the same batch first.

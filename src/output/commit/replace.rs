@@ -12,24 +12,25 @@ use std::fs::{self, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::identity::is_same_file;
+use swath_common::platform::open_files::OpenFiles;
+use swath_storage::sandbox::Sandbox;
+
 use super::fs_ops::Disk;
 use super::journal::{Journal, JournalStep, check_journal};
 use super::origins::{COMPACTED, compaction_markers, origin_key_from_metadata};
 use super::publish::bump_versions;
 use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::identity::is_same_file;
-use crate::common::platform::open_files::OpenFiles;
-use crate::output::{OutputFile, PartitionedWriteOptions};
-use crate::storage::sandbox::Sandbox;
+use crate::{OutputFile, PartitionedWriteOptions};
 
 /// Leaves room for the marker, the ID, an origin and the extension in a file name of 255 bytes.
 pub(super) const STEM_LEN_MAX_BYTES: usize = 160;
 
 /// A commit that replaces files. If it is dropped before it is published, nothing changes.
 #[derive(Debug)]
-pub(crate) struct Replacement {
+pub struct Replacement {
     pub(super) commit: Commit,
     created_count: usize,
 }
@@ -39,11 +40,7 @@ impl Replacement {
     ///
     /// # Errors
     /// When the directory cannot be written to.
-    pub(crate) fn begin(
-        target: &Path,
-        sandbox: &Sandbox,
-        commit_point: &CommitPoint,
-    ) -> Result<Self> {
+    pub fn begin(target: &Path, sandbox: &Sandbox, commit_point: &CommitPoint) -> Result<Self> {
         let (sandbox, commit_point) = (sandbox.clone(), commit_point.clone());
         let options = PartitionedWriteOptions { sandbox, commit_point, ..Default::default() };
         Ok(Replacement { commit: Commit::begin_append(target, options)?, created_count: 0 })
@@ -53,11 +50,7 @@ impl Replacement {
     ///
     /// # Errors
     /// When the journal cannot be read, or a file cannot be deleted.
-    pub(crate) fn recover(
-        target: &Path,
-        sandbox: &Sandbox,
-        commit_point: &CommitPoint,
-    ) -> Result<()> {
+    pub fn recover(target: &Path, sandbox: &Sandbox, commit_point: &CommitPoint) -> Result<()> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let Some(state) = JournalState::read(target).map_err(fail)? else { return Ok(()) };
         if state.changes.is_empty() {
@@ -75,12 +68,7 @@ impl Replacement {
     ///
     /// # Errors
     /// When it cannot be created.
-    pub(crate) fn create(
-        &mut self,
-        directory: &str,
-        stem: &str,
-        extension: &str,
-    ) -> Result<OutputFile> {
+    pub fn create(&mut self, directory: &str, stem: &str, extension: &str) -> Result<OutputFile> {
         let stem = stem.split_once(COMPACTED).map_or(stem, |(original, _)| original);
         let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
         let name =
@@ -90,7 +78,7 @@ impl Replacement {
     }
 
     /// Records that a staged file has the rows of these files.
-    pub(crate) fn set_origins<'a>(
+    pub fn set_origins<'a>(
         &mut self,
         file: &OutputFile,
         origins: impl Iterator<Item = (&'a Path, &'a Metadata)>,
@@ -102,7 +90,7 @@ impl Replacement {
     }
 
     /// Deletes a staged file, which is then not part of the commit.
-    pub(crate) fn discard(&mut self, file: OutputFile) {
+    pub fn discard(&mut self, file: OutputFile) {
         let commit = &mut self.commit;
         let is_staged_as = |(directory, name): &(String, String)| {
             commit.staged_path(directory, name) == file.target()
@@ -119,10 +107,7 @@ impl Replacement {
     /// # Errors
     /// When a replaced file has changed or the disk fails. The directory is then unchanged, unless
     /// the error names a file that was written to after the commit point.
-    pub(crate) fn publish(
-        mut self,
-        replaced: Vec<(PathBuf, Metadata)>,
-    ) -> Result<Vec<JournalStep>> {
+    pub fn publish(mut self, replaced: Vec<(PathBuf, Metadata)>) -> Result<Vec<JournalStep>> {
         if self.commit.files.is_empty() {
             return Ok(Vec::new());
         }
@@ -252,7 +237,7 @@ mod tests {
 
     use super::super::tests::{OLD, read, set, write};
     use super::*;
-    use crate::output::commit::fs_ops;
+    use crate::commit::fs_ops;
 
     const MERGED: [(&str, &str); 2] = [("k=1", "a"), ("k=2", "bc")];
 

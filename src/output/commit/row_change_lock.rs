@@ -7,18 +7,19 @@ use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_storage::sandbox::Sandbox;
+
 use super::fs_ops::Disk;
 use super::journal::Journal;
 use super::{JOURNAL, parent_and_name};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::output::key_and_value;
-use crate::storage::sandbox::Sandbox;
+use crate::key_and_value;
 
 /// The name of the lock file in the journal. It is a stored format.
 const LOCK_FILE: &str = "turn";
 
-pub(crate) struct RowChangeLock {
+pub struct RowChangeLock {
     _lock: Journal,
     /// The lock file. If an overwrite replaces it, the lock no longer excludes anyone.
     pub(super) file: (PathBuf, Metadata),
@@ -26,11 +27,7 @@ pub(crate) struct RowChangeLock {
 
 impl RowChangeLock {
     /// Acquires the lock of the dataset that contains `target`, which must be canonical.
-    pub(crate) fn acquire(
-        target: &Path,
-        sandbox: &Sandbox,
-        commit_point: &CommitPoint,
-    ) -> Result<Self> {
+    pub fn acquire(target: &Path, sandbox: &Sandbox, commit_point: &CommitPoint) -> Result<Self> {
         let acquire = |directory: &Path| -> io::Result<RowChangeLock> {
             let lock =
                 Journal::lock_named(LOCK_FILE, directory, &Disk(sandbox.clone()), commit_point)?;
@@ -53,7 +50,7 @@ impl RowChangeLock {
     }
 
     /// Whether the lock file exists, so that acquiring the lock creates nothing.
-    pub(crate) fn exists(target: &Path) -> bool {
+    pub fn exists(target: &Path) -> bool {
         dataset_root(target).join(JOURNAL).join(LOCK_FILE).exists()
     }
 }

@@ -16,11 +16,11 @@ use super::new_id;
 
 /// The suffix of files that are staged inside their table, where other programs would otherwise
 /// find them with `**/*.parquet`.
-pub(crate) const STAGED_SUFFIX: &str = ".tmp";
+pub const STAGED_SUFFIX: &str = ".tmp";
 
 /// A locked staging directory, which is deleted when dropped.
 #[derive(Debug)]
-pub(in crate::output) struct Stage {
+pub(crate) struct Stage {
     disk: Disk,
     pub(super) path: PathBuf,
     directory: Option<File>,
@@ -28,7 +28,7 @@ pub(in crate::output) struct Stage {
 }
 
 impl Stage {
-    pub(in crate::output) fn new(disk: &Disk, directory: &Path, prefix: &str) -> io::Result<Self> {
+    pub(crate) fn new(disk: &Disk, directory: &Path, prefix: &str) -> io::Result<Self> {
         loop {
             let path = directory.join(format!("{prefix}{}", new_id()));
             disk.create_dir(&path)?;
@@ -67,7 +67,7 @@ impl Stage {
     }
 
     /// Creates a directory below the stage, but never the stage itself. Returns its path.
-    pub(in crate::output) fn create_dir_all(&self, directory: &Path) -> io::Result<PathBuf> {
+    pub(crate) fn create_dir_all(&self, directory: &Path) -> io::Result<PathBuf> {
         self.check_exists(&self.path)?;
         let mut path = self.path.clone();
         for component in directory.components() {

@@ -15,22 +15,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use datafusion::arrow::datatypes::{Field, SchemaRef};
 use parking_lot::Mutex;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_storage::object_store::{self, Objects};
+use swath_storage::sandbox::Sandbox;
+use swath_storage::table_format::{TableFormat, check_outside_table};
 use tempfile::TempDir;
 
 use super::IfExists;
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
 use super::own_files::OwnFiles;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::output::format::{FileOptions, OutputFormat};
-use crate::output::partition::names::partition_id;
-use crate::output::partition::writer::{
+use crate::format::{FileOptions, OutputFormat};
+use crate::partition::names::partition_id;
+use crate::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile, try_map_parallel,
 };
-use crate::storage::object_store::{self, Objects};
-use crate::storage::sandbox::Sandbox;
-use crate::storage::table_format::{TableFormat, check_outside_table};
 
 /// The object that marks a directory as complete, as in Hadoop.
 const SUCCESS: &str = "_SUCCESS";
@@ -38,7 +38,7 @@ const CONCURRENT_UPLOADS_MAX: usize = 8;
 
 /// A prefix in an object store, with the objects that it had before the write.
 #[derive(Debug, Clone)]
-pub(crate) struct StoreDirectory {
+pub struct StoreDirectory {
     url: String,
     objects: Objects,
     /// Relative to the prefix, sorted, and without `_SUCCESS`.
@@ -49,7 +49,7 @@ pub(crate) struct StoreDirectory {
 impl StoreDirectory {
     /// # Errors
     /// When the prefix cannot be listed, or belongs to a table with a log.
-    pub(crate) fn list(url: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+    pub fn list(url: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
         check_outside_table(Path::new(&join(url, SUCCESS)), objects, sandbox)?;
         let (bucket, key) = object_store::bucket_and_key(url)?;
         let url = join(bucket, key).trim_end_matches('/').to_string();
@@ -62,7 +62,7 @@ impl StoreDirectory {
     }
 
     /// The names of the objects, relative to the prefix.
-    pub(crate) fn names(&self) -> &[String] {
+    pub fn names(&self) -> &[String] {
         &self.names
     }
 
@@ -70,7 +70,7 @@ impl StoreDirectory {
     ///
     /// # Errors
     /// When the options do not allow a write to this directory.
-    pub(crate) fn begin(
+    pub fn begin(
         &self,
         format: OutputFormat,
         file: FileOptions,

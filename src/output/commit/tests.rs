@@ -263,7 +263,7 @@ fn concurrent_appends_lose_nothing() {
 #[test]
 fn an_append_depends_on_a_file_that_was_committed_when_it_opened_the_directory() {
     let dir = tempfile::tempdir().expect("dir");
-    let sandbox = crate::storage::sandbox::Sandbox::default();
+    let sandbox = swath_storage::sandbox::Sandbox::default();
     let target = dir.path().join("t");
     write(&target, IfExists::Error, None, &[("k=1", "old")]).expect("old");
     let file = target.join("k=1/part-00000.csv");

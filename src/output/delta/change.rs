@@ -7,21 +7,21 @@ use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::datatypes::Schema;
 use parquet::file::metadata::ParquetMetaData;
 use percent_encoding::percent_decode_str;
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+use swath_storage::delta::write::{DeltaTable, Layout, NewFile, Operation};
+use swath_storage::object_store::Objects;
 
 use super::footer_statistics::footer_statistics;
 use super::{DeltaWrite, TableDestination};
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::output::commit::CreateFile;
-use crate::output::commit::destination::{Destination, join};
-use crate::output::{
+use crate::commit::CreateFile;
+use crate::commit::destination::{Destination, join};
+use crate::{
     FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
 };
-use crate::storage::delta::write::{DeltaTable, Layout, NewFile, Operation};
-use crate::storage::object_store::Objects;
 
 /// If it is dropped before the commit, its files are deleted.
-pub(crate) struct DeltaChange {
+pub struct DeltaChange {
     destination: Arc<TableDestination>,
     /// The operation in the history of the table.
     name: &'static str,
@@ -33,7 +33,7 @@ pub(crate) struct DeltaChange {
 
 impl DeltaChange {
     /// Fails if the table cannot be written to. New rows have the columns `schema`.
-    pub(crate) fn new(
+    pub fn new(
         table: DeltaTable,
         name: &'static str,
         schema: &Schema,
@@ -49,27 +49,27 @@ impl DeltaChange {
         Ok(DeltaChange { destination, name, file, options, replacements: HashMap::new() })
     }
 
-    pub(crate) fn layout(&self) -> &Layout {
+    pub fn layout(&self) -> &Layout {
         &self.destination.transaction.layout
     }
 
-    pub(crate) fn matches_field_ids(&self) -> bool {
+    pub fn matches_field_ids(&self) -> bool {
         let table = &self.destination.table;
         table.maps_columns() && table.property("delta.columnMapping.mode") == Some("id")
     }
 
     /// Converts new values of a column to the type that data files have.
-    pub(crate) fn convert(&self, column: usize, values: &ArrayRef) -> Result<ArrayRef> {
+    pub fn convert(&self, column: usize, values: &ArrayRef) -> Result<ArrayRef> {
         self.destination.converter.convert_column(column, values)
     }
 
     /// Fails if the table is append-only.
-    pub(crate) fn check_removable(&self) -> Result<()> {
+    pub fn check_removable(&self) -> Result<()> {
         self.destination.table.check_writable(&Operation::Change(self.name, Vec::new()))
     }
 
     /// Prepares the replacement of the file that the log has as `path`.
-    pub(crate) fn replace(&mut self, path: &str) -> Result<CreateFile> {
+    pub fn replace(&mut self, path: &str) -> Result<CreateFile> {
         if self.replacements.is_empty() {
             self.check_removable()?;
         }
@@ -89,7 +89,7 @@ impl DeltaChange {
     }
 
     /// A writer of new rows. Its files wait for [`DeltaChange::commit`].
-    pub(crate) fn row_writer(&self) -> Result<PartitionedWriter> {
+    pub fn row_writer(&self) -> Result<PartitionedWriter> {
         let destination = Box::new(NewRows(Arc::clone(&self.destination)));
         let (file, options) = (self.file.clone(), self.options.clone());
         let (schema, keys) = (Arc::clone(&self.layout().physical), self.layout().keys.clone());
@@ -97,7 +97,7 @@ impl DeltaChange {
     }
 
     /// `removed` has logged paths, each with the size and the footer of its replacement, if any.
-    pub(crate) fn commit(
+    pub fn commit(
         self,
         mut removed: HashMap<&str, Option<(u64, ParquetMetaData)>>,
         mut added: Vec<WrittenFile>,

@@ -14,12 +14,12 @@ use datafusion::arrow::compute::{CastOptions, cast_with_options, take};
 use datafusion::arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::array_value_to_string;
+use swath_common::error::{Detail, Error, ErrorCode, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::sql_type::{sql_type_name, wider_type_name};
+use swath_storage::delta::write::Layout;
 
 use super::find_column;
-use crate::common::error::{Detail, Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::sql_type::{sql_type_name, wider_type_name};
-use crate::storage::delta::write::Layout;
 
 #[derive(Debug)]
 pub(super) struct Converter {

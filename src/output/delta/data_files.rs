@@ -8,23 +8,22 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::platform::paths::portable_path;
+use swath_storage::delta::pending::PendingLog;
+use swath_storage::delta::write::DeltaTable;
+use swath_storage::object_store::Objects;
+use swath_storage::sandbox::Sandbox;
+use swath_storage::table_format::TableFormat;
 
-use crate::common::error::{Error, Result};
-use crate::common::platform::paths::portable_path;
-use crate::output::commit::atomic_file::OutputFile;
-use crate::output::commit::destination::join;
-use crate::output::commit::fs_ops::Disk;
-use crate::output::commit::stage::Stage;
-use crate::output::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal, check_within};
-use crate::storage::delta::pending::PendingLog;
-use crate::storage::delta::write::DeltaTable;
-use crate::storage::object_store::Objects;
-use crate::storage::sandbox::Sandbox;
-use crate::storage::table_format::TableFormat;
+use crate::commit::atomic_file::OutputFile;
+use crate::commit::destination::join;
+use crate::commit::fs_ops::Disk;
+use crate::commit::stage::Stage;
+use crate::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal, check_within};
 
 #[derive(Debug)]
 pub(super) struct DataFiles {

@@ -17,13 +17,20 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use parking_lot::Mutex;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_storage::delta::write::{
+    DeltaTable, Layout, NewFile, Operation, Outcome, PartitionValues, Transaction,
+};
+use swath_storage::object_store::Objects;
 
-pub(crate) use self::change::DeltaChange;
+pub use self::change::DeltaChange;
 use self::convert::Converter;
 use self::data_files::DataFiles;
 use self::statistics::Statistics;
-pub(crate) use self::stored_rows::StoredRows;
-pub(crate) use self::types::storable_schema;
+pub use self::stored_rows::StoredRows;
+pub use self::types::storable_schema;
 use super::commit::IfExists;
 use super::commit::atomic_file::OutputFile;
 use super::commit::destination::{Destination, join};
@@ -31,24 +38,17 @@ use super::encode::json::with_unique_names;
 use super::format::{FileOptions, OutputFormat};
 use super::partition::names::key_and_value;
 use super::partition::writer::{PartitionedWriteOptions, PartitionedWriter, WrittenFile};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::storage::delta::write::{
-    DeltaTable, Layout, NewFile, Operation, Outcome, PartitionValues, Transaction,
-};
-use crate::storage::object_store::Objects;
 
 /// How many columns get statistics, unless a table property overrides it.
 const INDEXED_COLUMNS_DEFAULT: usize = 32;
 
 /// A planned write to a Delta table.
 #[derive(Debug, Clone)]
-pub(crate) struct DeltaWrite {
-    pub(crate) table: DeltaTable,
-    pub(crate) operation: Operation,
+pub struct DeltaWrite {
+    pub table: DeltaTable,
+    pub operation: Operation,
     /// Whether the rows are computed from the table, so that any other commit is a conflict.
-    pub(crate) reads_table: bool,
+    pub reads_table: bool,
 }
 
 impl DeltaWrite {
@@ -57,7 +57,7 @@ impl DeltaWrite {
     ///
     /// # Errors
     /// When the table must be new and is not, has an unsupported feature, or cannot hold the rows.
-    pub(crate) fn begin(
+    pub fn begin(
         self,
         file: FileOptions,
         options: PartitionedWriteOptions,

@@ -4,24 +4,24 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+use swath_storage::delta::pending::{PendingLogs, SavedLogs};
+use swath_storage::delta::write::{CombinedCommit, DeltaTable};
+use swath_storage::object_store::Objects;
+use swath_storage::sandbox::Sandbox;
 use url::Url;
 
 use super::data_files::DataFiles;
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::storage::delta::pending::{PendingLogs, SavedLogs};
-use crate::storage::delta::write::{CombinedCommit, DeltaTable};
-use crate::storage::object_store::Objects;
-use crate::storage::sandbox::Sandbox;
 
 #[derive(Debug, Default)]
-pub(crate) struct PendingTables {
-    pub(crate) logs: PendingLogs,
+pub struct PendingTables {
+    pub logs: PendingLogs,
     files: Mutex<HashMap<Url, Arc<DataFiles>>>,
 }
 
 /// A commit that had no conflict when it was checked, and its data files.
-pub(crate) struct PreparedTable {
+pub struct PreparedTable {
     commit: CombinedCommit,
     files: Option<Arc<DataFiles>>,
 }
@@ -44,18 +44,18 @@ impl PendingTables {
         Ok(files)
     }
 
-    pub(in crate::output) fn restore(&self, saved: &SavedLogs) {
+    pub(crate) fn restore(&self, saved: &SavedLogs) {
         self.logs.restore(saved);
         self.files.lock().retain(|url, _| self.logs.has_commits(url));
     }
 
-    pub(in crate::output) fn roll_back(&self) {
+    pub(crate) fn roll_back(&self) {
         self.logs.end();
         self.files.lock().clear();
     }
 
     /// Ends the transaction, and checks its tables for conflicts.
-    pub(in crate::output) fn prepare(&self) -> Result<Vec<PreparedTable>> {
+    pub(crate) fn prepare(&self) -> Result<Vec<PreparedTable>> {
         let (mut files, mut prepared) = (std::mem::take(&mut *self.files.lock()), Vec::new());
         for (url, log) in self.logs.end() {
             let Some(commit) = CombinedCommit::prepare(&log)? else { continue };
@@ -66,11 +66,11 @@ impl PendingTables {
 }
 
 impl PreparedTable {
-    pub(in crate::output) fn shown(&self) -> &str {
+    pub(crate) fn shown(&self) -> &str {
         self.commit.shown()
     }
 
-    pub(in crate::output) fn commit(self, notes: &Notes) -> Result<()> {
+    pub(crate) fn commit(self, notes: &Notes) -> Result<()> {
         let Some(files) = &self.files else { return self.commit.commit(notes) };
         files.publish_staged(self.commit.new_files())?;
         let committed = self.commit.commit(notes);

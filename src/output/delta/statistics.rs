@@ -13,8 +13,7 @@ use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-
-use crate::common::error::Result;
+use swath_common::error::Result;
 
 /// Longer strings are truncated.
 const STRING_CHARS_MAX: usize = 32;

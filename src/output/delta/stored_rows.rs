@@ -5,18 +5,18 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::error::DataFusionError;
+use swath_common::error::Result;
+use swath_common::notes::Notes;
+use swath_storage::delta::write::Layout;
 
 use super::convert::Converter;
 use super::{DeltaWrite, choose_layout, find_column};
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::output::encode::json::with_unique_names;
-use crate::storage::delta::write::Layout;
+use crate::encode::json::with_unique_names;
 
 /// Converts rows to the types of a table, under the names that users see.
 #[derive(Debug)]
-pub(crate) struct StoredRows {
-    pub(crate) layout: Layout,
+pub struct StoredRows {
+    pub layout: Layout,
     /// The columns of the query that the table has. The write adds or rejects the others.
     columns: Vec<usize>,
     converter: Converter,
@@ -24,7 +24,7 @@ pub(crate) struct StoredRows {
 
 impl StoredRows {
     /// `schema` and `keys` are as for [`DeltaWrite::begin`].
-    pub(crate) fn new(write: &DeltaWrite, schema: &Schema, keys: Vec<usize>) -> Result<Self> {
+    pub fn new(write: &DeltaWrite, schema: &Schema, keys: Vec<usize>) -> Result<Self> {
         let schema = with_unique_names(schema);
         let mut layout = choose_layout(&write.table, &write.operation, &schema, keys)?;
         layout.physical = Arc::clone(&layout.logical);
@@ -36,7 +36,7 @@ impl StoredRows {
         Ok(StoredRows { layout, columns, converter })
     }
 
-    pub(crate) fn convert(&self, rows: &RecordBatch) -> Result<RecordBatch> {
+    pub fn convert(&self, rows: &RecordBatch) -> Result<RecordBatch> {
         self.converter.convert(&rows.project(&self.columns).map_err(DataFusionError::from)?)
     }
 }

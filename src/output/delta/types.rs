@@ -6,15 +6,14 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Schema, TimeUnit,
 };
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::sql_type::sql_type_name;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::sql_type::sql_type_name;
 
 /// The columns with the types that Delta stores, nullable at every level and without metadata.
 ///
 /// # Errors
 /// When Delta has no type that holds the values of a column.
-pub(crate) fn storable_schema(schema: &Schema) -> Result<Schema> {
+pub fn storable_schema(schema: &Schema) -> Result<Schema> {
     let storable = |field: &FieldRef| {
         storable_field(field.name(), field).ok_or_else(|| {
             let (name, sql_type) = (field.name(), sql_type_name(field.data_type()));

@@ -8,25 +8,25 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringView
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
+use swath_common::string_view::INLINE_LEN_MAX;
+use swath_common::units::BOM;
+use swath_common::values::display::digits::append_prefix;
+use swath_common::values::display::scalar_text::{Scalars, TimestampStyle};
+use swath_common::values::display::{Values, names};
+use swath_formats::csv::shape::quoting::is_lost_without_quotes;
+use swath_formats::csv::sniff::may_be_value;
 
 use super::csv_header_check::{HeaderCheck, Headers};
 use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
 use super::csv_short_result::ShortResult;
 use super::parallel_encoder::ParallelEncoder;
-use crate::common::string_view::INLINE_LEN_MAX;
-use crate::common::units::BOM;
-use crate::formats::csv::shape::quoting::is_lost_without_quotes;
-use crate::formats::csv::sniff::may_be_value;
-use crate::output::format::{FileOptions, RowWriter};
-use crate::values::display::digits::append_prefix;
-use crate::values::display::scalar_text::{Scalars, TimestampStyle};
-use crate::values::display::{Values, names};
+use crate::format::{FileOptions, RowWriter};
 
 /// The characters in the text of numbers, dates, timestamps and booleans, besides alphanumerics.
 const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
 
 /// Writes delimited text with a header.
-pub(in crate::output) struct CsvWriter<W> {
+pub(crate) struct CsvWriter<W> {
     out: ShortResult<HeaderCheck<W>>,
     encoder: ParallelEncoder,
     dialect: Dialect,
@@ -39,7 +39,7 @@ pub(in crate::output) struct CsvWriter<W> {
 impl<W: Write> CsvWriter<W> {
     /// Quotes the rows that the reader would skip, unless there is no header: scripts ask for that
     /// to get bare values.
-    pub(in crate::output) fn new(
+    pub(crate) fn new(
         out: W,
         delimiter: u8,
         schema: &SchemaRef,
@@ -49,7 +49,7 @@ impl<W: Write> CsvWriter<W> {
     }
 
     /// Always quotes such rows, and also the names that would be read back as values.
-    pub(in crate::output) fn for_file(
+    pub(crate) fn for_file(
         out: W,
         delimiter: u8,
         schema: &SchemaRef,
@@ -336,7 +336,7 @@ fn append_string(strings: &StringViewArray, row: usize, out: &mut Vec<u8>) {
 }
 
 /// Whether a spreadsheet would evaluate a string.
-pub(crate) fn is_formula(text: &str) -> bool {
+pub fn is_formula(text: &str) -> bool {
     text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 

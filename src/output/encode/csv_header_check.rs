@@ -6,9 +6,9 @@
 
 use std::io::{self, Write};
 
-use crate::formats::csv::SAMPLE_LEN_BYTES;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::sniff::{detect_encoding, sniff};
+use swath_formats::csv::SAMPLE_LEN_BYTES;
+use swath_formats::csv::dialect::CsvOptions;
+use swath_formats::csv::sniff::{detect_encoding, sniff};
 
 /// Takes the text of a file from its header on. Only the end of the file may flush it.
 pub(super) struct HeaderCheck<W> {

@@ -9,13 +9,13 @@ use std::io;
 use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
-
-use crate::common::table_words::{
+use swath_common::table_words::{
     is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
 };
-use crate::formats::csv::shape::quoting::{is_plain_word, is_unmarkable_label};
-use crate::formats::csv::sniff::may_be_value;
-use crate::output::format::FileOptions;
+use swath_formats::csv::shape::quoting::{is_plain_word, is_unmarkable_label};
+use swath_formats::csv::sniff::may_be_value;
+
+use crate::format::FileOptions;
 
 /// At least the sample of the reader, in bytes and in rows.
 const HEAD_LEN_BYTES: usize = 64 * 1024;

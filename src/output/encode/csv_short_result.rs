@@ -6,10 +6,10 @@
 
 use std::io::{self, Write};
 
-use crate::common::units::BOM;
-use crate::formats::csv::SAMPLE_LEN_BYTES;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::sniff::{detect_encoding, sniff};
+use swath_common::units::BOM;
+use swath_formats::csv::SAMPLE_LEN_BYTES;
+use swath_formats::csv::dialect::CsvOptions;
+use swath_formats::csv::sniff::{detect_encoding, sniff};
 
 /// Takes the marked text of a result, and holds it back from the first mark on while it is short.
 pub(super) struct ShortResult<W> {

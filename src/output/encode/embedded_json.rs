@@ -9,19 +9,18 @@ use datafusion::arrow::array::{ArrayRef, AsArray, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field};
 use serde::de::IgnoredAny;
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::nested_values::map_values_at;
-use crate::common::units::quote_literal;
-use crate::values::display::json::mark_json;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::nested_values::map_values_at;
+use swath_common::units::quote_literal;
+use swath_common::values::display::json::mark_json;
 
 /// The key in the metadata of a column whose JSON is embedded. Its value is a JSON array of the
 /// paths that lead to that JSON.
-pub(crate) const EMBEDDED_JSON: &str = "swath.embedded_json";
+pub const EMBEDDED_JSON: &str = "swath.embedded_json";
 /// How many characters of an invalid value an error shows.
 const SHOWN_LEN_MAX: usize = 40;
 
-pub(crate) fn is_embedded_json(field: &Field) -> bool {
+pub fn is_embedded_json(field: &Field) -> bool {
     field.metadata().contains_key(EMBEDDED_JSON)
 }
 

@@ -4,18 +4,18 @@ use std::io::{self, Write};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use swath_common::terminal::escape_control;
+use swath_common::values::display::{Values, names};
 
-use crate::common::terminal::escape_control;
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, names};
+use crate::format::RowWriter;
 
-pub(in crate::output) struct HtmlWriter<W> {
+pub(crate) struct HtmlWriter<W> {
     out: W,
     null: String,
 }
 
 /// Escapes a string for HTML. Control characters are not valid there, nor in SVG.
-pub(crate) fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     escape_control(text, &['\n', '\r', '\t'])
         .replace('&', "&amp;")
         .replace('<', "&lt;")
@@ -24,7 +24,7 @@ pub(crate) fn escape(text: &str) -> String {
 }
 
 impl<W: Write> HtmlWriter<W> {
-    pub(in crate::output) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
+    pub(crate) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
         let names = names(schema).into_iter().map(|name| format!("<th>{}</th>", escape(name)));
         writeln!(out, "<table>\n<tr>{}</tr>", names.collect::<String>())?;
         Ok(HtmlWriter { out, null: escape(null) })

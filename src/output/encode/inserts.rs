@@ -4,21 +4,21 @@ use std::io::{self, Write};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use swath_common::units::quote_literal;
+use swath_common::values::display::{Values, is_number, names};
 
-use crate::common::units::quote_literal;
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, is_number, names};
+use crate::format::RowWriter;
 
 /// A placeholder for the name of the target table.
 const TABLE: &str = "\"table\"";
 
-pub(in crate::output) struct InsertWriter<W> {
+pub(crate) struct InsertWriter<W> {
     out: W,
     columns: String,
 }
 
 impl<W: Write> InsertWriter<W> {
-    pub(in crate::output) fn new(out: W, schema: &SchemaRef) -> Self {
+    pub(crate) fn new(out: W, schema: &SchemaRef) -> Self {
         let names = names(schema).into_iter();
         let names = names.map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
         InsertWriter { out, columns: names.collect::<Vec<_>>().join(", ") }

@@ -7,15 +7,15 @@ use datafusion::arrow::array::{Array, AsArray, RecordBatch, StructArray};
 use datafusion::arrow::compute::{max, min};
 use datafusion::arrow::datatypes::{Date32Type, Field, Schema, SchemaRef};
 use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
+use swath_common::error::{Error, ErrorCode};
+use swath_common::units::unique_names;
+use swath_common::values::display::json::JsonEncoders;
 
 use super::embedded_json::{embed_json, embedded_paths};
 use super::parallel_encoder::ParallelEncoder;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::units::unique_names;
-use crate::output::format::RowWriter;
-use crate::values::display::json::JsonEncoders;
+use crate::format::RowWriter;
 
-pub(in crate::output) struct JsonWriter<W> {
+pub(crate) struct JsonWriter<W> {
     out: W,
     encoder: ParallelEncoder,
     is_array: bool,
@@ -23,12 +23,7 @@ pub(in crate::output) struct JsonWriter<W> {
 }
 
 impl<W: Write> JsonWriter<W> {
-    pub(in crate::output) fn new(
-        out: W,
-        schema: &Schema,
-        is_array: bool,
-        thread_count: usize,
-    ) -> Self {
+    pub(crate) fn new(out: W, schema: &Schema, is_array: bool, thread_count: usize) -> Self {
         let embedded: Vec<_> = schema.fields().iter().map(|field| embedded_paths(field)).collect();
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| {
             write_rows(batch, &embedded, is_array, out)
@@ -75,7 +70,7 @@ fn check_dates(batch: &RecordBatch) -> io::Result<()> {
 }
 
 /// Makes duplicate column names unique, as the CSV reader does: `x`, `x_1`.
-pub(crate) fn with_unique_names(schema: &Schema) -> SchemaRef {
+pub fn with_unique_names(schema: &Schema) -> SchemaRef {
     let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
     let fields = schema.fields().iter().zip(names);
     let fields: Vec<_> =

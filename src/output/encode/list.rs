@@ -4,22 +4,18 @@ use std::io::{self, Write};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use swath_common::values::display::{Values, names};
 
-use crate::output::TableOptions;
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, names};
+use crate::TableOptions;
+use crate::format::RowWriter;
 
-pub(in crate::output) struct ListWriter<W> {
+pub(crate) struct ListWriter<W> {
     out: W,
     null: String,
 }
 
 impl<W: Write> ListWriter<W> {
-    pub(in crate::output) fn new(
-        mut out: W,
-        schema: &SchemaRef,
-        table: &TableOptions,
-    ) -> io::Result<Self> {
+    pub(crate) fn new(mut out: W, schema: &SchemaRef, table: &TableOptions) -> io::Result<Self> {
         if table.header {
             writeln!(out, "{}", names(schema).join("|"))?;
         }

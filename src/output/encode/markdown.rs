@@ -4,18 +4,18 @@ use std::io::{self, Write};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use swath_common::values::display::{Values, is_number, names};
 
-use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, is_number, names};
+use crate::format::RowWriter;
 
-pub(in crate::output) struct MarkdownWriter<W> {
+pub(crate) struct MarkdownWriter<W> {
     out: W,
     null: String,
 }
 
 impl<W: Write> MarkdownWriter<W> {
-    pub(in crate::output) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
+    pub(crate) fn new(mut out: W, schema: &SchemaRef, null: &str) -> io::Result<Self> {
         let names: Vec<_> = names(schema).iter().map(|name| escape(name)).collect();
         writeln!(out, "| {} |", names.join(" | "))?;
         let rules: Vec<_> = schema

@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use datafusion::arrow::array::RecordBatch;
 use parking_lot::Mutex;
 
-use crate::output::partition::buffer::unshared_len_bytes;
+use crate::partition::buffer::unshared_len_bytes;
 
 /// Threads are started once this many rows have been encoded.
 const SERIAL_ROWS_MAX: usize = 16_384;

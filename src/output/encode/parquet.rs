@@ -40,7 +40,7 @@ use super::parquet_intervals::{self, encode_intervals};
 use super::parquet_queue::Queue;
 use super::parquet_template::{ParquetTemplate, declare_chunk};
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
-use crate::output::format::RowWriter;
+use crate::format::RowWriter;
 
 /// The limit for rows that wait to be encoded.
 const QUEUE_LEN_MAX_BYTES: usize = 24 << 20;
@@ -315,7 +315,7 @@ impl PageStore for SharedPageStore {
 
 /// Adds a checksum to each page of a column chunk. Returns the pages in file order, and the
 /// metadata with adjusted offsets and sizes.
-pub(in crate::output) fn with_checksums(
+pub(crate) fn with_checksums(
     buffers: Vec<Bytes>,
     mut close: ColumnCloseResult,
 ) -> Result<(Chunk, ColumnCloseResult)> {
@@ -412,7 +412,7 @@ fn with_checksum(header: &[u8], body: &[u8]) -> Option<(Bytes, bool)> {
 }
 
 /// The bytes of a column chunk, as consecutive buffers.
-pub(in crate::output) struct Chunk {
+pub(crate) struct Chunk {
     buffers: VecDeque<Bytes>,
     len: usize,
 }
@@ -446,7 +446,7 @@ impl ChunkReader for Chunk {
 }
 
 /// A reader over the remaining buffers of a [`Chunk`].
-pub(in crate::output) struct ChunkCursor(VecDeque<Bytes>);
+pub(crate) struct ChunkCursor(VecDeque<Bytes>);
 
 impl ChunkCursor {
     fn skip(&mut self, mut count: usize) {
@@ -474,7 +474,6 @@ impl Read for ChunkCursor {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use datafusion::arrow::array::{
         ArrayRef, Float64Array, Int64Array, ListArray, StringArray, StructArray,
     };
@@ -486,6 +485,8 @@ mod tests {
     use parquet::basic::Compression;
     use parquet::file::metadata::PageIndexPolicy;
     use parquet::file::properties::WriterPropertiesBuilder;
+
+    use super::*;
 
     /// Repeated and unique strings, NULLs, numbers, lists and structs.
     fn rows(start: i64, count: i64) -> RecordBatch {

@@ -19,16 +19,16 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPrope
 use parquet::file::serialized_reader::SerializedPageReader;
 use parquet::file::writer::{SerializedFileWriter, SerializedPageWriter, TrackedWrite};
 use parquet::schema::types::ColumnDescPtr;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::parallel::in_parallel;
 
 use super::parquet::{Chunk, with_checksums};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::parallel::in_parallel;
 
 /// How many rows of a column are decoded at a time.
 const BATCH_ROWS: usize = 4096;
 
 /// A row group as it is stored in a file.
-pub(crate) struct StoredRowGroup<'a> {
+pub struct StoredRowGroup<'a> {
     pub file_name: &'a str,
     pub metadata: &'a RowGroupMetaData,
     /// The bytes of each column chunk.
@@ -36,7 +36,7 @@ pub(crate) struct StoredRowGroup<'a> {
 }
 
 /// Writes one Parquet file from the row groups of others.
-pub(crate) struct ParquetConcat<W: Write + Send> {
+pub struct ParquetConcat<W: Write + Send> {
     file: SerializedFileWriter<W>,
 }
 
@@ -46,7 +46,7 @@ impl<W: Write + Send> ParquetConcat<W> {
     ///
     /// # Errors
     /// When the output cannot be written to.
-    pub(crate) fn new(
+    pub fn new(
         out: W,
         footer: &ParquetMetaData,
         sample: Option<&RowGroupMetaData>,
@@ -76,11 +76,7 @@ impl<W: Write + Send> ParquetConcat<W> {
     ///
     /// # Errors
     /// When a source is damaged, or the output cannot be written to.
-    pub(crate) fn append(
-        &mut self,
-        sources: &[StoredRowGroup<'_>],
-        thread_count: usize,
-    ) -> Result<()> {
+    pub fn append(&mut self, sources: &[StoredRowGroup<'_>], thread_count: usize) -> Result<()> {
         let (columns, properties) = (self.file.schema_descr().columns(), self.file.properties());
         let encode = |leaf: usize| {
             let encode = match columns[leaf].physical_type() {
@@ -111,7 +107,7 @@ impl<W: Write + Send> ParquetConcat<W> {
     ///
     /// # Errors
     /// When the output cannot be written to.
-    pub(crate) fn finish(self) -> Result<()> {
+    pub fn finish(self) -> Result<()> {
         self.file.into_inner().map(drop).map_err(write_error)
     }
 }
@@ -181,7 +177,7 @@ fn copy_chunk<T: DataType>(
 }
 
 /// A decoder for the bytes of a column chunk.
-pub(in crate::output) fn open_chunk<T: DataType>(
+pub(crate) fn open_chunk<T: DataType>(
     chunk: &ColumnChunkMetaData,
     bytes: &Bytes,
     row_count: usize,
@@ -190,7 +186,7 @@ pub(in crate::output) fn open_chunk<T: DataType>(
     Ok(ColumnReaderImpl::<T>::new(chunk.column_descr_ptr(), Box::new(pages)))
 }
 
-pub(in crate::output) fn open_pages(
+pub(crate) fn open_pages(
     chunk: &ColumnChunkMetaData,
     bytes: &Bytes,
     row_count: usize,
@@ -201,7 +197,7 @@ pub(in crate::output) fn open_pages(
 }
 
 /// Collects the header and the body of each page.
-pub(in crate::output) struct PageCollector<'a>(pub(in crate::output) &'a mut Vec<Bytes>);
+pub(crate) struct PageCollector<'a>(pub(crate) &'a mut Vec<Bytes>);
 
 impl PageWriter for PageCollector<'_> {
     fn write_page(&mut self, page: CompressedPage) -> Result<PageWriteSpec, ParquetError> {

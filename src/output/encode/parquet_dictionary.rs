@@ -6,7 +6,7 @@
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 
-use crate::output::partition::buffer::unshared_len_bytes;
+use crate::partition::buffer::unshared_len_bytes;
 
 /// A smaller sample is not representative.
 const SAMPLE_MIN: usize = 1024;

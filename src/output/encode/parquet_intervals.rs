@@ -14,9 +14,8 @@ use datafusion::arrow::datatypes::{
 use parquet::arrow::ArrowSchemaConverter;
 use parquet::errors::Result;
 use parquet::schema::types::SchemaDescriptor;
-
-use crate::common::error::{Error, ErrorCode};
-use crate::common::nested_types::map_scalar_types;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::nested_types::map_scalar_types;
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const LEN_BYTES: i32 = 12;

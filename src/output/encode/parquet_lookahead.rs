@@ -11,19 +11,19 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, RecordBatch};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
 use parquet::file::properties::WriterProperties;
+use swath_common::error::{Error, ErrorCode};
 
 use super::parquet::ParquetWriter;
 use super::parquet_template::ParquetTemplate;
 use super::parquet_types::{has_nanosecond_digits, has_nanoseconds, storable_type};
-use crate::common::error::{Error, ErrorCode};
-use crate::output::format::{FileOptions, RowWriter};
-use crate::output::partition::buffer::unshared_len_bytes;
+use crate::format::{FileOptions, RowWriter};
+use crate::partition::buffer::unshared_len_bytes;
 
 /// The most that is held back, unless row groups are smaller.
 const HELD_LEN_MAX_BYTES: usize = 64 << 20;
 
 /// A Parquet writer. Columns of the `nanosecond_types` stay in nanoseconds whatever their values.
-pub(in crate::output) fn writer<'a, W: Write + Send + 'a>(
+pub(crate) fn writer<'a, W: Write + Send + 'a>(
     out: W,
     schema: SchemaRef,
     properties: WriterProperties,

@@ -6,7 +6,7 @@ use parquet::basic::Repetition;
 use parquet::errors::Result;
 use parquet::schema::types::{Type, TypePtr};
 
-pub(in crate::output) fn node_id(node: &Type) -> Option<i32> {
+pub(crate) fn node_id(node: &Type) -> Option<i32> {
     let info = node.get_basic_info();
     info.has_id().then(|| info.id())
 }
@@ -46,12 +46,12 @@ fn rebuild(
 }
 
 /// The same column, which may be NULL.
-pub(in crate::output) fn optional_node(node: &Type) -> Result<TypePtr> {
+pub(crate) fn optional_node(node: &Type) -> Result<TypePtr> {
     rebuild(node, Repetition::OPTIONAL, node_id(node), children(node).to_vec())
 }
 
 /// The same column with the field IDs of its counterpart in another schema.
-pub(in crate::output) fn with_ids_of(node: &Type, counterpart: &Type) -> Result<TypePtr> {
+pub(crate) fn with_ids_of(node: &Type, counterpart: &Type) -> Result<TypePtr> {
     let child = |own: &TypePtr| {
         let named = children(counterpart).iter().find(|other| other.name() == own.name());
         // Writers have different names for the levels of a list.

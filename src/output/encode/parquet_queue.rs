@@ -10,9 +10,9 @@ use datafusion::arrow::datatypes::FieldRef;
 use parking_lot::Mutex;
 use parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowLeafColumn, compute_leaves};
 use parquet::errors::{ParquetError, Result};
+use swath_common::parallel::in_parallel;
 
-use crate::common::parallel::in_parallel;
-use crate::output::partition::buffer::unshared_len_bytes;
+use crate::partition::buffer::unshared_len_bytes;
 
 /// Fewer values are encoded faster than threads are started.
 const PARALLEL_VALUES_MIN: usize = 16_384;

@@ -17,21 +17,21 @@ use parquet::errors::Result;
 use parquet::file::metadata::{ColumnChunkMetaData, KeyValue};
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
 use serde_json::{Value, json};
+use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::original::{map_leaf_types, value_field};
+use swath_formats::parquet::raw_types::has_raw_values;
 
 use super::parquet_nodes::{optional_node, with_ids_of};
-use crate::formats::parquet::ParquetLayout;
-use crate::formats::parquet::original::{map_leaf_types, value_field};
-use crate::formats::parquet::raw_types::has_raw_values;
 
 /// The metadata keys in which other tools store a schema. They prefer it to the Parquet schema, but
 /// do not require it.
-pub(in crate::output) const SCHEMA_KEYS: [&str; 3] =
+pub(crate) const SCHEMA_KEYS: [&str; 3] =
     ["org.apache.spark.sql.parquet.row.metadata", "parquet.avro.schema", "avro.schema"];
 const PANDAS: &str = "pandas";
 const GEO: &str = "geo";
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct ParquetTemplate {
+pub struct ParquetTemplate {
     columns: Vec<Column>,
     /// Whether the file has an Arrow schema. Some readers choose other types without one.
     has_hint: bool,
@@ -58,7 +58,7 @@ pub(super) struct Declaration {
 
 impl ParquetTemplate {
     /// For a file that joins this one in its directory.
-    pub(crate) fn for_sibling(footer: &ParquetLayout) -> Self {
+    pub fn for_sibling(footer: &ParquetLayout) -> Self {
         let (file, hints) = (footer.metadata.file_metadata(), footer.hinted_schema().ok());
         let columns = footer.schema.fields().iter().filter_map(|field| {
             let node =
@@ -77,9 +77,7 @@ impl ParquetTemplate {
     }
 
     /// For a copy of the rows of some files. It has only the metadata on which they agree.
-    pub(crate) fn for_copy<'a>(
-        mut footers: impl Iterator<Item = &'a ParquetLayout>,
-    ) -> Option<Self> {
+    pub fn for_copy<'a>(mut footers: impl Iterator<Item = &'a ParquetLayout>) -> Option<Self> {
         let first = footers.next()?;
         let mut template = ParquetTemplate { keeps_int96: false, ..Self::for_sibling(first) };
         let pairs =
@@ -262,7 +260,7 @@ fn restrict_pandas(pandas: &mut Value, kept: &[&str], schema: &Schema) -> Option
 }
 
 /// The description of a column whose type pandas takes from the file.
-pub(in crate::output) fn untyped_pandas_column(label: &Value, name: &Value) -> Value {
+pub(crate) fn untyped_pandas_column(label: &Value, name: &Value) -> Value {
     json!({
         "name": label, "field_name": name,
         "pandas_type": "object", "numpy_type": "object", "metadata": null,
@@ -331,7 +329,7 @@ fn has_same_encoding(one: &TypePtr, other: &TypePtr) -> Result<bool> {
 }
 
 /// New categories could exceed a narrow index type.
-pub(in crate::output) fn widen_dictionaries(field: &FieldRef) -> FieldRef {
+pub(crate) fn widen_dictionaries(field: &FieldRef) -> FieldRef {
     map_leaf_types(field, |leaf| match leaf {
         DataType::Dictionary(keys, values) if keys.primitive_width() < Some(4) => {
             DataType::Dictionary(Box::new(DataType::Int32), values.clone())

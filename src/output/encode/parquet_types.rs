@@ -10,11 +10,10 @@ use datafusion::arrow::array::{Array, ArrayData, ArrayRef};
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::arrow::error::ArrowError;
-
-use crate::common::nested_types::map_scalar_types;
+use swath_common::nested_types::map_scalar_types;
 
 /// The type in which a column is written, with `finest` in place of nanoseconds.
-pub(in crate::output) fn storable_type(data_type: &DataType, finest: TimeUnit) -> DataType {
+pub(crate) fn storable_type(data_type: &DataType, finest: TimeUnit) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Timestamp(unit, zone) => {
             DataType::Timestamp((*unit).clamp(TimeUnit::Millisecond, finest), zone.clone())
@@ -36,7 +35,7 @@ pub(super) fn storable_column(column: &ArrayRef, finest: TimeUnit) -> Result<Arr
 }
 
 /// Whether a type is or contains a timestamp or time in nanoseconds.
-pub(crate) fn has_nanoseconds(data_type: &DataType) -> bool {
+pub fn has_nanoseconds(data_type: &DataType) -> bool {
     storable_type(data_type, TimeUnit::Microsecond)
         != storable_type(data_type, TimeUnit::Nanosecond)
 }
@@ -53,7 +52,7 @@ pub(super) fn has_nanosecond_digits(column: &ArrayData) -> bool {
 }
 
 /// Whether a type is a duration or contains one.
-pub(in crate::output) fn has_duration(data_type: &DataType) -> bool {
+pub(crate) fn has_duration(data_type: &DataType) -> bool {
     match data_type {
         DataType::Duration(_) => true,
         DataType::List(field)

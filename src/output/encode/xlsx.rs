@@ -10,12 +10,12 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use rust_xlsxwriter::utility::row_col_to_cell;
 use rust_xlsxwriter::{DocProperties, Format, Workbook, Worksheet, XlsxError};
+use swath_common::error::{Error, ErrorKind};
+use swath_common::units::format_count;
+use swath_common::values::display::{Values, names};
+use swath_formats::excel::written::WrittenTable;
 
-use crate::common::error::{Error, ErrorKind};
-use crate::common::units::format_count;
-use crate::formats::excel::written::WrittenTable;
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, names};
+use crate::format::RowWriter;
 
 const SHEET_ROWS_MAX: usize = WrittenTable::ROWS_MAX as usize;
 const SHEET_COLUMNS_MAX: usize = 16_384;
@@ -25,7 +25,7 @@ const DIGITS_MAX: usize = 15;
 const SERIAL_DAYS: std::ops::Range<i64> = 61..2_958_466;
 const MILLIS_PER_DAY: f64 = 86_400_000.0;
 
-pub(in crate::output) struct XlsxWriter<W> {
+pub(crate) struct XlsxWriter<W> {
     out: W,
     workbook: Workbook,
     /// Keeps its rows in a temporary file.
@@ -36,7 +36,7 @@ pub(in crate::output) struct XlsxWriter<W> {
 }
 
 impl<W: Write + Send> XlsxWriter<W> {
-    pub(in crate::output) fn new(out: W, schema: &SchemaRef, has_header: bool) -> io::Result<Self> {
+    pub(crate) fn new(out: W, schema: &SchemaRef, has_header: bool) -> io::Result<Self> {
         if schema.fields().len() > SHEET_COLUMNS_MAX {
             return Err(limit_error(SHEET_COLUMNS_MAX, "columns"));
         }

@@ -126,7 +126,7 @@ fn to_string(column: &ArrayRef, row: usize) -> Result<Option<String>, ArrowError
 }
 
 /// The approximate size of a column, without the bytes that it shares with other rows.
-pub(in crate::output) fn unshared_len_bytes(column: &ArrayRef) -> usize {
+pub(crate) fn unshared_len_bytes(column: &ArrayRef) -> usize {
     match column.data_type() {
         DataType::Utf8View => column.as_string_view().lengths().map(|len| len as usize).sum(),
         DataType::Struct(_) => column.as_struct().columns().iter().map(unshared_len_bytes).sum(),

@@ -14,9 +14,8 @@ use datafusion::arrow::compute::kernels::cast_utils::{
 };
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use percent_encoding::{CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::platform::paths::escape_name;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::platform::paths::escape_name;
 
 /// The value in the directory name of rows whose key is NULL.
 const NULL_DIRECTORY: &str = "__HIVE_DEFAULT_PARTITION__";
@@ -28,7 +27,7 @@ const ESCAPED: &str = "\"#%'*/:=?\\{}[]^";
 const VARCHAR_KEYS: &str = "swath.varchar_partition_keys";
 
 /// The key and the value of a directory named `key=value`; NULL is `None`.
-pub(crate) fn key_and_value(directory: &str) -> Option<(String, Option<String>)> {
+pub fn key_and_value(directory: &str) -> Option<(String, Option<String>)> {
     let (key, value) = directory.split_once('=')?;
     let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
     Some((decoded(key), (value != NULL_DIRECTORY).then(|| decoded(value))))
@@ -36,21 +35,18 @@ pub(crate) fn key_and_value(directory: &str) -> Option<(String, Option<String>)>
 
 /// Whether a value is a word that some programs, such as DuckDB 1.4, write for a missing key. It is
 /// NULL unless the key has strings, which the reader of the dataset decides.
-pub(crate) fn is_null_word(value: &str) -> bool {
+pub fn is_null_word(value: &str) -> bool {
     matches!(value, "NULL" | "null")
 }
 
 /// The lowercase key of a directory whose value is a null word without escapes.
-pub(crate) fn null_word_key(directory: &str) -> Option<String> {
+pub fn null_word_key(directory: &str) -> Option<String> {
     directory.split_once('=').filter(|(_, value)| is_null_word(value))?;
     key_and_value(directory).map(|(key, _)| key.to_ascii_lowercase())
 }
 
 /// Gives `key=NULL` the standard name of the NULL partition, if its key is one of `null_word_keys`.
-pub(in crate::output) fn resolve_null_word(
-    directory: &str,
-    null_word_keys: &BTreeSet<String>,
-) -> String {
+pub(crate) fn resolve_null_word(directory: &str, null_word_keys: &BTreeSet<String>) -> String {
     match null_word_key(directory) {
         Some(key) if null_word_keys.contains(&key) => format(&key, None),
         _ => directory.to_string(),
@@ -59,12 +55,12 @@ pub(in crate::output) fn resolve_null_word(
 
 /// Whether a string of digits is an identifier, such as a postal code, rather than a number. Only
 /// months, days and hours are numbers with a leading zero.
-pub(crate) fn is_code(value: &str) -> bool {
+pub fn is_code(value: &str) -> bool {
     value.starts_with('+') || value.starts_with('0') && value.len() > "01".len()
 }
 
 /// The name `key=value`, escaped so that a reader gets the value back.
-pub(crate) fn format(key: &str, value: Option<&str>) -> String {
+pub fn format(key: &str, value: Option<&str>) -> String {
     let value = match value {
         None => NULL_DIRECTORY.to_string(),
         // An escaped first character tells these strings from a missing value.
@@ -91,12 +87,12 @@ fn escape(text: &str) -> String {
 }
 
 /// The name that the first release gave a partition directory: it also escaped all non-ASCII bytes.
-pub(in crate::output) fn legacy_name(name: &str) -> String {
+pub(crate) fn legacy_name(name: &str) -> String {
     utf8_percent_encode(name, CONTROLS).to_string()
 }
 
 /// Records in the metadata of a schema which of the columns `keys` are strings.
-pub(in crate::output) fn record_varchar_keys(schema: &Schema, keys: &[usize]) -> SchemaRef {
+pub(crate) fn record_varchar_keys(schema: &Schema, keys: &[usize]) -> SchemaRef {
     let keys = keys.iter().map(|at| schema.field(*at));
     let strings = keys.filter(|key| value_type(key).is_string());
     let names: Vec<String> = strings.map(|key| escape(key.name())).collect();
@@ -108,7 +104,7 @@ pub(in crate::output) fn record_varchar_keys(schema: &Schema, keys: &[usize]) ->
 }
 
 /// Whether the schema of a file records that a partition key was written from strings.
-pub(crate) fn is_varchar_key(schema: &Schema, key: &str) -> bool {
+pub fn is_varchar_key(schema: &Schema, key: &str) -> bool {
     let key = escape(key);
     let names = schema.metadata().get(VARCHAR_KEYS);
     names.is_some_and(|names| names.split('/').any(|name| name.eq_ignore_ascii_case(&key)))
@@ -178,7 +174,7 @@ fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
 
 /// The canonical values of `keys` in the first directories of a path. `None` if the path does not
 /// start with these keys.
-pub(in crate::output) fn partition_id(
+pub(crate) fn partition_id(
     path: &str,
     keys: &[Field],
     null_word_keys: &BTreeSet<String>,

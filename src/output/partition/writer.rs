@@ -14,22 +14,20 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use parking_lot::Mutex;
+use swath_common::commit_point::CommitPoint;
+use swath_common::disk_sort::{DiskSort, DiskSortFactory};
+use swath_common::error::{Error, Result};
+use swath_common::parallel::in_parallel;
+use swath_storage::load_record::Load;
+use swath_storage::sandbox::Sandbox;
 
 use super::buffer::{Partition, PartitionBuffer, retain_partitions, unshared_len_bytes};
 use super::names::{self, ExistingPartitions};
-use crate::common::commit_point::CommitPoint;
-use crate::common::disk_sort::{DiskSort, DiskSortFactory};
-use crate::common::error::{Error, Result};
-use crate::common::parallel::in_parallel;
-use crate::output::commit::atomic_file::OutputFile;
-use crate::output::commit::destination::Destination;
-use crate::output::commit::{
-    Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, IfExists,
-};
-use crate::output::format::{FileOptions, OutputFormat, RowWriter};
-use crate::output::transaction::PendingWrites;
-use crate::storage::load_record::Load;
-use crate::storage::sandbox::Sandbox;
+use crate::commit::atomic_file::OutputFile;
+use crate::commit::destination::Destination;
+use crate::commit::{Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, IfExists};
+use crate::format::{FileOptions, OutputFormat, RowWriter};
+use crate::transaction::PendingWrites;
 
 /// Each open file takes two file descriptors.
 const OPEN_FILES_MAX: usize = 128;
@@ -43,14 +41,14 @@ const SLICES_PER_FILE: u64 = 16;
 
 /// Is notified of the plain files that a write removes, just before its commit, while they can
 /// still be read.
-pub(crate) trait RemovalObserver: std::fmt::Debug + Send + Sync {
+pub trait RemovalObserver: std::fmt::Debug + Send + Sync {
     /// `removed` has absolute paths or URLs, and includes files that hold no data.
     fn observe(&self, removed: &[PathBuf]);
 }
 
 /// The options of a write to a directory.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PartitionedWriteOptions {
+pub struct PartitionedWriteOptions {
     /// Where files may be staged and written.
     pub sandbox: Sandbox,
     /// Passed just before the files are published.
@@ -101,7 +99,7 @@ impl PartitionedWriteOptions {
 
 /// One file that was written.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct WrittenFile {
+pub struct WrittenFile {
     /// Its path or URL.
     pub path: String,
     /// The number of rows.
@@ -113,7 +111,7 @@ pub(crate) struct WrittenFile {
 }
 
 /// Writes rows to a directory, where they become visible only at the commit.
-pub(crate) struct PartitionedWriter {
+pub struct PartitionedWriter {
     files: Files,
     schema: SchemaRef,
     /// The positions of the partition keys.
@@ -162,7 +160,7 @@ impl PartitionedWriter {
     /// # Errors
     /// When the directory cannot be written to or contains files that `if_exists` forbids, or all
     /// columns are partition keys.
-    pub(crate) fn begin(
+    pub fn begin(
         target: &Path,
         format: OutputFormat,
         file: FileOptions,
@@ -185,13 +183,13 @@ impl PartitionedWriter {
 
     /// Makes rows go to the existing directories below `target` that format the same partition
     /// value differently.
-    pub(in crate::output) fn with_existing_partitions(self, target: &Path) -> Self {
+    pub(crate) fn with_existing_partitions(self, target: &Path) -> Self {
         PartitionedWriter { existing: Some(ExistingPartitions::new(target, false)), ..self }
     }
 
     /// Starts to write to any destination. `schema` is that of the rows after
     /// [`Destination::convert`].
-    pub(in crate::output) fn new(
+    pub(crate) fn new(
         destination: Box<dyn Destination>,
         format: OutputFormat,
         file: FileOptions,
@@ -235,7 +233,7 @@ impl PartitionedWriter {
 
     /// # Errors
     /// When the disk fails, or a value cannot be the name of a directory.
-    pub(crate) fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+    pub fn write(&mut self, batch: &RecordBatch) -> Result<()> {
         if batch.num_rows() == 0 && !self.files.destination.needs_empty_file() {
             return Ok(());
         }
@@ -357,7 +355,7 @@ impl PartitionedWriter {
     ///
     /// # Errors
     /// When the disk fails; the directory is then unchanged.
-    pub(crate) fn finish(self) -> Result<Option<Vec<WrittenFile>>> {
+    pub fn finish(self) -> Result<Option<Vec<WrittenFile>>> {
         self.stage()?.commit()
     }
 
@@ -365,7 +363,7 @@ impl PartitionedWriter {
     ///
     /// # Errors
     /// When the disk fails.
-    pub(crate) fn stage(mut self) -> Result<StagedFiles> {
+    pub fn stage(mut self) -> Result<StagedFiles> {
         if self.keys.is_empty() && self.open.is_empty() && !self.files.options.skips_empty_file {
             // Without rows, one file still records the columns.
             self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
@@ -384,18 +382,18 @@ impl PartitionedWriter {
 }
 
 /// Complete files that no reader sees yet. Dropping it deletes them.
-pub(crate) struct StagedFiles {
+pub struct StagedFiles {
     destination: Box<dyn Destination>,
     written: Vec<WrittenFile>,
 }
 
 impl StagedFiles {
-    pub(crate) fn row_count(&self) -> u64 {
+    pub fn row_count(&self) -> u64 {
         self.written.iter().map(|file| file.row_count).sum()
     }
 
     /// See [`PartitionedWriter::finish`].
-    pub(crate) fn commit(mut self) -> Result<Option<Vec<WrittenFile>>> {
+    pub fn commit(mut self) -> Result<Option<Vec<WrittenFile>>> {
         Ok(self.destination.commit(&mut self.written)?.then_some(self.written))
     }
 }
@@ -482,7 +480,7 @@ fn stored_columns(
 }
 
 /// Runs a task for each item on several threads. Returns the results in order, or the first error.
-pub(in crate::output) fn try_map_parallel<T: Send, R: Send>(
+pub(crate) fn try_map_parallel<T: Send, R: Send>(
     items: Vec<T>,
     thread_count: usize,
     task: impl Fn(T) -> Result<R> + Sync,

@@ -11,18 +11,18 @@ use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::writer::SerializedFileWriter;
+use swath_common::commit_point::interrupted;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::parallel::in_parallel;
+use swath_common::row_edits::RowEdits;
+use swath_formats::parquet::original::Original;
 
 use super::Job;
 use super::metadata::{chunk_properties, file_properties};
 use super::plan::{Column, Origin, Plan};
 use super::shred::Shredder;
 use super::splice::{Action, BATCH_ROWS, OldValues, Splice};
-use crate::common::commit_point::interrupted;
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::common::parallel::in_parallel;
-use crate::common::row_edits::RowEdits;
-use crate::formats::parquet::original::Original;
-use crate::output::encode::parquet::Chunk;
+use crate::encode::parquet::Chunk;
 
 /// How many columns per thread are encoded before they are written and freed.
 const COLUMNS_PER_THREAD: usize = 4;

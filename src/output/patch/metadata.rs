@@ -12,14 +12,12 @@ use parquet::file::metadata::{KeyValue, RowGroupMetaData, SortingColumn};
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
 use parquet::schema::types::ColumnDescPtr;
 use serde_json::{Value, json};
+use swath_formats::parquet::original::{Original, map_leaf_types};
+use swath_formats::parquet::raw_types::has_raw_values;
 
 use super::plan::{Column, Origin, Plan};
-use crate::formats::parquet::original::{Original, map_leaf_types};
-use crate::formats::parquet::raw_types::has_raw_values;
-use crate::output::encode::parquet_template::{
-    SCHEMA_KEYS, untyped_pandas_column, widen_dictionaries,
-};
-use crate::output::encode::parquet_types::has_duration;
+use crate::encode::parquet_template::{SCHEMA_KEYS, untyped_pandas_column, widen_dictionaries};
+use crate::encode::parquet_types::has_duration;
 
 const KEPT_ENCODINGS: [Encoding; 4] = [
     Encoding::DELTA_BYTE_ARRAY,

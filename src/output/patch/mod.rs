@@ -24,11 +24,10 @@ use std::thread::JoinHandle;
 
 use datafusion::arrow::datatypes::FieldRef;
 use parquet::file::metadata::ParquetMetaData;
-
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, Result};
-use crate::common::row_edits::RowEdits;
-use crate::formats::source_file::SourceFile;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, Result};
+use swath_common::row_edits::RowEdits;
+use swath_formats::source_file::SourceFile;
 
 /// Each file that is patched at the same time as others needs this much of the memory.
 const FILE_MEMORY_MIN_BYTES: usize = 16 << 20;
@@ -37,25 +36,25 @@ const COLLECTED_MAX_BYTES: usize = 64 << 20;
 /// This many batches of edits may wait, whatever their size.
 const QUEUE_LEN: usize = 4;
 
-pub(crate) struct PatchOptions {
+pub struct PatchOptions {
     /// For each column of the table, the field as a data file would have it; `None` for a column
     /// that files do not store.
-    pub(crate) fields: Vec<Option<FieldRef>>,
+    pub fields: Vec<Option<FieldRef>>,
     /// Whether top-level columns are found by field ID instead of by name.
-    pub(crate) matches_field_ids: bool,
+    pub matches_field_ids: bool,
     /// A deletion vector, ascending. These rows are dropped too.
-    pub(crate) deleted_rows: Vec<u64>,
-    pub(crate) thread_count: usize,
-    pub(crate) memory_bytes: usize,
-    pub(crate) commit_point: CommitPoint,
+    pub deleted_rows: Vec<u64>,
+    pub thread_count: usize,
+    pub memory_bytes: usize,
+    pub commit_point: CommitPoint,
 }
 
 /// Opens the replacement of a file. It is called only if a row remains.
-pub(crate) type OpenOutput = Box<dyn FnOnce() -> Result<Box<dyn Write + Send>> + Send>;
+pub type OpenOutput = Box<dyn FnOnce() -> Result<Box<dyn Write + Send>> + Send>;
 
 /// Patches the files of one statement, several at once. Its methods block.
 #[derive(Default)]
-pub(crate) struct Patcher {
+pub struct Patcher {
     /// The current file, while its edits are collected.
     collecting: Option<Job>,
     collected_bytes: usize,
@@ -75,12 +74,12 @@ struct Job {
 }
 
 impl Patcher {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self::default()
     }
 
     /// Ends the edits of the previous file.
-    pub(crate) fn start_file(
+    pub fn start_file(
         &mut self,
         source: Arc<SourceFile>,
         options: PatchOptions,
@@ -93,7 +92,7 @@ impl Patcher {
     }
 
     /// Adds edits to the current file. Their positions follow those of its earlier edits.
-    pub(crate) fn edit(&mut self, edits: RowEdits) -> Result<()> {
+    pub fn edit(&mut self, edits: RowEdits) -> Result<()> {
         let Some(job) = &mut self.collecting else {
             if self.sender.as_ref().is_some_and(|sender| sender.send(edits).is_ok()) {
                 return Ok(());
@@ -116,7 +115,7 @@ impl Patcher {
 
     /// For each started file, the footer of its replacement, which is flushed but not synced;
     /// `None` if no row remains.
-    pub(crate) fn finish(&mut self) -> Result<Vec<Option<ParquetMetaData>>> {
+    pub fn finish(&mut self) -> Result<Vec<Option<ParquetMetaData>>> {
         self.start_worker(None)?;
         self.join_workers(0)?;
         Ok(std::mem::take(&mut self.footers))

@@ -12,15 +12,15 @@ use parquet::arrow::{ArrowSchemaConverter, PARQUET_FIELD_ID_META_KEY};
 use parquet::basic::{LogicalType, Repetition};
 use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
+use swath_common::nested_types::find_counterpart;
+use swath_common::row_edits::RowEdits;
+use swath_formats::parquet::original::{Original, map_leaf_types, value_field};
+use swath_formats::parquet::viewed;
 
 use super::PatchOptions;
 use super::shred::Shredder;
-use crate::common::nested_types::find_counterpart;
-use crate::common::row_edits::RowEdits;
-use crate::formats::parquet::original::{Original, map_leaf_types, value_field};
-use crate::formats::parquet::viewed;
-use crate::output::encode::parquet_nodes::{node_id, optional_node, with_ids_of};
-use crate::output::encode::parquet_types::storable_type;
+use crate::encode::parquet_nodes::{node_id, optional_node, with_ids_of};
+use crate::encode::parquet_types::storable_type;
 
 pub(super) struct Plan {
     pub(super) root: TypePtr,

@@ -15,11 +15,11 @@ use parquet::column::writer::{ColumnCloseResult, ColumnWriterImpl};
 use parquet::data_type::DataType;
 use parquet::errors::Result;
 use parquet::file::metadata::{ColumnChunkMetaData, OffsetIndexBuilder, PageEncodingStats};
+use swath_formats::parquet::decode::read_hybrid;
 
 use super::splice::{Action, OldValues, Splice};
-use crate::formats::parquet::decode::read_hybrid;
-use crate::output::encode::parquet::{Chunk, with_checksums};
-use crate::output::encode::parquet_concat::{PageCollector, open_pages};
+use crate::encode::parquet::{Chunk, with_checksums};
+use crate::encode::parquet_concat::{PageCollector, open_pages};
 
 const NULL: u32 = u32::MAX;
 /// The codes of a whole chunk are in memory.

@@ -13,14 +13,14 @@ use parquet::basic::{ConvertedType, Type as PhysicalType};
 use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::ColumnDescriptor;
 use serde::de::IgnoredAny;
+use swath_common::nested_types::list_item;
+use swath_common::sql_type::sql_type_name;
+use swath_formats::convert::convert_column;
+use swath_formats::parquet::original::value_field;
 use uuid::Uuid;
 
 use super::plan::Column;
 use super::splice::Rows;
-use crate::common::nested_types::list_item;
-use crate::common::sql_type::sql_type_name;
-use crate::formats::convert::convert_column;
-use crate::formats::parquet::original::value_field;
 
 const JULIAN_DAY_OF_EPOCH: i64 = 2_440_588;
 const NANOS_PER_DAY: i64 = 86_400_000_000_000;

@@ -17,8 +17,8 @@ use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor};
 
 use super::recode::recode;
 use super::shred::Shredded;
-use crate::output::encode::parquet::{Chunk, with_checksums};
-use crate::output::encode::parquet_concat::{PageCollector, open_chunk};
+use crate::encode::parquet::{Chunk, with_checksums};
+use crate::encode::parquet_concat::{PageCollector, open_chunk};
 
 /// How many rows are decoded at a time.
 pub(super) const BATCH_ROWS: usize = 2048;

@@ -17,9 +17,9 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use swath_common::row_edits::ColumnEdits;
 
 use super::*;
-use crate::common::row_edits::ColumnEdits;
 
 /// Patches a file whose table has the columns of `table`. Without memory, edits are streamed.
 fn patch(
@@ -242,5 +242,5 @@ fn damaged_pages_are_an_error() {
     let mut file = write(&rows, None).to_vec();
     file[4..200].fill(0xff);
     let error = patch_row(&file.into(), 1, &rows.slice(0, 1), true).expect_err("damaged");
-    assert_eq!(error.code(), crate::common::error::ErrorCode::BadFileFormat);
+    assert_eq!(error.code(), swath_common::error::ErrorCode::BadFileFormat);
 }

@@ -6,12 +6,12 @@ use std::io::{self, Write};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
+use swath_common::values::display::{Values, names};
 
-use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, names};
+use crate::format::RowWriter;
 
-pub(in crate::output) struct LineWriter<W> {
+pub(crate) struct LineWriter<W> {
     out: W,
     names: Vec<String>,
     null: String,
@@ -19,7 +19,7 @@ pub(in crate::output) struct LineWriter<W> {
 }
 
 impl<W: Write> LineWriter<W> {
-    pub(in crate::output) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
+    pub(crate) fn new(out: W, schema: &SchemaRef, null: &str) -> Self {
         let names: Vec<_> =
             names(schema).into_iter().map(|name| escape_control(name, &[])).collect();
         let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
@@ -53,7 +53,7 @@ impl<W: Write + Send> RowWriter for LineWriter<W> {
 }
 
 /// The first column of each row as a line of plain text, for plans.
-pub(crate) fn text_lines(batches: &[RecordBatch]) -> String {
+pub fn text_lines(batches: &[RecordBatch]) -> String {
     let mut text = String::new();
     for batch in batches {
         let Some(Ok(column)) = batch.columns().first().map(Values::new) else { continue };

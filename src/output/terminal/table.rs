@@ -13,12 +13,12 @@ use comfy_table::{
 };
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use swath_common::terminal::escape_control;
+use swath_common::units::{format_count, format_counted};
+use swath_common::values::display::{Values, is_number};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use crate::common::terminal::escape_control;
-use crate::common::units::{format_count, format_counted};
-use crate::output::format::RowWriter;
-use crate::values::display::{Values, is_number};
+use crate::format::RowWriter;
 
 /// A string column is not truncated below this width.
 const COLUMN_WIDTH_MIN: usize = 10;
@@ -28,7 +28,7 @@ const NAME_WIDTH_MIN: usize = 16;
 const TRANSPOSED_WIDTH_MIN: usize = 16;
 const ELLIPSIS: &str = "…";
 /// A vertical layout with more lines than this is no easier to read than omitting columns.
-pub(crate) const VERTICAL_LINES_MAX: usize = 200;
+pub const VERTICAL_LINES_MAX: usize = 200;
 
 const LIGHT: Lines = Lines::new()
     .header_lines(ContentLineStyle::none().junction('│'))
@@ -43,7 +43,7 @@ const BOXED: Lines = Lines::new()
 
 /// How a table is drawn.
 #[derive(Debug, Clone)]
-pub(crate) struct TableOptions {
+pub struct TableOptions {
     /// The most rows shown: half from the start, half from the end.
     pub rows_max: usize,
     /// The width of the terminal; `None` for no limit.
@@ -70,7 +70,7 @@ pub(crate) struct TableOptions {
 
 /// The borders of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TableStyle {
+pub enum TableStyle {
     /// A line under the header.
     Light,
     /// A border all around.
@@ -79,12 +79,12 @@ pub(crate) enum TableStyle {
 
 impl TableOptions {
     /// These options without limits on rows and width.
-    pub(crate) fn without_limits(&self) -> Self {
+    pub fn without_limits(&self) -> Self {
         TableOptions { rows_max: usize::MAX, width: None, vertical_lines_max: 0, ..self.clone() }
     }
 
     /// The string for NULL in human-readable formats.
-    pub(in crate::output) fn null(&self) -> &str {
+    pub(crate) fn null(&self) -> &str {
         self.null.as_deref().unwrap_or("NULL")
     }
 }
@@ -111,7 +111,7 @@ type Row = Vec<Option<String>>;
 
 /// A table of the rows that are shown.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub struct Table {
     columns: Vec<Column>,
     head: Vec<Row>,
     tail: VecDeque<Row>,
@@ -135,7 +135,7 @@ impl Table {
             .iter()
             .map(|field| Column {
                 name: printable(field.name()),
-                type_name: crate::common::sql_type::sql_type_name(field.data_type()).to_lowercase(),
+                type_name: swath_common::sql_type::sql_type_name(field.data_type()).to_lowercase(),
                 is_right_aligned: is_number(field.data_type()),
                 can_truncate: !(field.data_type().is_primitive()
                     || field.data_type().is_temporal()),
@@ -145,7 +145,7 @@ impl Table {
     }
 
     /// Formats batches that share a schema. An error replaces the table, so that no row is missing.
-    pub(crate) fn format_batches(
+    pub fn format_batches(
         schema: &SchemaRef,
         batches: &[RecordBatch],
         options: &TableOptions,
@@ -447,7 +447,7 @@ fn shrink_step(widest: usize, available: usize) -> usize {
 }
 
 /// Truncates a string to a display width, and marks that with an ellipsis.
-pub(crate) fn truncate_end(text: &str, width: usize) -> String {
+pub fn truncate_end(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_string();
     }
@@ -522,7 +522,7 @@ const ROWS_MEASURED: usize = 10_000;
 
 /// Collects rows and writes the table at the end, or streams it if it is large and has no row
 /// limit.
-pub(in crate::output) struct TableWriter<W> {
+pub(crate) struct TableWriter<W> {
     out: W,
     table: Table,
     /// The column widths, once rows are streamed.
@@ -530,7 +530,7 @@ pub(in crate::output) struct TableWriter<W> {
 }
 
 impl<W: Write> TableWriter<W> {
-    pub(in crate::output) fn new(out: W, schema: &SchemaRef, options: TableOptions) -> Self {
+    pub(crate) fn new(out: W, schema: &SchemaRef, options: TableOptions) -> Self {
         TableWriter { out, table: Table::new(schema, options), widths: None }
     }
 }

@@ -16,8 +16,8 @@ use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOw
 use tonic::transport::server::Connected;
 
 use super::session::FlightSession;
-use crate::server::client::Shared;
-use crate::server::listener::{Accepted, Socket};
+use crate::client::Shared;
+use crate::listener::{Accepted, Socket};
 
 /// How often the limits of a connection are checked.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Streaming};
 use super::service::{Reply, Service, describe, encode_schema, malformed};
 use super::session::{Call, Prepared};
 use super::{listings, type_info};
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::error::{ClientError, Result, sqlstate};
 
 const ACTIONS: [(&str, &str); 5] = [
     ("CancelFlightInfo", "Cancels a statement."),

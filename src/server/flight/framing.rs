@@ -24,7 +24,7 @@ use tokio::sync::mpsc;
 use tonic::body::Body;
 use tonic::codegen::Service;
 
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::error::{ClientError, Result, sqlstate};
 
 /// The size that a message should not exceed. Many clients reject more than 4 MiB.
 const MESSAGE_BYTES_MAX: usize = 3 << 20;

@@ -13,8 +13,8 @@ use arrow_flight::sql::{
 
 use super::portable::portable_field;
 use super::session::FlightSession;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::tables;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::tables;
 
 /// The name of the database in the engine.
 const CATALOG: &str = "datafusion";

@@ -11,7 +11,7 @@ use tonic::body::Body;
 use tonic::codegen::Service;
 
 use super::connection::Connection;
-use crate::server::client::{Login, Shared};
+use crate::client::{Login, Shared};
 
 type Request = http::Request<Body>;
 

@@ -7,11 +7,11 @@ use arrow_flight::error::FlightError;
 use arrow_flight::sql::server::PeekableFlightDataStream;
 use datafusion::common::ScalarValue;
 use futures::{Stream, StreamExt, TryStreamExt};
+use swath_engine::{Param, Params};
 use tonic::Status;
 
 use super::session::Prepared;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::{Param, Params};
+use crate::error::{ClientError, Result, sqlstate};
 
 /// The batches of an upload. A client that stops sending is cut off after the idle timeout.
 pub(super) fn batches(
@@ -71,7 +71,8 @@ pub(super) fn row(prepared: &Prepared, batch: &RecordBatch, row: usize) -> Resul
         keys.iter().map(|key| batch.column_by_name(key).filter(|_| key.parse::<usize>().is_err()));
     let columns =
         by_name.collect::<Option<Vec<_>>>().unwrap_or_else(|| batch.columns().iter().collect());
-    let value = |column| ScalarValue::try_from_array(column, row).map_err(crate::Error::from);
+    let value =
+        |column| ScalarValue::try_from_array(column, row).map_err(swath_engine::Error::from);
     keys.iter().zip(columns).map(|(key, column)| Ok((key.clone(), param(value(column)?)))).collect()
 }
 

@@ -10,7 +10,7 @@ use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, Field, FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 
-use crate::server::error::Result;
+use crate::error::Result;
 
 /// Replaces views and dictionaries. A slice of those would also be sent with all of its buffers.
 pub(super) fn portable_field(field: &Field) -> Field {

@@ -11,15 +11,15 @@ use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
 use arrow::datatypes::{Schema, SchemaRef};
 use bytes::Bytes;
+use swath_engine::Note;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::framing::{RawMessages, batch_messages, schema_message};
 use super::portable::{convert, portable_field};
-use crate::Note;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::execution::{Canceller, Execution, written_count};
-use crate::server::log::LogEntry;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::execution::{Canceller, Execution, written_count};
+use crate::log::LogEntry;
 
 /// Small batches are combined up to this size, from those that arrive within this time.
 const COMBINED_BYTES: usize = 1 << 20;

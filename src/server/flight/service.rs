@@ -16,6 +16,7 @@ use arrow_flight::{
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
 use prost::Message;
+use swath_engine::{Description, Effect, Params, TransactionStatus};
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -24,8 +25,7 @@ use super::portable::portable_field;
 use super::results::{OpenResult, portable_schema};
 use super::session::{Call, Prepared, new_handle};
 use super::{listings, parameters, type_info};
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::{Description, Effect, Params, TransactionStatus};
+use crate::error::{ClientError, Result, sqlstate};
 
 /// How many encoded messages may wait for the client.
 const MESSAGES_WAITING_MAX: usize = 2;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use swath_engine::{AnswerKind, Params, Statement};
 use tokio::sync::{MutexGuard, OwnedSemaphorePermit};
 use tokio::time::Instant;
 use tonic::{Request, Status};
@@ -17,11 +18,10 @@ use tonic::{Request, Status};
 use super::connection::{CHECK_INTERVAL, Connection};
 use super::login_delay::decode_credentials;
 use super::results::OpenResult;
-use crate::server::client::{Client, Login, Shared};
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::execution::{Canceller, Execution};
-use crate::server::limits::{CURSORS_MAX, PREPARED_STATEMENTS_MAX};
-use crate::{AnswerKind, Params, Statement};
+use crate::client::{Client, Login, Shared};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::execution::{Canceller, Execution};
+use crate::limits::{CURSORS_MAX, PREPARED_STATEMENTS_MAX};
 
 pub(super) struct Sessions {
     server: Arc<Shared>,
@@ -297,7 +297,8 @@ impl FlightSession {
             let effect = self.client.authorize(&prepared.statement)?;
             let (mut execution, _turn) = self.new_execution().await?;
             let stream = execution.start(&self.client.session, &prepared.statement, params).await?;
-            let is_query = effect == crate::Effect::Read && stream.kind() != AnswerKind::Done;
+            let is_query =
+                effect == swath_engine::Effect::Read && stream.kind() != AnswerKind::Done;
             let schema = Arc::clone(stream.schema());
             Ok((execution, schema, is_query))
         };

@@ -2,7 +2,7 @@
 
 use tonic::{Code, Status};
 
-use crate::server::error::{ClientError, printable};
+use crate::error::{ClientError, printable};
 
 /// The status travels in a header, and clients limit the size of those.
 const MESSAGE_CHARS_MAX: usize = 1000;

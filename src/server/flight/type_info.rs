@@ -5,7 +5,7 @@ use arrow_flight::sql::metadata::{XdbcTypeInfo, XdbcTypeInfoDataBuilder};
 use arrow_flight::sql::{CommandGetXdbcTypeInfo, Nullable, Searchable, XdbcDataType as Type};
 
 use super::listings::invalid;
-use crate::server::error::Result;
+use crate::error::Result;
 
 /// Each with its precision in decimal digits.
 const NUMBERS: [(&str, Type, i32); 11] = [

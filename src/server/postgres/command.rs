@@ -7,7 +7,7 @@ use super::query::{Query, Script};
 use super::settings;
 use super::tokens::Tokens;
 use super::transaction::{TransactionCommand, TransactionModes};
-use crate::server::error::{ClientError, Result};
+use crate::error::{ClientError, Result};
 
 #[derive(Debug)]
 pub(super) enum Command {

@@ -17,9 +17,9 @@ use super::settings::{IDLE_IN_TRANSACTION, REPORTED, Settings};
 use super::transaction::Transaction;
 use super::values::types::Column;
 use super::wire::{FLUSH_BYTES, Received, Wire, protocol_violation};
-use crate::server::client::Client;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::execution::Execution;
+use crate::client::Client;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::execution::Execution;
 
 pub(super) struct Connection {
     pub wire: Wire,

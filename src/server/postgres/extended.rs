@@ -9,6 +9,7 @@ use pgwire::messages::extendedquery::{
     Bind, BindComplete, Close, CloseComplete, Describe, Execute, Parse, ParseComplete,
     TARGET_TYPE_BYTE_PORTAL, TARGET_TYPE_BYTE_STATEMENT,
 };
+use swath_engine::{AnswerKind, Description, Effect, Param, Params};
 
 use super::command::Command;
 use super::connection::Connection;
@@ -19,9 +20,8 @@ use super::tokens::check_name;
 use super::values::decode::{self, Parameter};
 use super::values::types::{self, Column, Formats};
 use super::wire::protocol_violation;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::limits::PREPARED_STATEMENTS_MAX;
-use crate::{AnswerKind, Description, Effect, Param, Params};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::limits::PREPARED_STATEMENTS_MAX;
 
 #[derive(Debug)]
 pub(super) struct Prepared {

@@ -18,6 +18,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use datafusion::common::ScalarValue;
 use pgwire::api::Type;
 use pgwire::messages::PgWireFrontendMessage as Frontend;
+use swath_common::zone::Zone;
+use swath_engine::Param;
 use tokio::io::{AsyncRead, ReadBuf};
 
 use super::values::decode::{Parameter, decode};
@@ -25,8 +27,6 @@ use super::values::encode::Encoder;
 use super::values::reader::Reader;
 use super::values::types::{Column, array_of};
 use super::wire::Wire;
-use crate::Param;
-use crate::parts::Zone;
 
 const STARTUP: &[u8] = b"\0\0\0\x10\0\x03\0\0user\0a\0\0";
 
@@ -207,8 +207,9 @@ fn to_scalar(parameter: Param) -> Option<ScalarValue> {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::mutations::check_mutations;
+
     use super::*;
-    use crate::common::mutations::check_mutations;
 
     #[test]
     fn damaged_messages_are_read_whole_or_end_the_connection() {

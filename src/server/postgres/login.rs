@@ -20,10 +20,10 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::wire::{Wire, protocol_violation};
-use crate::server::client::{Client, Login, Shared};
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::execution::Canceller;
-use crate::server::listener::{Accepted, Socket};
+use crate::client::{Client, Login, Shared};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::execution::Canceller;
+use crate::listener::{Accepted, Socket};
 
 const SCRAM: &str = "SCRAM-SHA-256";
 const SCRAM_WITH_BINDING: &str = "SCRAM-SHA-256-PLUS";
@@ -159,11 +159,7 @@ impl Authenticator {
         Ok(Some((client, startup)))
     }
 
-    async fn authenticate(
-        &self,
-        wire: &mut Wire,
-        user: &str,
-    ) -> Result<Option<crate::server::Access>> {
+    async fn authenticate(&self, wire: &mut Wire, user: &str) -> Result<Option<crate::Access>> {
         let invalid = |error: PgWireError| protocol_violation(&error.to_string());
         let mut mechanisms = vec![SCRAM.to_string()];
         if self.scram.supports_channel_binding() {

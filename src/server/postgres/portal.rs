@@ -7,6 +7,7 @@ use std::sync::Arc;
 use arrow::array::{RecordBatch, StringArray};
 use pgwire::messages::extendedquery::PortalSuspended;
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse};
+use swath_engine::{AnswerKind, Effect};
 
 use super::command::Command;
 use super::connection::Connection;
@@ -14,10 +15,9 @@ use super::extended::{Bindings, Prepared};
 use super::query::Query;
 use super::rows::{RowFormat, Rows};
 use super::values::types::{self, Column, Formats};
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::limits::CURSORS_MAX;
-use crate::server::log::LogEntry;
-use crate::{AnswerKind, Effect};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::limits::CURSORS_MAX;
+use crate::log::LogEntry;
 
 /// The most portals of a connection, including those that have ended.
 const PORTALS_MAX: usize = 10_000;

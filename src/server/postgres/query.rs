@@ -6,14 +6,14 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use pgwire::api::Type;
+use swath_engine::adapt_type_names;
+use swath_engine::{Session, Statement};
 
 use super::catalog::CatalogQuery;
 use super::command::Command;
 use super::tokens::Tokens;
 use super::values::types::{Column, JSON};
-use crate::parts::postgres::adapt_type_names;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::{Session, Statement};
+use crate::error::{ClientError, Result, sqlstate};
 
 /// The protocol counts parameters in 16 bits.
 const PARAMETERS_MAX: usize = u16::MAX as usize;

@@ -9,8 +9,8 @@ use super::values::encode::{Encoder, with_length};
 use super::values::reader::Reader;
 use super::values::types::{Column, Formats};
 use super::wire::FLUSH_BYTES;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::execution::Execution;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::execution::Execution;
 
 /// The rows of a running query.
 pub(super) struct Rows {

@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use swath_common::zone::Zone;
+
 use super::time_zone;
 use super::values::encode::Encoder;
-use crate::parts::Zone;
-use crate::server::client::Client;
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::client::Client;
+use crate::error::{ClientError, Result, sqlstate};
 
 /// The release of PostgreSQL whose catalog is emulated.
 pub(super) const SERVER_VERSION: &str = concat!("15.0 (swath ", env!("CARGO_PKG_VERSION"), ")");

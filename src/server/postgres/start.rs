@@ -1,16 +1,16 @@
 //! Starting a query in the engine, in the client's session or in that of `pg_catalog`.
 
 use arrow::datatypes::Schema;
+use swath_engine::{AnswerKind, Effect, ErrorCode, Params, Session, Statement};
 
 use super::connection::Connection;
 use super::extended::Bindings;
 use super::query::Query;
 use super::rows::Rows;
 use super::values::types::Column;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::execution::Execution;
-use crate::server::tables::list_schemas;
-use crate::{AnswerKind, Effect, ErrorCode, Params, Session, Statement};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::execution::Execution;
+use crate::tables::list_schemas;
 
 /// What is known of a statement once it has started.
 pub(super) struct Started {

@@ -3,8 +3,8 @@
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::limits::NAME_BYTES_MAX;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::limits::NAME_BYTES_MAX;
 
 pub(super) struct Tokens<'a> {
     sql: &'a str,

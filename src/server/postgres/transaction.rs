@@ -5,11 +5,12 @@
 //! With `--autocommit`, each statement commits when it ends. A rollback then succeeds only if
 //! nothing was written since the point that it returns to.
 
+use swath_engine::{Effect, Params, TransactionStatus};
+
 use super::command::Command;
 use super::connection::Connection;
 use super::settings::{DEFAULT_READ_ONLY, READ_ONLY, Settings};
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::{Effect, Params, TransactionStatus};
+use crate::error::{ClientError, Result, sqlstate};
 
 const SAVEPOINTS_MAX: usize = 1000;
 

@@ -7,8 +7,8 @@ use pgwire::messages::response::{ErrorResponse, NoticeResponse};
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::server::error::{ClientError, Result, printable, sqlstate};
-use crate::server::listener::Socket;
+use crate::error::{ClientError, Result, printable, sqlstate};
+use crate::listener::Socket;
 
 /// The output is sent whenever it has grown to this size.
 pub(super) const FLUSH_BYTES: usize = 128 << 10;

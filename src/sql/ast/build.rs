@@ -26,10 +26,10 @@ use datafusion::sql::sqlparser::ast::{
 };
 use regex::{Captures, Regex};
 
-use crate::sql::ast::visit::walk_mut;
+use crate::ast::visit::walk_mut;
 
 /// A string literal.
-pub(crate) fn text(text: impl Into<String>) -> Expr {
+pub fn text(text: impl Into<String>) -> Expr {
     Expr::Value(value(text.into()).into())
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn text_of(value: &Value) -> Option<&str> {
 
 /// A quoted name. If no kind of quotes can hold it, it matches nothing, which is an error where it
 /// is used.
-pub(crate) fn name(name: impl Into<String>) -> Ident {
+pub fn name(name: impl Into<String>) -> Ident {
     let name = name.into();
     match ['"', '`'].into_iter().find(|quote| !is_misprinted(&name, *quote)) {
         Some(quote) => Ident::with_quote(quote, name),
@@ -62,12 +62,12 @@ pub(crate) fn name(name: impl Into<String>) -> Ident {
 }
 
 /// A numeric literal.
-pub(crate) fn number(number: impl ToString) -> Expr {
+pub fn number(number: impl ToString) -> Expr {
     Expr::Value(Value::Number(number.to_string(), false).into())
 }
 
 /// `CAST(expr AS data_type)`
-pub(crate) fn cast(expr: Expr, data_type: DataType) -> Expr {
+pub fn cast(expr: Expr, data_type: DataType) -> Expr {
     Expr::Cast { kind: CastKind::Cast, expr: Box::new(expr), data_type, array: false, format: None }
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn alias(name: Ident) -> TableAlias {
 
 /// The alias of what replaces the table `schema.name`, whose columns can still be qualified with
 /// both. The schema is carried in `at`, a clause that our dialect does not parse.
-pub(crate) fn alias_in_schema(name: Ident, schema: Option<Ident>) -> TableAlias {
+pub fn alias_in_schema(name: Ident, schema: Option<Ident>) -> TableAlias {
     TableAlias { at: schema, ..alias(name) }
 }
 
@@ -92,12 +92,12 @@ pub(crate) fn alias_with_columns(
 }
 
 /// `NULL`
-pub(crate) fn null() -> Expr {
+pub fn null() -> Expr {
     Expr::Value(Value::Null.into())
 }
 
 /// `true` or `false`
-pub(crate) fn boolean(value: bool) -> Expr {
+pub fn boolean(value: bool) -> Expr {
     Expr::Value(Value::Boolean(value).into())
 }
 
@@ -145,12 +145,12 @@ pub(crate) fn array(items: impl IntoIterator<Item = Expr>) -> Expr {
 }
 
 /// An unquoted identifier, for names that a rewrite introduces. User names go through [`name`].
-pub(crate) fn identifier(name: impl Into<String>) -> Expr {
+pub fn identifier(name: impl Into<String>) -> Expr {
     Expr::Identifier(Ident::new(name))
 }
 
 /// A name of one unquoted part.
-pub(crate) fn object_name(name: impl Into<String>) -> ObjectName {
+pub fn object_name(name: impl Into<String>) -> ObjectName {
     ObjectName::from(vec![Ident::new(name)])
 }
 
@@ -169,7 +169,7 @@ pub(crate) fn timestamp_ns_type() -> DataType {
 }
 
 /// `(expr)`
-pub(crate) fn nested(expr: Expr) -> Expr {
+pub fn nested(expr: Expr) -> Expr {
     Expr::Nested(Box::new(expr))
 }
 
@@ -301,10 +301,7 @@ pub(crate) fn is_not_null(expr: Expr) -> Expr {
 }
 
 /// `CASE WHEN condition THEN result .. ELSE otherwise END`
-pub(crate) fn case(
-    branches: impl IntoIterator<Item = (Expr, Expr)>,
-    otherwise: Option<Expr>,
-) -> Expr {
+pub fn case(branches: impl IntoIterator<Item = (Expr, Expr)>, otherwise: Option<Expr>) -> Expr {
     let branches = branches.into_iter().map(|(condition, result)| CaseWhen { condition, result });
     Expr::Case {
         case_token: AttachedToken::empty(),
@@ -381,7 +378,7 @@ pub(crate) fn sort_key(expr: Expr) -> OrderByExpr {
 }
 
 /// The select item `expr AS alias`.
-pub(crate) fn item(expr: Expr, alias: Ident) -> SelectItem {
+pub fn item(expr: Expr, alias: Ident) -> SelectItem {
     SelectItem::ExprWithAlias { expr, alias }
 }
 
@@ -446,10 +443,7 @@ pub(crate) fn select_query(select: Select) -> Query {
 }
 
 /// The query `SELECT items FROM table`.
-pub(crate) fn select_from(
-    items: impl IntoIterator<Item = SelectItem>,
-    table: TableFactor,
-) -> Query {
+pub fn select_from(items: impl IntoIterator<Item = SelectItem>, table: TableFactor) -> Query {
     select_query(select(items, [table]))
 }
 
@@ -469,7 +463,7 @@ pub(crate) fn derived(query: Query, alias: Option<TableAlias>) -> TableFactor {
 }
 
 /// `SELECT * FROM table`
-pub(crate) fn select_all(table: TableFactor) -> Query {
+pub fn select_all(table: TableFactor) -> Query {
     select_from([wildcard()], table)
 }
 
@@ -479,34 +473,34 @@ pub(crate) fn select_columns(values: impl IntoIterator<Item = Expr>, table: Tabl
 }
 
 /// `SELECT value AS value`
-pub(crate) fn select_value(value: Expr) -> Query {
+pub fn select_value(value: Expr) -> Query {
     select_query(select([item(value, name("value"))], []))
 }
 
 /// `SELECT * FROM name`
-pub(crate) fn select_table(name: ObjectName) -> Query {
+pub fn select_table(name: ObjectName) -> Query {
     select_all(table(name, None, None))
 }
 
-pub(crate) fn varchar(value: Expr) -> Expr {
+pub fn varchar(value: Expr) -> Expr {
     cast(value, DataType::Varchar(None))
 }
 
-pub(crate) fn cast_to_boolean(value: Expr) -> Expr {
+pub fn cast_to_boolean(value: Expr) -> Expr {
     cast(value, DataType::Boolean)
 }
 
-pub(crate) fn cast_to_bigint(value: Expr) -> Expr {
+pub fn cast_to_bigint(value: Expr) -> Expr {
     cast(value, DataType::BigInt(None))
 }
 
 /// The parameter `$key`.
-pub(crate) fn placeholder(key: &str) -> Expr {
+pub fn placeholder(key: &str) -> Expr {
     Expr::Value(Value::Placeholder(format!("${key}")).into())
 }
 
 /// `name AS alias`, or the table function `name(args) AS alias`.
-pub(crate) fn table(
+pub fn table(
     name: ObjectName,
     args: Option<Vec<FunctionArg>>,
     alias: Option<TableAlias>,
@@ -574,7 +568,7 @@ mod tests {
     use datafusion::sql::sqlparser::parser::Parser;
 
     use super::*;
-    use crate::sql::parser::dialect::SwathDialect;
+    use crate::parser::dialect::SwathDialect;
 
     fn reparsed(expr: &Expr) -> Expr {
         let dialect = SwathDialect::default();

@@ -12,12 +12,12 @@ use super::build;
 use super::visit::walk;
 
 /// Whether an expression is a scalar, EXISTS or IN subquery.
-pub(crate) fn is_subquery(expr: &Expr) -> bool {
+pub fn is_subquery(expr: &Expr) -> bool {
     matches!(expr, Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. })
 }
 
 /// An expression without the parentheses around it.
-pub(crate) fn unparenthesized(mut expr: &Expr) -> &Expr {
+pub fn unparenthesized(mut expr: &Expr) -> &Expr {
     while let Expr::Nested(inner) = expr {
         expr = inner;
     }
@@ -42,7 +42,7 @@ pub(crate) fn only_arg(args: &FunctionArguments) -> Option<&Expr> {
 }
 
 /// The value of a string literal.
-pub(crate) fn text_in(expr: &Expr) -> Option<&str> {
+pub fn text_in(expr: &Expr) -> Option<&str> {
     let Expr::Value(value) = expr else { return None };
     build::text_of(&value.value)
 }
@@ -65,13 +65,13 @@ pub(crate) fn positional(argument: &FunctionArg) -> Option<&Expr> {
 }
 
 /// The arguments, if an expression calls this function with only positional ones.
-pub(crate) fn args_of_call<'a>(expr: &'a Expr, name: &str) -> Option<Vec<&'a Expr>> {
+pub fn args_of_call<'a>(expr: &'a Expr, name: &str) -> Option<Vec<&'a Expr>> {
     let Expr::Function(function) = expr else { return None };
     is_called(function, name).then(|| arguments(function).iter().map(positional).collect())?
 }
 
 /// A single name. The parser takes keywords such as `user` for calls without parentheses.
-pub(crate) fn as_identifier(expr: &Expr) -> Option<&Ident> {
+pub fn as_identifier(expr: &Expr) -> Option<&Ident> {
     match unparenthesized(expr) {
         Expr::Identifier(name) => Some(name),
         Expr::Function(function) if function.args == FunctionArguments::None => {
@@ -107,7 +107,7 @@ pub(crate) fn pivot_value_name(value: &ExprWithAlias) -> String {
 }
 
 /// The name of each function that a tree calls, in lower case, table functions included.
-pub(crate) fn called_functions(tree: &impl Visit) -> Vec<String> {
+pub fn called_functions(tree: &impl Visit) -> Vec<String> {
     struct Calls(Vec<String>);
     impl Visitor for Calls {
         type Break = ();
@@ -134,25 +134,25 @@ pub(crate) fn called_functions(tree: &impl Visit) -> Vec<String> {
 }
 
 /// Replaces the arguments of a call. Its name stays, because the span of that is the call site.
-pub(crate) fn set_arguments(call: &mut Expr, values: impl IntoIterator<Item = Expr>) {
+pub fn set_arguments(call: &mut Expr, values: impl IntoIterator<Item = Expr>) {
     if let Expr::Function(call) = call {
         call.args = build::function("", values).args;
     }
 }
 
-pub(crate) fn is_literal(expr: &Expr) -> bool {
+pub fn is_literal(expr: &Expr) -> bool {
     matches!(expr, Expr::Value(_))
 }
 
 /// Whether a query is a SELECT with `*`.
-pub(crate) fn has_wildcard(query: &Query) -> bool {
+pub fn has_wildcard(query: &Query) -> bool {
     let SetExpr::Select(select) = query.body.as_ref() else { return false };
     let is_wildcard = |item: &SelectItem| matches!(item, SelectItem::Wildcard(_));
     select.projection.is_empty() || select.projection.iter().any(is_wildcard)
 }
 
 /// Whether each column of a query is the column of that name in a table that it names.
-pub(crate) fn passes_columns_on(query: &Query) -> bool {
+pub fn passes_columns_on(query: &Query) -> bool {
     let SetExpr::Select(select) = query.body.as_ref() else { return false };
     let is_passed_on = |item: &SelectItem| match item {
         SelectItem::Wildcard(options) => {

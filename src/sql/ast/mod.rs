@@ -1,13 +1,11 @@
 //! Building and traversing syntax trees.
 
-pub(crate) mod build;
+pub mod build;
 pub(crate) mod call_sites;
-pub(crate) mod inspect;
+pub mod inspect;
 pub(crate) mod sort_keys;
-pub(crate) mod visit;
+pub mod visit;
 pub(crate) mod window_call;
 
 // The nodes that the layers above hold and pass back. Only this layer looks inside them.
-pub(crate) use datafusion::sql::sqlparser::ast::{
-    DataType, Expr, Ident, ObjectName, Query, TableFactor,
-};
+pub use datafusion::sql::sqlparser::ast::{DataType, Expr, Ident, ObjectName, Query, TableFactor};

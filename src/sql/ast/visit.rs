@@ -10,8 +10,7 @@ use datafusion::sql::sqlparser::ast::{
     Expr, ObjectName, Query, Select, Statement, TableAlias, TableFactor, ValueWithSpan, Visit,
     VisitMut, Visitor, VisitorMut,
 };
-
-use crate::common::error::Result;
+use swath_common::error::Result;
 
 /// Keeps the value that a visitor breaks with, so that all visitors break with `()`.
 struct Capture<'a, V, B> {
@@ -74,7 +73,7 @@ pub(crate) fn walk_mut<V: VisitorMut>(
 macro_rules! visit_with_closure {
     ($(#[$doc:meta])* $name:ident: $walk:ident, $trait:ident::$method:ident, $tree:ty, $node:ty) => {
         $(#[$doc])*
-        pub(crate) fn $name<B>(
+        pub fn $name<B>(
             tree: $tree,
             visit: impl FnMut($node) -> ControlFlow<B>,
         ) -> ControlFlow<B> {
@@ -104,7 +103,7 @@ visit_with_closure! {
 }
 
 /// Converts a result to control flow: an error ends the traversal.
-pub(crate) fn flow<T, E>(result: Result<T, E>) -> ControlFlow<E, T> {
+pub fn flow<T, E>(result: Result<T, E>) -> ControlFlow<E, T> {
     match result {
         Ok(value) => ControlFlow::Continue(value),
         Err(error) => ControlFlow::Break(error),
@@ -112,7 +111,7 @@ pub(crate) fn flow<T, E>(result: Result<T, E>) -> ControlFlow<E, T> {
 }
 
 /// The error that ended a traversal, if one did.
-pub(crate) fn result<T, E>(flow: ControlFlow<E, T>) -> Result<T, E> {
+pub fn result<T, E>(flow: ControlFlow<E, T>) -> Result<T, E> {
     match flow {
         ControlFlow::Continue(value) => Ok(value),
         ControlFlow::Break(error) => Err(error),
@@ -120,7 +119,7 @@ pub(crate) fn result<T, E>(flow: ControlFlow<E, T>) -> Result<T, E> {
 }
 
 /// Whether any expression satisfies `is_wanted`, including those of subqueries.
-pub(crate) fn has(part: &impl Visit, mut is_wanted: impl FnMut(&Expr) -> bool) -> bool {
+pub fn has(part: &impl Visit, mut is_wanted: impl FnMut(&Expr) -> bool) -> bool {
     let found = visit_expressions(part, |expr| match is_wanted(expr) {
         true => ControlFlow::Break(()),
         false => ControlFlow::Continue(()),

@@ -10,14 +10,14 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArgumentClause, FunctionArguments, OrderByExpr, Value, WindowFrame, WindowFrameBound,
     WindowFrameUnits, WindowSpec,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_functions::window::general::spec::{Bound, Direction, Exclude, Spec, Units};
+use swath_functions::window::general::{self, Positional};
 
 use super::build;
 use super::inspect::{ignores_nulls, is_subquery, text_in};
 use super::visit::has;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::window::general::spec::{Bound, Direction, Exclude, Spec, Units};
-use crate::functions::window::general::{self, Positional};
-use crate::sql::parser::markers::{EXCLUSION, is_marker};
+use crate::parser::markers::{EXCLUSION, is_marker};
 
 pub(crate) enum WindowCall {
     /// DataFusion's form, with this frame.

@@ -18,6 +18,7 @@
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{BinaryExpr, Expr, JoinType, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
 
 use super::join::Sides;
 use super::lateral::as_lateral_subquery;
@@ -27,9 +28,8 @@ use super::plans::{
 use super::scope::{Input, Outer, Scope};
 use super::windows::add_window;
 use super::{Binder, Result};
-use crate::common::error::Error;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::parser::markers::ASOF_INNER;
+use crate::ast::inspect::text_in;
+use crate::parser::markers::ASOF_INNER;
 
 /// The conditions of an ASOF join by their roles.
 #[derive(Default)]

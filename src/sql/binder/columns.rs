@@ -12,6 +12,8 @@ use std::collections::HashSet;
 use datafusion::common::TableReference;
 use datafusion::logical_expr::{LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
+use swath_common::error::{Error, ErrorCode};
+use swath_functions::string::re2;
 
 use super::identifiers::{is_same_name, name_parts, written_name};
 use super::plans::filter_rows;
@@ -19,16 +21,14 @@ use super::relation::{Relation, UNNAMED};
 use super::scope::{Input, Scope, ScopeColumn};
 use super::select_list::{filter_wildcard, find_listed, no_column_matches};
 use super::{Binder, Result};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::string::re2;
-use crate::sql::ast::build;
-use crate::sql::ast::call_sites::forget_call_sites;
-use crate::sql::ast::inspect::{
+use crate::ast::build;
+use crate::ast::call_sites::forget_call_sites;
+use crate::ast::inspect::{
     args_of_call, arguments, expr_of, is_called, positional, text_in, unparenthesized,
 };
-use crate::sql::ast::visit::{change_outside_subqueries, has_outside_subqueries};
-use crate::sql::desugar;
-use crate::sql::parser::markers::UNPACK;
+use crate::ast::visit::{change_outside_subqueries, has_outside_subqueries};
+use crate::desugar;
+use crate::parser::markers::UNPACK;
 
 /// An expression with one column in place of its `COLUMNS(..)`.
 struct Instance {
@@ -43,7 +43,7 @@ pub(super) fn is_columns(expr: &ast::Expr) -> bool {
 }
 
 /// Whether an expression stands for several columns of its own query.
-pub(crate) fn has_columns(expr: &ast::Expr) -> bool {
+pub fn has_columns(expr: &ast::Expr) -> bool {
     has_outside_subqueries(expr, is_columns)
 }
 

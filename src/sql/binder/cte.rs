@@ -11,6 +11,10 @@ use datafusion::common::{DFSchema, ScalarValue, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
+use swath_common::error::Error;
+use swath_plan::cte_marker::{self, Marker, Sharing};
+use swath_plan::outer_refs::outer_columns;
+use swath_plan::work_table::{Iterations, WorkTable};
 
 use super::identifiers::{is_same_name, normalize, written_name};
 use super::plans::{limit_rows, plan_columns};
@@ -19,13 +23,9 @@ use super::scope::Outer;
 use super::set_operation::{cast_and_rename, check_same_width, field_names, project_as};
 use super::using_key::{self, KeyItem};
 use super::{Binder, Result, error_at};
-use crate::common::error::Error;
-use crate::plan::cte_marker::{self, Marker, Sharing};
-use crate::plan::outer_refs::outer_columns;
-use crate::plan::work_table::{Iterations, WorkTable};
-use crate::sql::ast::inspect::is_by_name;
-use crate::sql::ast::visit::visit_relations;
-use crate::sql::types::assignment::assignment_cast;
+use crate::ast::inspect::is_by_name;
+use crate::ast::visit::visit_relations;
+use crate::types::assignment::assignment_cast;
 
 /// In the step of a recursion `t`, `recurring.t` is its result so far.
 const RECURRING: &str = "recurring";

@@ -11,6 +11,10 @@ use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlanBuilder, cast, lit};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_functions::bounds::calls::bound_calls;
+use swath_functions::cast::from_string::cast_constant;
+use swath_functions::registry::{Property, has_property};
 
 use super::identifiers::{name_parts, table_reference, written_name};
 use super::plans::replace_parts;
@@ -18,14 +22,10 @@ use super::relation::{Relation, UNNAMED};
 use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility, unique_qualifier};
 use super::spelling::respell;
 use super::{Binder, FoundTable, Result, error_at, recurse};
-use crate::common::error::{Detail, Error, ErrorCode};
-use crate::functions::bounds::calls::bound_calls;
-use crate::functions::cast::from_string::cast_constant;
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::inspect::positional;
-use crate::sql::desugar;
-use crate::sql::types::implicit_casts::string_literal;
-use crate::sql::types::logical::convert_columns;
+use crate::ast::inspect::positional;
+use crate::desugar;
+use crate::types::implicit_casts::string_literal;
+use crate::types::logical::convert_columns;
 
 /// The column that WITH ORDINALITY adds.
 pub(super) const ORDINALITY: &str = "ordinality";

@@ -7,6 +7,10 @@ use datafusion::common::{Column, get_target_functional_dependencies};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, SortExpr};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::row_edits::ROW_ID;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::dependencies;
 
 use super::identifiers::{is_same_name, normalize};
 use super::plans::{
@@ -18,11 +22,7 @@ use super::select::{Clauses, check_no_aggregate};
 use super::select_list::find_item;
 use super::unnest::plan_unnests;
 use super::{Binder, Interrupt, Result};
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::common::row_edits::ROW_ID;
-use crate::functions::registry::{Property, has_property};
-use crate::plan::dependencies;
-use crate::sql::ast::inspect::{args_of_call, as_identifier, unparenthesized};
+use crate::ast::inspect::{args_of_call, as_identifier, unparenthesized};
 
 /// The most keys in a CUBE, whose grouping sets double with each.
 pub(crate) const CUBE_KEYS_MAX: usize = 12;

@@ -11,15 +11,15 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, VisitorMut,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_plan::inspect::any_node;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::plan::inspect::any_node;
-use crate::sql::ast::build;
-use crate::sql::ast::visit::{visit_expressions, visit_relations, walk_mut};
-use crate::sql::statement::Statement;
+use crate::ast::build;
+use crate::ast::visit::{visit_expressions, visit_relations, walk_mut};
+use crate::statement::Statement;
 
 /// The last parts of all names that a statement mentions in its expressions, in lower case.
-pub(crate) fn mentioned(statement: &Statement) -> HashSet<String> {
+pub fn mentioned(statement: &Statement) -> HashSet<String> {
     let mut names = HashSet::new();
     let _ = visit_expressions(statement, |expr| {
         let name = match expr {
@@ -34,7 +34,7 @@ pub(crate) fn mentioned(statement: &Statement) -> HashSet<String> {
 }
 
 /// The same with all parts of each name: any part of `a.b.c` may be a column, with fields after it.
-pub(crate) fn mentioned_parts(statement: &Statement) -> HashSet<String> {
+pub fn mentioned_parts(statement: &Statement) -> HashSet<String> {
     let mut names = mentioned(statement);
     let _ = visit_expressions(statement, |expr| {
         if let Expr::CompoundIdentifier(parts) = expr {
@@ -52,12 +52,12 @@ pub(crate) fn ctes_of(query: &Query) -> impl Iterator<Item = String> {
 }
 
 /// Whether a subquery of a plan refers to columns of the enclosing query.
-pub(crate) fn has_outer_references(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
+pub fn has_outer_references(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
     any_node(plan, |node| Ok(node.contains_outer_reference()))
 }
 
 /// Gives unquoted table names the case of the session's tables that they refer to.
-pub(crate) fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
+pub fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
     struct Tables<'a> {
         tables: &'a [String],
         /// The names of CTEs, which stay as they are.
@@ -97,21 +97,21 @@ pub(crate) fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
 }
 
 /// The exact name that an identifier stands for.
-pub(crate) fn normalize(ident: &Ident) -> String {
+pub fn normalize(ident: &Ident) -> String {
     if ident.quote_style.is_some() { ident.value.clone() } else { ident.value.to_ascii_lowercase() }
 }
 
 /// Whether two names differ at most in case.
-pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
+pub fn is_same_name(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other) || !one.is_ascii() && one.to_lowercase() == other.to_lowercase()
 }
 
-pub(crate) fn name_parts(name: &ObjectName) -> Vec<Ident> {
+pub fn name_parts(name: &ObjectName) -> Vec<Ident> {
     name.0.iter().filter_map(ObjectNamePart::as_ident).cloned().collect()
 }
 
 /// `[[database.]schema.]table`
-pub(crate) fn table_reference(name: &ObjectName) -> Result<TableReference> {
+pub fn table_reference(name: &ObjectName) -> Result<TableReference> {
     match &name_parts(name)[..] {
         [table] => Ok(TableReference::bare(normalize(table))),
         [schema, table] => Ok(TableReference::partial(normalize(schema), normalize(table))),
@@ -124,7 +124,7 @@ pub(crate) fn table_reference(name: &ObjectName) -> Result<TableReference> {
 }
 
 /// The names of the tables, CTEs and table functions in a statement.
-pub(crate) fn table_references(statement: &Statement) -> HashSet<TableReference> {
+pub fn table_references(statement: &Statement) -> HashSet<TableReference> {
     let mut names = HashSet::new();
     let _ = visit_relations(statement, |name| {
         names.extend(table_reference(name));
@@ -134,13 +134,13 @@ pub(crate) fn table_references(statement: &Statement) -> HashSet<TableReference>
 }
 
 /// A name without quotes, its parts joined by periods.
-pub(crate) fn written_name(name: &ObjectName) -> String {
+pub fn written_name(name: &ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| Some(part.as_ident()?.value.as_str()));
     parts.collect::<Vec<_>>().join(".")
 }
 
 /// The name under which a view is stored. It includes the schema, unless that is the default one.
-pub(crate) fn view_key(name: &ObjectName) -> String {
+pub fn view_key(name: &ObjectName) -> String {
     let key = written_name(name).to_lowercase();
     let qualifier = ["", "", "public.", "datafusion.public."].get(name.0.len()).unwrap_or(&"");
     key.strip_prefix(qualifier).unwrap_or(&key).to_string()

@@ -6,6 +6,9 @@ use datafusion::common::Column;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
+use swath_common::error::{Error, ErrorCode};
+use swath_functions::cast::common_type::Context;
+use swath_plan::outer_refs::outer_columns;
 
 use super::expr::unify::Operand;
 use super::identifiers::name_parts;
@@ -13,12 +16,9 @@ use super::lateral::{as_lateral_subquery, inline_lateral};
 use super::plans::{add_columns, filter_rows, join_plans, last_column};
 use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility};
 use super::{Binder, Interrupt, Result, error_at};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::common_type::Context;
-use crate::plan::outer_refs::outer_columns;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::parser::markers::POSITIONAL;
+use crate::ast::build;
+use crate::ast::inspect::text_in;
+use crate::parser::markers::POSITIONAL;
 
 /// The right side of a join.
 pub(super) struct RightSide {

@@ -10,7 +10,7 @@ mod cte;
 mod expr;
 mod from;
 mod grouping;
-pub(crate) mod identifiers;
+pub mod identifiers;
 mod join;
 mod lateral;
 mod order_by;
@@ -18,7 +18,7 @@ mod pipe;
 mod pivot;
 mod plans;
 mod query;
-pub(crate) mod references;
+pub mod references;
 mod relation;
 mod repeated_subqueries;
 mod row_count;
@@ -44,73 +44,74 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::sql::sqlparser::ast::Ident;
 use datafusion::sql::sqlparser::tokenizer::Span;
+use swath_common::error::{Error, Place};
+use swath_plan::outer_refs::outer_columns;
 
-pub(crate) use self::columns::{has_columns, has_packed_operands};
-pub(crate) use self::expr::inferred_types;
+pub use self::columns::has_columns;
+pub(crate) use self::columns::has_packed_operands;
+pub use self::expr::inferred_types;
 use self::expr::inferred_types::{InferredColumns, Requests, TypeRequest};
 use self::expr::{AliasUses, OuterAggregate};
 pub(crate) use self::grouping::CUBE_KEYS_MAX;
 use self::plans::{one_row, project};
 use self::spelling::common_spellings;
-pub(crate) use self::statement::explain_plan;
+pub use self::statement::explain_plan;
 use super::statement::Statement;
 use super::types::assignment::TargetColumn;
-use crate::common::error::{Error, Place};
-use crate::plan::outer_refs::outer_columns;
-use crate::sql::ast::visit::has;
-use crate::sql::types::logical::LogicalTypes;
+use crate::ast::visit::has;
+use crate::types::logical::LogicalTypes;
 
 /// The columns that a table has only because the statement mentions them, such as `filename`, by
 /// table name. `*` omits them.
-pub(crate) type VirtualColumns = HashMap<String, HiddenColumns>;
+pub type VirtualColumns = HashMap<String, HiddenColumns>;
 
 /// The columns of a table that not every reference sees.
 #[derive(Debug, Clone)]
-pub(crate) struct HiddenColumns {
+pub struct HiddenColumns {
     /// Those that wildcards omit.
-    pub(crate) virtual_columns: Vec<String>,
+    pub virtual_columns: Vec<String>,
     /// Whether only a qualified name sees the others, as for `excluded` in ON CONFLICT.
-    pub(crate) need_qualifier: bool,
+    pub need_qualifier: bool,
 }
 
 /// A table that a statement names.
-pub(crate) struct FoundTable {
+pub struct FoundTable {
     /// Its own name, which may differ in case from the one in the statement.
-    pub(crate) name: TableReference,
-    pub(crate) provider: Arc<dyn TableProvider>,
-    pub(crate) logical_types: LogicalTypes,
+    pub name: TableReference,
+    pub provider: Arc<dyn TableProvider>,
+    pub logical_types: LogicalTypes,
     /// Whether its strings must still be converted to those types. Files hold any strings, whereas
     /// those of a table were converted when they were assigned.
-    pub(crate) needs_conversion: bool,
+    pub needs_conversion: bool,
 }
 
 /// What a statement is bound against.
 #[derive(Clone, Copy)]
-pub(crate) struct Environment<'a> {
-    pub(crate) state: &'a SessionState,
+pub struct Environment<'a> {
+    pub state: &'a SessionState,
     /// By [`identifiers::table_reference`]. An error is reported only if no CTE hides the table.
-    pub(crate) tables: &'a HashMap<TableReference, crate::common::error::Result<FoundTable>>,
-    pub(crate) virtual_columns: &'a VirtualColumns,
-    pub(crate) inferred: Option<&'a dyn InferredColumns>,
+    pub tables: &'a HashMap<TableReference, swath_common::error::Result<FoundTable>>,
+    pub virtual_columns: &'a VirtualColumns,
+    pub inferred: Option<&'a dyn InferredColumns>,
     /// The values requested by [`Binding::NeedsValues`], in the order of the requests.
-    pub(crate) values: &'a [Vec<ScalarValue>],
+    pub values: &'a [Vec<ScalarValue>],
     /// The columns that the query is assigned to, if it is the VALUES list of an INSERT.
-    pub(crate) targets: &'a [TargetColumn],
+    pub targets: &'a [TargetColumn],
     /// The value of `current_user`, if it is known.
-    pub(crate) user: Option<&'a str>,
+    pub user: Option<&'a str>,
 }
 
 /// A query or a command.
-pub(crate) struct BoundPlan {
-    pub(crate) plan: LogicalPlan,
+pub struct BoundPlan {
+    pub plan: LogicalPlan,
     /// Those of the result or of the new table.
-    pub(crate) logical_types: LogicalTypes,
+    pub logical_types: LogicalTypes,
     /// The inferred columns that operations of the plan need as strings.
-    pub(crate) string_requests: Vec<TypeRequest>,
+    pub string_requests: Vec<TypeRequest>,
 }
 
 /// The outcome of binding.
-pub(crate) enum Binding {
+pub enum Binding {
     Plan(BoundPlan),
     /// The statement is invalid unless these inferred columns get other types.
     NeedsTypes(Vec<TypeRequest>),
@@ -119,10 +120,10 @@ pub(crate) enum Binding {
 }
 
 /// Binds a desugared query, DESCRIBE or CREATE TABLE.
-pub(crate) fn bind(
+pub fn bind(
     statement: &Statement,
     environment: Environment<'_>,
-) -> crate::common::error::Result<Binding> {
+) -> swath_common::error::Result<Binding> {
     let mut binder = Binder {
         state: environment.state,
         environment,
@@ -157,7 +158,7 @@ pub(crate) fn bind(
 }
 
 /// Why binding stops early.
-enum Interrupt {
+pub enum Interrupt {
     Invalid(Error),
     NeedsValues(Box<LogicalPlan>),
 }

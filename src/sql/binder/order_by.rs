@@ -10,6 +10,9 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::planner::NullOrdering;
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_common::normalized_key;
+use swath_plan::outer_refs::outer_columns;
 
 use super::expr::sortable;
 use super::identifiers::{is_same_name, normalize};
@@ -22,11 +25,8 @@ use super::scope::{Scope, prefer};
 use super::select::Clauses;
 use super::select_list::{Item, Naming, compute_long_aliases, find_item, result_names};
 use super::{Binder, Result, error_at};
-use crate::common::error::Error;
-use crate::common::normalized_key;
-use crate::plan::outer_refs::outer_columns;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::as_identifier;
+use crate::ast::build;
+use crate::ast::inspect::as_identifier;
 
 impl Binder<'_> {
     pub(super) fn bind_order_by(

@@ -3,14 +3,14 @@
 
 use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
 
 use super::identifiers::normalize;
 use super::query::Modifiers;
 use super::relation::Relation;
 use super::scope::{Input, Outer};
 use super::{Binder, Result};
-use crate::common::error::Error;
-use crate::sql::ast::build;
+use crate::ast::build;
 
 impl Binder<'_> {
     pub(super) fn bind_pipe(

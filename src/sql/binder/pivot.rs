@@ -10,6 +10,7 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, ErrorCode};
 
 use super::columns::column_references;
 use super::expr::check_one_column;
@@ -19,14 +20,13 @@ use super::query::Modifiers;
 use super::relation::Relation;
 use super::scope::{Input, Outer, Scope, ScopeColumn};
 use super::{Binder, Result};
-use crate::common::error::{Error, ErrorCode};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{as_identifier, expr_of, pivot_value_name, row_fields, text_in};
-use crate::sql::ast::visit::change_outside_subqueries;
-use crate::sql::desugar;
-use crate::sql::parser::grammar::parse_items;
-use crate::sql::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, without_markers};
-use crate::sql::parser::parse_with;
+use crate::ast::build;
+use crate::ast::inspect::{as_identifier, expr_of, pivot_value_name, row_fields, text_in};
+use crate::ast::visit::change_outside_subqueries;
+use crate::desugar;
+use crate::parser::grammar::parse_items;
+use crate::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, without_markers};
+use crate::parser::parse_with;
 
 /// The most combinations of values that become columns.
 const VALUES_MAX: usize = 1000;

@@ -11,14 +11,14 @@ use datafusion::logical_expr::{
     EmptyRelation, Expr, Filter, Join, JoinConstraint, JoinType, Limit, LogicalPlan, Sort,
     SortExpr, Subquery, SubqueryAlias,
 };
+use swath_common::traverse::Traverse;
+use swath_common::units::HIDDEN;
+use swath_plan::builders::projected;
+use swath_plan::cte_marker;
+use swath_plan::expr_properties::is_volatile_call;
+use swath_plan::outer_refs::{outer_columns, subquery_of};
 
 use super::Result;
-use crate::common::traverse::Traverse;
-use crate::common::units::HIDDEN;
-use crate::plan::builders::projected;
-use crate::plan::cte_marker;
-use crate::plan::expr_properties::is_volatile_call;
-use crate::plan::outer_refs::{outer_columns, subquery_of};
 
 /// The input of a SELECT without FROM.
 pub(super) fn one_row() -> LogicalPlan {

@@ -6,18 +6,18 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
 
 use super::plans::{contains, is_subquery, limit_rows};
 use super::relation::Relation;
 use super::scope::Outer;
 use super::set_operation::keys_by_position;
 use super::{Binder, Result, recurse};
-use crate::common::error::{Error, ErrorCode};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::args_of_call;
-use crate::sql::parser::dialect::percentage_in;
-use crate::sql::types::assignment::TargetColumn;
-use crate::sql::types::implicit_casts::string_literal;
+use crate::ast::build;
+use crate::ast::inspect::args_of_call;
+use crate::parser::dialect::percentage_in;
+use crate::types::assignment::TargetColumn;
+use crate::types::implicit_casts::string_literal;
 
 /// The clauses after the body of a query that can refer to the input of its SELECT.
 #[derive(Clone, Copy, Default)]

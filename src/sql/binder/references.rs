@@ -10,24 +10,24 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::tokenizer::Location;
 
-use crate::sql::ast::build;
-use crate::sql::ast::visit::{visit_expressions_mut, walk};
-use crate::sql::params::Params;
-use crate::sql::parser::location_parameters;
-use crate::sql::parser::markers::{NESTED_STATEMENT, is_marker};
-use crate::sql::statement::Statement;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::table_names::{CteScopes, is_in_main};
+use crate::ast::build;
+use crate::ast::visit::{visit_expressions_mut, walk};
+use crate::params::Params;
+use crate::parser::location_parameters;
+use crate::parser::markers::{NESTED_STATEMENT, is_marker};
+use crate::statement::Statement;
+use crate::statement::change::Verb;
+use crate::statement::table_names::{CteScopes, is_in_main};
 
 /// The key of a parameter: its name or number without the sign before it.
-pub(crate) fn parameter_key(expr: &Expr) -> Option<&str> {
+pub fn parameter_key(expr: &Expr) -> Option<&str> {
     let Expr::Value(value) = expr else { return None };
     let Value::Placeholder(placeholder) = &value.value else { return None };
     Some(placeholder.trim_start_matches(['$', ':', '@', '?']))
 }
 
 /// The distinct keys of the parameters that need a value, in the order of the text.
-pub(crate) fn parameters(statement: &Statement) -> Vec<String> {
+pub fn parameters(statement: &Statement) -> Vec<String> {
     if statement.is_template() {
         return Vec::new();
     }
@@ -49,7 +49,7 @@ fn location_keys(statement: &Statement) -> Vec<String> {
 
 /// Replaces `x = ANY($1)` by `x = $1`, which gives the type of the items. Returns the keys of such
 /// parameters, apart from those that have a value.
-pub(crate) fn compare_with_items(query: &mut Statement, given: &Params) -> Vec<String> {
+pub fn compare_with_items(query: &mut Statement, given: &Params) -> Vec<String> {
     let mut keys = Vec::new();
     let _ = visit_expressions_mut(query, |expr| {
         if let Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right } =
@@ -66,7 +66,7 @@ pub(crate) fn compare_with_items(query: &mut Statement, given: &Params) -> Vec<S
 }
 
 /// The distinct unqualified names of the tables that a statement reads, as they are written.
-pub(crate) fn table_names(statement: &Statement) -> Vec<String> {
+pub fn table_names(statement: &Statement) -> Vec<String> {
     distinct(References::collect(statement).tables.into_iter())
 }
 
@@ -112,7 +112,7 @@ impl References {
     /// Adds what a statement in FROM refers to, such as `(DESCRIBE t)`, which is held as a string.
     fn add_nested(&mut self, args: &[FunctionArg]) {
         if let [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(sql)))] = args
-            && let Some(Ok(nested)) = build::text_of(&sql.value).map(crate::sql::parser::parse)
+            && let Some(Ok(nested)) = build::text_of(&sql.value).map(crate::parser::parse)
         {
             // The string has no position in the text.
             let position = self.parameters.last().map_or(Location::empty(), |(last, _)| *last);

@@ -10,16 +10,16 @@ use datafusion::common::TableReference;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, SortExpr};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
 
 use super::identifiers::{is_same_name, normalize};
 use super::plans::{HelperNames, column_at, plan_columns, project, qualify, sort_rows, with_name};
 use super::scope::{Input, Outer, ScopeColumn, Visibility, unique_qualifier};
 use super::{Result, error_at};
-use crate::common::error::{Error, ErrorCode};
-use crate::sql::desugar;
-use crate::sql::types::assignment::TargetColumn;
-use crate::sql::types::logical::{LogicalType, LogicalTypes};
-use crate::sql::types::type_names::plan_type;
+use crate::desugar;
+use crate::types::assignment::TargetColumn;
+use crate::types::logical::{LogicalType, LogicalTypes};
+use crate::types::type_names::plan_type;
 
 /// The name of a subquery in FROM that has no alias.
 pub(super) const UNNAMED: &str = "unnamed_subquery";

@@ -9,12 +9,12 @@ use std::ops::ControlFlow;
 
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{self, Visitor};
+use swath_plan::cte_marker::{self, Marker, Sharing};
+use swath_plan::inspect::any_node;
+use swath_plan::outer_refs::outer_columns;
 
 use super::{Binder, Result};
-use crate::plan::cte_marker::{self, Marker, Sharing};
-use crate::plan::inspect::any_node;
-use crate::plan::outer_refs::outer_columns;
-use crate::sql::ast::visit::walk;
+use crate::ast::visit::walk;
 
 /// The subqueries in the FROM clauses of a statement, by the hash of their syntax.
 #[derive(Default)]

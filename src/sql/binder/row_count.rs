@@ -7,14 +7,14 @@
 use datafusion::logical_expr::utils::COUNT_STAR_EXPANSION;
 use datafusion::logical_expr::{Expr, lit, when};
 use datafusion::sql::sqlparser::ast;
+use swath_common::units::HIDDEN;
 
 use super::identifiers::{name_parts, written_name};
 use super::plans::{add_columns, helper_column};
 use super::scope::{Input, Scope, ScopeColumn, Visibility};
 use super::select_list::table_not_in_from;
 use super::{Binder, Result};
-use crate::common::units::HIDDEN;
-use crate::sql::ast::inspect::arguments;
+use crate::ast::inspect::arguments;
 
 /// Whether an expression is a call whose only argument is `t.*`.
 pub(super) fn has_table_argument(expr: &ast::Expr) -> bool {

@@ -6,11 +6,11 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
 
 use super::plans::{add_columns, filter_rows, last_column, limit_rows, sort_rows};
 use super::scope::Input;
 use super::{Binder, Result};
-use crate::common::error::{Error, ErrorCode};
 
 enum Size<'q> {
     Rows(&'q ast::Expr),

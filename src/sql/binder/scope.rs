@@ -12,15 +12,15 @@ use datafusion::common::{Column, DFSchema, TableReference};
 use datafusion::logical_expr::expr::LambdaVariable;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, SortExpr};
 use datafusion::sql::sqlparser::ast::{self, Ident};
+use swath_common::units::HIDDEN;
 
 use super::Result;
 use super::identifiers::{is_same_name, normalize};
 use super::plans::one_row;
 use super::select_list::Item;
-use crate::common::units::HIDDEN;
-use crate::sql::types::json_conversion::{SqlType, convert_json};
-use crate::sql::types::logical::LogicalType;
-use crate::sql::types::propagation::ColumnTypes;
+use crate::types::json_conversion::{SqlType, convert_json};
+use crate::types::logical::LogicalType;
+use crate::types::propagation::ColumnTypes;
 
 /// A column as SQL sees it.
 #[derive(Clone)]

@@ -9,6 +9,7 @@ use std::collections::HashMap;
 
 use datafusion::logical_expr::{Expr, SortExpr};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
 
 use super::expr::{AliasUses, volatile_alias_error};
 use super::grouping::Grouping;
@@ -22,9 +23,8 @@ use super::select_list::Item;
 use super::unnest::plan_unnests;
 use super::windows::plan_windows;
 use super::{Binder, Result};
-use crate::common::error::{Error, ErrorCode};
-use crate::sql::ast::build;
-use crate::sql::parser::markers::sample_of_tables;
+use crate::ast::build;
+use crate::parser::markers::sample_of_tables;
 
 /// The bound expressions of the clauses that are evaluated after grouping.
 #[derive(Default)]

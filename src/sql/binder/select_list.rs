@@ -8,6 +8,9 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DataFusionError};
 use datafusion::logical_expr::{Expr, LogicalPlan, cast};
 use datafusion::sql::sqlparser::ast::{self, Ident};
+use swath_common::error::{Error, ErrorCode};
+use swath_functions::string::re2;
+use swath_plan::expr_properties::{expanded_node_count, may_need_guard, node_count};
 
 use super::expr::{Resolved, column_not_found, is_count_of_rows};
 use super::identifiers::{is_same_name, name_parts, normalize, written_name};
@@ -18,11 +21,8 @@ use super::relation::unique_name;
 use super::scope::{Input, Key, Scope, ScopeColumn, Visibility, prefer};
 use super::unnest::is_unnest_call;
 use super::{Binder, Result, error_at};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::string::re2;
-use crate::plan::expr_properties::{expanded_node_count, may_need_guard, node_count};
-use crate::sql::ast::inspect::unparenthesized;
-use crate::sql::parser::markers::NameFilter;
+use crate::ast::inspect::unparenthesized;
+use crate::parser::markers::NameFilter;
 
 /// One column of a select list.
 pub(super) struct Item<'q> {

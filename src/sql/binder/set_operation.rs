@@ -9,6 +9,9 @@ use datafusion::logical_expr::{
     Distinct, Expr, Join, JoinConstraint, JoinType, LogicalPlan, Union, cast, lit,
 };
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_common::values::nested::find_field;
+use swath_functions::cast::common_type::Context;
 
 use super::expr::unify::Operand;
 use super::identifiers::is_same_name;
@@ -17,13 +20,10 @@ use super::relation::{Relation, ResultColumn, unique_name};
 use super::scope::{Outer, unique_qualifier};
 use super::unnest::is_unnest_call;
 use super::{Binder, Result, has_columns, recurse};
-use crate::common::error::Error;
-use crate::functions::cast::common_type::Context;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{expr_of, is_by_name};
-use crate::sql::ast::visit::has;
-use crate::sql::types::logical::LogicalType;
-use crate::values::nested::find_field;
+use crate::ast::build;
+use crate::ast::inspect::{expr_of, is_by_name};
+use crate::ast::visit::has;
+use crate::types::logical::LogicalType;
 
 impl Binder<'_> {
     pub(super) fn bind_set_operation(

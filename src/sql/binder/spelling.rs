@@ -8,8 +8,8 @@ use datafusion::sql::sqlparser::ast::{self, Ident};
 
 use super::set_operation::cast_and_rename;
 use super::{Environment, Result};
-use crate::sql::ast::visit::has;
-use crate::sql::statement::Statement;
+use crate::ast::visit::has;
+use crate::statement::Statement;
 
 /// The columns that take another spelling: the lower-case one if a table has it, or else the first.
 /// There are none if the statement tells them apart with quotes.

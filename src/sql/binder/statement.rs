@@ -10,18 +10,18 @@ use datafusion::logical_expr::{
 use datafusion::sql::parser::{ExplainStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
+use swath_common::error::Error;
 
 use super::identifiers::normalize;
 use super::plans::{plan_columns, project};
 use super::relation::Relation;
 use super::{Binder, Result};
-use crate::common::error::Error;
-use crate::sql::ast::build;
-use crate::sql::statement::Statement;
-use crate::sql::statement::create::{CreateTable, IfExists};
-use crate::sql::statement::explain::Explain;
-use crate::sql::types::assignment::{TargetColumn, check_width};
-use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::ast::build;
+use crate::statement::Statement;
+use crate::statement::create::{CreateTable, IfExists};
+use crate::statement::explain::Explain;
+use crate::types::assignment::{TargetColumn, check_width};
+use crate::types::logical::{LogicalType, LogicalTypes};
 
 /// Defaults become part of later statements, whose volatile calls must have other ids.
 const DEFAULT_IDS_START: usize = 1 << 30;
@@ -117,7 +117,7 @@ fn plan_options(state: &SessionState, statement: DfStatement) -> Result<LogicalP
 }
 
 /// The plan of an EXPLAIN in one of DataFusion's formats.
-pub(crate) fn explain_plan(
+pub fn explain_plan(
     plan: LogicalPlan,
     explain: &Explain,
     state: &SessionState,

@@ -11,6 +11,9 @@ use datafusion::common::{Column, NullHandling, TableReference, UnnestOptions};
 use datafusion::logical_expr::expr::Unnest as UnnestExpr;
 use datafusion::logical_expr::{Expr, LogicalPlan, Unnest, cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::traverse::Traverse;
+use swath_functions::errors::wrong_argument_type;
 
 use super::from::ORDINALITY;
 use super::identifiers::normalize;
@@ -22,10 +25,7 @@ use super::scope::{Input, Outer, Scope};
 use super::select::{Clauses, check_no_aggregate};
 use super::select_list::{Item, Naming};
 use super::{Binder, Result};
-use crate::common::error::{Error, ErrorCode};
-use crate::common::traverse::Traverse;
-use crate::functions::errors::wrong_argument_type;
-use crate::sql::ast::inspect::{arguments, is_called, positional};
+use crate::ast::inspect::{arguments, is_called, positional};
 
 #[derive(Clone, Copy)]
 struct Options {

@@ -1,14 +1,14 @@
 //! The `USING KEY` clause of a recursive CTE, which the parser appends to the column list.
 
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_plan::using_key::ColumnRole;
 
 use super::identifiers::{is_same_name, normalize};
 use super::relation::Relation;
 use super::set_operation::field_names;
 use super::{Result, error_at};
-use crate::common::error::{Error, ErrorCode};
-use crate::plan::using_key::ColumnRole;
-use crate::sql::parser::markers::using_key::{KEY, MAX, MIN, OTHER};
+use crate::parser::markers::using_key::{KEY, MAX, MIN, OTHER};
 
 /// An item of the clause.
 pub(super) type KeyItem = (ColumnRole, ast::Ident);

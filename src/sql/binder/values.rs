@@ -2,6 +2,9 @@
 
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_common::units::HIDDEN;
+use swath_functions::cast::common_type::Context;
 
 use super::expr::searched_case;
 use super::plans::{column_at, contains, is_subquery, project};
@@ -10,12 +13,9 @@ use super::scope::{Input, Outer, Scope};
 use super::select::check_scalar;
 use super::set_operation::cast_and_rename;
 use super::{Binder, Result};
-use crate::common::error::Error;
-use crate::common::units::HIDDEN;
-use crate::functions::cast::common_type::Context;
-use crate::sql::statement::change::is_default;
-use crate::sql::types::assignment::{TargetColumn, assignment_cast, check_width};
-use crate::sql::types::propagation;
+use crate::statement::change::is_default;
+use crate::types::assignment::{TargetColumn, assignment_cast, check_width};
+use crate::types::propagation;
 
 impl Binder<'_> {
     /// With `targets`, each value is cast to its target directly, so a column needs no common type.

@@ -4,6 +4,8 @@
 use datafusion::common::{NullHandling, ScalarValue};
 use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_functions::cast::common_type::{Context, common_type};
+use swath_plan::UNPIVOT_LIST;
 
 use super::plans::{HelperNames, column_at, filter_rows, helper_column, project};
 use super::query::Modifiers;
@@ -12,9 +14,7 @@ use super::scope::{Input, Outer};
 use super::set_operation::field_names;
 use super::unnest::unnest_lists;
 use super::{Binder, Result};
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::plan::UNPIVOT_LIST;
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// Up to this many columns remain a union, which returns the rows of one column after another.
 const UNION_COLUMNS_MAX: usize = 16;

@@ -8,14 +8,14 @@ use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, SortExpr, Window, WindowFrame,
 };
+use swath_functions::registry::{Property, has_property};
+use swath_functions::window::general::GeneralWindow;
 
 use super::plans::{
     HelperNames, helper_column, is_window, last_column, plan_columns, project, with_name,
 };
 use super::select::Clauses;
 use super::{Binder, Result};
-use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general::GeneralWindow;
 
 impl Binder<'_> {
     /// Adds a column with `row_number()`.

@@ -14,17 +14,17 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Ident, ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr,
     Value, VisitorMut,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::units::HIDDEN;
+use swath_functions::operators::compares;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::HIDDEN;
-use crate::functions::operators::compares;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::expr_of;
-use crate::sql::ast::sort_keys::change_sort_keys;
-use crate::sql::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
-use crate::sql::binder::has_columns;
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::statement::Statement;
+use crate::ast::build;
+use crate::ast::inspect::expr_of;
+use crate::ast::sort_keys::change_sort_keys;
+use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
+use crate::binder::has_columns;
+use crate::binder::identifiers::written_name;
+use crate::statement::Statement;
 
 /// What a comparison ignores. The default compares bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]

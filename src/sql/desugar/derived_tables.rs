@@ -14,17 +14,17 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, Result};
+use swath_functions::json::arguments::wrong_arguments;
+use swath_functions::json::entries::{COLUMNS, ENTRY, JSON_EACH, JSON_TREE};
+use swath_functions::table::summary;
 
-use crate::common::error::{Error, Result};
-use crate::functions::json::arguments::wrong_arguments;
-use crate::functions::json::entries::{COLUMNS, ENTRY, JSON_EACH, JSON_TREE};
-use crate::functions::table::summary;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{positional, unparenthesized};
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::locations::has_file_extension;
-use crate::sql::macros::without_annotation;
-use crate::sql::parser::dialect::SwathDialect;
+use crate::ast::build;
+use crate::ast::inspect::{positional, unparenthesized};
+use crate::ast::visit::walk_mut;
+use crate::locations::has_file_extension;
+use crate::macros::without_annotation;
+use crate::parser::dialect::SwathDialect;
 
 const ROW: &str = "__swath_row";
 
@@ -67,7 +67,7 @@ pub(crate) fn expand(table: &mut TableFactor) -> Result<bool> {
 
 /// Replaces the valid calls that name tables, so that those names can be resolved. Returns whether
 /// there were any.
-pub(crate) fn expand_table_names(tree: &mut impl VisitMut) -> bool {
+pub fn expand_table_names(tree: &mut impl VisitMut) -> bool {
     struct Calls(bool);
     impl VisitorMut for Calls {
         type Break = ();

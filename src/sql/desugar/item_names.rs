@@ -6,17 +6,17 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast;
 
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{expr_of, is_by_name};
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::binder::has_columns;
-use crate::sql::parser::markers::without_markers;
-use crate::sql::parser::printed_name;
-use crate::sql::statement::Statement;
+use crate::ast::build;
+use crate::ast::inspect::{expr_of, is_by_name};
+use crate::ast::visit::walk_mut;
+use crate::binder::has_columns;
+use crate::parser::markers::without_markers;
+use crate::parser::printed_name;
+use crate::statement::Statement;
 
 /// Names the items of the queries whose columns others can refer to: subqueries in FROM, common
 /// table expressions, and new tables and views.
-pub(crate) fn name_parts(statement: &mut Statement) {
+pub fn name_parts(statement: &mut Statement) {
     struct Parts;
     impl ast::VisitorMut for Parts {
         type Break = ();
@@ -61,7 +61,7 @@ pub(super) fn name_expanded(statement: &mut Statement) {
 }
 
 /// Names the items of a query whose columns are described.
-pub(crate) fn name_described(statement: &mut Statement) {
+pub fn name_described(statement: &mut Statement) {
     if let Statement::Query(query) | Statement::Describe(query) = statement {
         name_items(&mut query.body, is_computed);
     }

@@ -18,20 +18,20 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut,
 };
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
-
-use super::BY_TYPE;
-use crate::common::error::{Error, Result};
-use crate::functions::cast::nested_to_string::JSON_OF;
-use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT, is_path};
-use crate::functions::json::lookup::{JSON_AT, JSON_MATCHES, TEXT_AT, TYPE_AT};
-use crate::functions::json::path::{
+use swath_common::error::{Error, Result};
+use swath_functions::cast::nested_to_string::JSON_OF;
+use swath_functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT, is_path};
+use swath_functions::json::lookup::{JSON_AT, JSON_MATCHES, TEXT_AT, TYPE_AT};
+use swath_functions::json::path::{
     counts_from_end, has_wildcard, split_quoted_key, starts_at_root,
 };
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
-use crate::sql::ast::visit::visit_expressions_mut;
-use crate::sql::parser::dialect::ARROW;
+use swath_functions::registry::{Property, has_property};
+
+use super::BY_TYPE;
+use crate::ast::build;
+use crate::ast::inspect::{args_of_call, text_in, unparenthesized};
+use crate::ast::visit::visit_expressions_mut;
+use crate::parser::dialect::ARROW;
 
 /// The names that other engines have for the functions that extract JSON or a string.
 const GETTERS: [(&str, &str); 4] = [

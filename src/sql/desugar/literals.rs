@@ -7,16 +7,16 @@ use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::ast::{
     DataType as SqlType, ExactNumberInfo, Expr, TimezoneInfo, Value,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::sql_type::sql_type_name;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::sql_type::sql_type_name;
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// The literal for a value.
 ///
 /// # Errors
 /// When its type has no literals.
-pub(crate) fn literal(value: &ScalarValue) -> Result<Expr> {
+pub fn literal(value: &ScalarValue) -> Result<Expr> {
     let data_type = value.data_type();
     let text = match data_type {
         // A scalar would print these as numbers.

@@ -15,7 +15,7 @@
 //! ```
 
 mod collation;
-pub(crate) mod derived_tables;
+pub mod derived_tables;
 mod expr;
 mod item_names;
 pub(super) mod json_operators;
@@ -31,19 +31,20 @@ use std::ops::ControlFlow;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::Volatility;
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorKind, Result};
+use swath_functions::registry::{Property, has_property};
 
-pub(crate) use self::item_names::{name_described, name_parts};
-pub(crate) use self::literals::{double, literal};
+pub use self::item_names::{name_described, name_parts};
+pub(crate) use self::literals::double;
+pub use self::literals::literal;
 pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS};
 pub(crate) use self::series::series_function;
 use super::statement::Statement;
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::call_sites::{assign_call_sites, is_nullary};
-use crate::sql::ast::inspect::{self, text_in};
-use crate::sql::ast::visit::{flow, has, result, walk_mut};
-use crate::sql::binder::has_packed_operands;
-use crate::sql::parser::markers::{POSITIONAL, sample_of_tables};
+use crate::ast::call_sites::{assign_call_sites, is_nullary};
+use crate::ast::inspect::{self, text_in};
+use crate::ast::visit::{flow, has, result, walk_mut};
+use crate::binder::has_packed_operands;
+use crate::parser::markers::{POSITIONAL, sample_of_tables};
 
 /// `swath_by_type(value, 'list', a, b)` stands for `a` if the value is a list, and otherwise for
 /// `b`. It leaves an overload of a rewrite or a built-in macro to the binder. The other kinds of
@@ -111,7 +112,7 @@ impl Functions<'_> {
 ///
 /// # Errors
 /// When an expression cannot be rewritten.
-pub(crate) fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<bool> {
+pub fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<bool> {
     assign_call_sites(statement);
     series::name_series(statement);
     item_names::name_expanded(statement);

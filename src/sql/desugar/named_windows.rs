@@ -5,9 +5,9 @@
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, NamedWindowDefinition, NamedWindowExpr, OrderBy, Select, WindowSpec, WindowType,
 };
+use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::visit::change_outside_subqueries;
+use crate::ast::visit::change_outside_subqueries;
 
 /// Replaces the names of windows by their definitions.
 ///

@@ -5,10 +5,10 @@
 //! one struct column, rows are compared as structs, in which NULL fields are equal.
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, Query, SelectItem};
+use swath_common::units::HIDDEN;
 
 use super::Functions;
-use crate::common::units::HIDDEN;
-use crate::sql::ast::build::{self, nested};
+use crate::ast::build::{self, nested};
 
 /// The alias of a subquery that is compared with a row. Its column list must be complete.
 pub(crate) const COMPARED_ROWS: &str = "__swath_compared";

@@ -7,14 +7,14 @@ use datafusion::sql::sqlparser::ast::{
     DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectNamePart, Select,
     SelectItem, TableAliasColumnDef, TableFactor, TimezoneInfo, TypedString, VisitorMut,
 };
+use swath_functions::json::entries;
+use swath_functions::registry::{Property, has_property};
 
-use crate::functions::json::entries;
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::build::{self, alias};
-use crate::sql::ast::inspect::{expr_of, is_called, is_subquery, only_arg};
-use crate::sql::ast::visit::{has_outside_subqueries, walk_mut};
-use crate::sql::binder::identifiers::mentioned;
-use crate::sql::statement::Statement;
+use crate::ast::build::{self, alias};
+use crate::ast::inspect::{expr_of, is_called, is_subquery, only_arg};
+use crate::ast::visit::{has_outside_subqueries, walk_mut};
+use crate::binder::identifiers::mentioned;
+use crate::statement::Statement;
 
 /// DataFusion's name for the column of a series.
 const VALUE: &str = "value";

@@ -3,9 +3,9 @@
 use datafusion::sql::sqlparser::ast::{Expr, GroupByExpr, Query, Select, SetExpr};
 
 use super::Functions;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{expr_of, is_called};
-use crate::sql::ast::visit::{has, has_outside_subqueries};
+use crate::ast::build;
+use crate::ast::inspect::{expr_of, is_called};
+use crate::ast::visit::{has, has_outside_subqueries};
 
 /// Whether a SELECT has no DISTINCT, GROUP BY, HAVING or QUALIFY.
 fn is_plain(select: &Select) -> bool {

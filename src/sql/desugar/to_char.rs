@@ -7,8 +7,8 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArg, FunctionArgExpr, FunctionArguments,
 };
 
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{is_called, text_in, unparenthesized};
+use crate::ast::build;
+use crate::ast::inspect::{is_called, text_in, unparenthesized};
 
 /// The translation of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -286,7 +286,7 @@ pub(crate) fn rewrite_template_call(function: &Function) -> Option<Expr> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::parser::parse_with;
+    use crate::parser::parse_with;
 
     #[test]
     fn templates_are_formats() {

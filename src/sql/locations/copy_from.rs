@@ -12,19 +12,19 @@ use datafusion::arrow::datatypes::Field;
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::options::{OptionDoc, ReadOptions};
+use swath_formats::compression::Compression;
+use swath_formats::csv::sniff::declared::{DeclaredColumn, DeclaredValues};
+use swath_formats::parquet::viewed;
+use swath_formats::{FORMATS, InputFormat};
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::options::{OptionDoc, ReadOptions};
-use crate::formats::compression::Compression;
-use crate::formats::csv::sniff::declared::{DeclaredColumn, DeclaredValues};
-use crate::formats::parquet::viewed;
-use crate::formats::{FORMATS, InputFormat};
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::normalize;
-use crate::sql::parser::location_parameters::key_of;
-use crate::sql::statement::change::{Change, ChangeKind, Insert, InsertColumns};
-use crate::sql::statement::copy::CopyValue;
-use crate::sql::types::logical::LogicalType;
+use crate::ast::build;
+use crate::binder::identifiers::normalize;
+use crate::parser::location_parameters::key_of;
+use crate::statement::change::{Change, ChangeKind, Insert, InsertColumns};
+use crate::statement::copy::CopyValue;
+use crate::types::logical::LogicalType;
 
 /// The INSERT that a COPY FROM stands for. The names of the options are in lower case.
 ///
@@ -96,7 +96,7 @@ fn read_option(name: String, value: CopyValue) -> Result<FunctionArg> {
 
 /// The columns of the table that the fields of the file are assigned to, in order.
 #[derive(Debug, Clone)]
-pub(crate) struct CopiedColumns {
+pub struct CopiedColumns {
     pub columns: Vec<(Field, Option<LogicalType>)>,
     /// Whether the file is read with their types. Those of a directory may be only inferred.
     pub have_fixed_types: bool,
@@ -104,7 +104,7 @@ pub(crate) struct CopiedColumns {
 
 impl CopiedColumns {
     /// Adapts the options of the file.
-    pub(crate) fn apply(&self, options: &mut ReadOptions) {
+    pub fn apply(&self, options: &mut ReadOptions) {
         let declare = |(field, logical_type): &(Field, Option<LogicalType>)| {
             let values = match logical_type {
                 Some(LogicalType::Enum(labels)) => DeclaredValues::Enum(labels.clone()),

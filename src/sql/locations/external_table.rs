@@ -10,15 +10,15 @@ use datafusion::sql::sqlparser::ast::{
     Array, ColumnDef, DictionaryField, Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator,
     Ident, ObjectName, SelectItem, Value,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::options::{OptionDoc, OptionValue};
+use swath_formats::FORMATS;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::options::{OptionDoc, OptionValue};
-use crate::formats::FORMATS;
-use crate::sql::ast::build;
-use crate::sql::statement::create::{CreateView, IfExists};
+use crate::ast::build;
+use crate::statement::create::{CreateView, IfExists};
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct ExternalTable {
+pub struct ExternalTable {
     pub name: ObjectName,
     pub if_exists: IfExists,
     /// Empty if they are inferred.
@@ -32,7 +32,7 @@ pub(crate) struct ExternalTable {
 ///
 /// # Errors
 /// When its file type or one of its options does not exist.
-pub(crate) fn as_view(table: &ExternalTable) -> Result<CreateView> {
+pub fn as_view(table: &ExternalTable) -> Result<CreateView> {
     let file_type = match table.file_type.to_uppercase().as_str() {
         "TSV" => "CSV",
         "NDJSON" => "JSON",

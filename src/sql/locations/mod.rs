@@ -1,15 +1,15 @@
 //! Locations in statements, and the options with which they are read. This is the only part of the
 //! front end that knows file formats and datasets. It opens no file.
 
-pub(crate) mod copy_from;
-pub(crate) mod external_table;
-pub(crate) mod relative;
-pub(crate) mod scan_hints;
-pub(crate) mod sources;
-pub(crate) mod view_location;
+pub mod copy_from;
+pub mod external_table;
+pub mod relative;
+pub mod scan_hints;
+pub mod sources;
+pub mod view_location;
 
-use crate::formats::InputFormat;
-use crate::formats::compression::Compression;
+use swath_formats::InputFormat;
+use swath_formats::compression::Compression;
 
 /// Whether a name ends like that of a file which swath reads.
 pub(crate) fn has_file_extension(name: &str) -> bool {

@@ -6,21 +6,21 @@ use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, TableFactor, VisitorMut,
 };
+use swath_common::platform::paths::{path_text, strip_home, with_slashes};
+use swath_dataset::listing::is_stdin;
 
 use super::has_file_extension;
 use super::sources::{parse_nested_statement, takes_locations};
-use crate::common::platform::paths::{path_text, strip_home, with_slashes};
-use crate::dataset::listing::is_stdin;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::desugar::derived_tables::expand_table_names;
-use crate::sql::parser::{self, location_parameters};
-use crate::sql::statement::Statement;
+use crate::ast::build;
+use crate::ast::inspect::text_in;
+use crate::ast::visit::walk_mut;
+use crate::desugar::derived_tables::expand_table_names;
+use crate::parser::{self, location_parameters};
+use crate::statement::Statement;
 
 /// Where the relative locations of a definition start.
 #[derive(Debug)]
-pub(crate) struct BaseDirectory {
+pub struct BaseDirectory {
     /// It is absolute and has no links.
     pub path: PathBuf,
     /// Whether the definition names it. Otherwise it is the catalog, and does not apply within
@@ -30,7 +30,7 @@ pub(crate) struct BaseDirectory {
 }
 
 /// Makes the relative locations of a statement absolute. Returns whether there were any.
-pub(crate) fn anchor_locations(
+pub fn anchor_locations(
     statement: &mut Statement,
     base: &BaseDirectory,
     is_table: &dyn Fn(&str) -> bool,

@@ -6,18 +6,18 @@ use datafusion::sql::sqlparser::ast::{
     Expr, GroupByExpr, JoinConstraint, LimitClause, Query, Select, SetExpr, TableFactor,
     TableWithJoins, Visitor, VisitorMut,
 };
+use swath_dataset::file_selection::ScanHints;
+use swath_functions::operators::compares;
 
-use crate::dataset::file_selection::ScanHints;
-use crate::functions::operators::compares;
-use crate::sql::ast::visit::{has, visit_relations, walk, walk_mut};
-use crate::sql::binder::identifiers::{constraint_of, written_name};
-use crate::sql::statement::Statement;
+use crate::ast::visit::{has, visit_relations, walk, walk_mut};
+use crate::binder::identifiers::{constraint_of, written_name};
+use crate::statement::Statement;
 
 /// A higher limit reads so many files that finding the first ones saves little.
 const LIMIT_MAX: usize = 100_000;
 
 /// The hints for `statement`, which is all or part of the `whole` one that the user wrote.
-pub(crate) fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
+pub fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
     let mut finder = Finder(ScanHints::default());
     let _ = walk(statement, &mut finder);
     // A table or a file that is made from the first rows gets the columns of all files.
@@ -76,15 +76,15 @@ fn constant(expr: &Expr) -> Option<usize> {
 
 /// The join keys of a statement that are not expressions.
 #[derive(Default)]
-pub(crate) struct NamedJoinKeys {
+pub struct NamedJoinKeys {
     /// The keys of such a join depend on the columns of all files.
-    pub(crate) has_natural_join: bool,
+    pub has_natural_join: bool,
     /// The columns in USING clauses, in lower case.
-    pub(crate) using_columns: Vec<String>,
+    pub using_columns: Vec<String>,
 }
 
 impl NamedJoinKeys {
-    pub(crate) fn find(statement: &mut Statement) -> Self {
+    pub fn find(statement: &mut Statement) -> Self {
         let mut keys = NamedJoinKeys::default();
         let _ = walk_mut(statement, &mut keys);
         keys
@@ -117,7 +117,7 @@ impl VisitorMut for NamedJoinKeys {
 }
 
 /// Whether a statement reads several tables or one several times, or compares the columns of one.
-pub(crate) fn may_compare_columns(statement: &Statement) -> bool {
+pub fn may_compare_columns(statement: &Statement) -> bool {
     let mut count = 0;
     let found = visit_relations(statement, |_| {
         count += 1;

@@ -16,27 +16,25 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArguments, Ident, ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value,
     VisitorMut,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::options::{OptionValue, ParseType, ReadOptions};
+use swath_dataset::table_functions::listed::ListedFunction;
+use swath_formats::{FORMATS, InputFormat};
+use swath_functions::annotation;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::options::{OptionValue, ParseType, ReadOptions};
-use crate::dataset::table_functions::listed::ListedFunction;
-use crate::formats::{FORMATS, InputFormat};
-use crate::functions::annotation;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{args_of_call, positional, text_in};
-use crate::sql::ast::visit::{flow, result, walk_mut};
-use crate::sql::binder::identifiers::{name_parts, view_key};
-use crate::sql::desugar::derived_tables;
-use crate::sql::parser::markers::{NESTED_STATEMENT, is_marker};
-use crate::sql::parser::parse;
-use crate::sql::statement::Statement;
-use crate::sql::statement::table_names::{
-    CteScopes, DEFAULT_SCHEMA, change_references, other_schema,
-};
+use crate::ast::build;
+use crate::ast::inspect::{args_of_call, positional, text_in};
+use crate::ast::visit::{flow, result, walk_mut};
+use crate::binder::identifiers::{name_parts, view_key};
+use crate::desugar::derived_tables;
+use crate::parser::markers::{NESTED_STATEMENT, is_marker};
+use crate::parser::parse;
+use crate::statement::Statement;
+use crate::statement::table_names::{CteScopes, DEFAULT_SCHEMA, change_references, other_schema};
 
 /// A dataset that a statement reads.
 #[derive(Debug, Clone)]
-pub(crate) struct Source {
+pub struct Source {
     /// The number that errors refer to.
     pub id: u64,
     /// The name that replaces it in the statement.
@@ -51,14 +49,14 @@ pub(crate) struct Source {
 
 impl Source {
     /// The rows at a location, without options.
-    pub(crate) fn at(location: impl Into<String>) -> Self {
+    pub fn at(location: impl Into<String>) -> Self {
         let (locations, options) = (vec![location.into()], ReadOptions::default());
         Source { id: 0, table: String::new(), locations, options, purpose: Purpose::Read }
     }
 }
 
 /// The table functions that hints and completion offer.
-pub(crate) const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
+pub const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
     let mut names = [""; TABLE_FUNCTION_COUNT];
     let (before, rest) = names.split_at_mut(BEFORE_READ_FUNCTIONS.len());
     let (readers, after) = rest.split_at_mut(FORMATS.len());
@@ -94,7 +92,7 @@ const TABLE_FUNCTION_COUNT: usize =
 
 /// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// Its rows.
     Read,
     /// The detected format of its files: `sniff('path')`.
@@ -140,13 +138,13 @@ impl Purpose {
 }
 
 /// Whether the first argument of the table function with this lower-case name is a location.
-pub(crate) fn takes_locations(function: &str) -> bool {
+pub fn takes_locations(function: &str) -> bool {
     Purpose::from_function(function).is_some_and(|purpose| purpose != Purpose::Answer)
         || ReadOptions::for_function(function).is_some()
 }
 
 /// What binding needs to know.
-pub(crate) struct Context<'a> {
+pub struct Context<'a> {
     /// Whether a table or view of that name exists.
     pub table_exists: &'a dyn Fn(&str) -> bool,
     /// The query of a view, by lower-case name.
@@ -171,7 +169,7 @@ pub(crate) struct Context<'a> {
 ///
 /// # Errors
 /// When a table function has invalid arguments.
-pub(crate) fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
+pub fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
     let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0 };
     result(walk_mut(statement, &mut binder))?;
     Ok(binder.sources)
@@ -470,7 +468,7 @@ impl Binder<'_> {
 
 /// Checks a view under a search path. `(DESCRIBE t)` is held as a string, so its names cannot be
 /// pinned.
-pub(crate) fn check_no_nested_statement(view: &Query) -> Result<()> {
+pub fn check_no_nested_statement(view: &Query) -> Result<()> {
     result(each_table(&mut view.clone(), &mut |table| match table {
         TableFactor::Table { name, args: Some(_), .. }
             if is_marker(&name.to_string(), NESTED_STATEMENT) =>
@@ -491,7 +489,7 @@ pub(super) fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
 }
 
 /// The queries that a view describes or summarizes, apart from those nested in them.
-pub(crate) fn nested_queries(mut view: Query) -> Vec<Query> {
+pub fn nested_queries(mut view: Query) -> Vec<Query> {
     let mut queries = Vec::new();
     let _ = each_table(&mut view, &mut |table| {
         if let Some(Statement::Describe(mut query) | Statement::Summarize(mut query)) =
@@ -613,7 +611,7 @@ mod tests {
     use super::*;
 
     fn check(sql: &str, expected: &str) {
-        let mut statement = crate::sql::parser::parse(sql).expect("parses").remove(0);
+        let mut statement = crate::parser::parse(sql).expect("parses").remove(0);
         let mut id = 0;
         let context = Context {
             is_materialized: &|_| false,

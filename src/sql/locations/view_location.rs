@@ -3,21 +3,18 @@
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, ObjectName, Query, SetExpr, TableFactor,
 };
+use swath_common::error::{Error, Result};
+use swath_dataset::options::ReadOptions;
 
-use crate::common::error::{Error, Result};
-use crate::dataset::options::ReadOptions;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{positional, text_in};
-use crate::sql::binder::identifiers::{name_parts, view_key};
+use crate::ast::build;
+use crate::ast::inspect::{positional, text_in};
+use crate::binder::identifiers::{name_parts, view_key};
 
 /// Bounds a chain of views, which may be a cycle.
 const DEPTH_MAX: usize = 32;
 
 /// The location that a name is, or that its view reads whole and without options.
-pub(crate) fn find_location(
-    name: &ObjectName,
-    view: &dyn Fn(&str) -> Option<Query>,
-) -> Option<String> {
+pub fn find_location(name: &ObjectName, view: &dyn Fn(&str) -> Option<Query>) -> Option<String> {
     let mut name = name.clone();
     for _ in 0..DEPTH_MAX {
         if let [only] = &name_parts(&name)[..]
@@ -71,7 +68,7 @@ pub(super) fn inline_location(
 }
 
 /// The name and the arguments of the table in a query that is `SELECT * FROM table` and no more.
-pub(crate) fn only_table(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)> {
+pub fn only_table(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)> {
     let SetExpr::Select(select) = query.body.as_ref() else { return None };
     let table = &select.from.first()?.relation;
     let TableFactor::Table { name, args, alias, sample: None, .. } = table else { return None };

@@ -7,11 +7,11 @@ use datafusion::sql::sqlparser::ast::{
     AccessExpr, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, MacroArg,
     ObjectName, TableFactor, VisitMut, VisitorMut,
 };
+use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::binder::identifiers::name_parts;
-use crate::sql::statement::merge::visible_name;
+use crate::ast::visit::walk_mut;
+use crate::binder::identifiers::name_parts;
+use crate::statement::merge::visible_name;
 
 /// The positional arguments, and the named arguments by lower-case name.
 type Args = (Vec<Expr>, Vec<(String, Expr)>);

@@ -5,10 +5,11 @@
 use std::collections::HashMap;
 use std::sync::{LazyLock, OnceLock};
 
+use swath_functions::registry::macro_definitions;
+
 use super::{DefaultOrder, Macro, define_macros};
-use crate::functions::registry::macro_definitions;
-use crate::sql::parser::parse;
-use crate::sql::statement::Statement;
+use crate::parser::parse;
+use crate::statement::Statement;
 
 /// The macros that share a name.
 #[derive(Default)]

@@ -7,14 +7,14 @@ use datafusion::sql::sqlparser::ast::{
     AccessExpr, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
     FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_functions::list::aggregate::{AGGREGATES, QUANTILE};
+use swath_functions::registry::{Property, has_property};
+use swath_functions::window::general::Positional;
 
 use super::builtin::find_builtin;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::list::aggregate::{AGGREGATES, QUANTILE};
-use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general::Positional;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{text_in, unparenthesized};
+use crate::ast::build;
+use crate::ast::inspect::{text_in, unparenthesized};
 
 /// Rewrites method chaining: `g.upper().lower()` becomes `lower(upper(g))`.
 pub(super) fn rewrite_method_chain(expr: &mut Expr) {

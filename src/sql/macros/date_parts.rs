@@ -5,14 +5,14 @@
 
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::sql::sqlparser::ast::{DataType, ExactNumberInfo, Expr};
+use swath_common::error::{Error, ErrorCode};
+use swath_common::zone::canonical_name;
+use swath_functions::datetime::parts::{PART_NAME, canonical_date_part, unit_of_date_part};
 
 use super::builtin::find_builtin;
 use super::switch::case_of;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::zone::canonical_name;
-use crate::functions::datetime::parts::{PART_NAME, canonical_date_part, unit_of_date_part};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{text_in, unparenthesized};
+use crate::ast::build;
+use crate::ast::inspect::{text_in, unparenthesized};
 
 /// Date parts that DataFusion does not have. Each is a macro of the same name.
 const MACRO_PARTS: [&str; 9] = [

@@ -10,13 +10,13 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::call_rewrites::rewrite_method_chain;
-use crate::sql::ast::build;
-use crate::sql::ast::sort_keys::change_sort_keys;
-use crate::sql::ast::visit::walk_mut;
+use crate::ast::build;
+use crate::ast::sort_keys::change_sort_keys;
+use crate::ast::visit::walk_mut;
 
 /// Where NULLs are sorted if a key does not say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum NullOrder {
+pub enum NullOrder {
     #[default]
     Last,
     First,
@@ -28,7 +28,7 @@ pub(crate) enum NullOrder {
 
 impl NullOrder {
     /// Parses a value of the setting, given in lower case.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         Some(match text.replace(' ', "_").as_str() {
             "nulls_last" | "null_last" | "last" => Self::Last,
             "nulls_first" | "null_first" | "first" => Self::First,
@@ -38,7 +38,7 @@ impl NullOrder {
         })
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Last => "nulls_last",
             Self::First => "nulls_first",
@@ -59,14 +59,14 @@ impl NullOrder {
 
 /// The order of a sort key that specifies none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct DefaultOrder {
+pub struct DefaultOrder {
     pub is_descending: bool,
     pub nulls: NullOrder,
 }
 
 impl DefaultOrder {
     /// Makes the order of all sort keys and list sorts explicit, unless it is the standard one.
-    pub(crate) fn apply(mut self, tree: &mut impl VisitMut) {
+    pub fn apply(mut self, tree: &mut impl VisitMut) {
         if self != Self::default() {
             self.fill_sort_keys(tree);
             let _ = walk_mut(tree, &mut self);

@@ -12,6 +12,8 @@ use datafusion::sql::sqlparser::ast::{
     NullTreatment, ObjectName, Query, TableFactor, ValueWithSpan, VisitorMut, WindowFrame,
     WindowFrameBound, WindowFrameUnits, WindowType,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_functions::registry::{Property, has_property};
 
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
 use super::builtin::find_builtin;
@@ -25,19 +27,15 @@ use super::query_function::{constant_text, fold_argument, parse_query};
 use super::switch::rewrite_switch;
 use super::variables::{variable_key, variable_value};
 use super::{Macro, Macros, hygiene};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
-use crate::sql::ast::visit::{
-    flow, has, result, visit_expressions, visit_expressions_mut, walk_mut,
-};
-use crate::sql::binder::has_columns;
-use crate::sql::binder::identifiers::{name_parts, written_name};
-use crate::sql::desugar::BY_TYPE;
-use crate::sql::parser::markers::{IN_ZONE_OF, UNPACK};
-use crate::sql::statement::Statement;
-use crate::sql::statement::table_names::without_main;
+use crate::ast::build;
+use crate::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
+use crate::ast::visit::{flow, has, result, visit_expressions, visit_expressions_mut, walk_mut};
+use crate::binder::has_columns;
+use crate::binder::identifiers::{name_parts, written_name};
+use crate::desugar::BY_TYPE;
+use crate::parser::markers::{IN_ZONE_OF, UNPACK};
+use crate::statement::Statement;
+use crate::statement::table_names::without_main;
 
 /// A statement that needs more expansions than this is assumed to call a recursive macro.
 const EXPANSIONS_MAX: usize = 10_000;
@@ -51,7 +49,7 @@ const NESTING_MAX: usize = 8;
 ///
 /// # Errors
 /// When a macro is recursive or is called incorrectly.
-pub(crate) fn expand(
+pub fn expand(
     statement: &mut Statement,
     session_macros: &Macros,
     is_aggregate: &dyn Fn(&str) -> bool,

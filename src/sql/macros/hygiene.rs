@@ -5,9 +5,9 @@
 
 use datafusion::sql::sqlparser::ast;
 
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{self, arguments, is_called, positional};
-use crate::sql::ast::visit::has;
+use crate::ast::build;
+use crate::ast::inspect::{self, arguments, is_called, positional};
+use crate::ast::visit::has;
 
 const BODY: &str = "__swath_macro_body";
 const ARGUMENT: &str = "__swath_macro_argument";

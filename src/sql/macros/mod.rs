@@ -19,22 +19,20 @@ mod variables;
 
 use std::collections::BTreeMap;
 
+use arguments::substitute_args;
 use datafusion::sql::sqlparser::ast::{Expr, MacroArg, MacroDefinition};
+pub use default_order::{DefaultOrder, NullOrder};
+pub use expand::expand;
+pub(crate) use hygiene::{MacroPart, without_annotation};
+pub use named_types::{define_type, expand_types, type_key, type_name};
+pub use variables::{define_variable, is_computed, is_variable, variable_key, variable_value};
 
 use super::ast::build;
 use super::statement::create::{CreateMacro, MacroForm, MacroParameter};
-use arguments::substitute_args;
-pub(crate) use default_order::{DefaultOrder, NullOrder};
-pub(crate) use expand::expand;
-pub(crate) use hygiene::{MacroPart, without_annotation};
-pub(crate) use named_types::{define_type, expand_types, type_key, type_name};
-pub(crate) use variables::{
-    define_variable, is_computed, is_variable, variable_key, variable_value,
-};
 
 /// The parameters and the body of a macro.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Macro {
+pub struct Macro {
     args: Vec<MacroArg>,
     definition: MacroDefinition,
 }
@@ -46,17 +44,17 @@ impl Macro {
     }
 
     /// The length of its body as SQL.
-    pub(crate) fn text_len(&self) -> usize {
+    pub fn text_len(&self) -> usize {
         self.definition.to_string().len()
     }
 }
 
 /// Macros by lower-case name and number of parameters.
-pub(crate) type Macros = BTreeMap<(String, usize), Macro>;
+pub type Macros = BTreeMap<(String, usize), Macro>;
 
 /// The macros to expand a view with, if any that it has `used` was replaced since. A variable keeps
 /// the value that the view saw, and so does a macro that was dropped.
-pub(crate) fn updated(used: &Macros, mut current: Macros) -> Option<Macros> {
+pub fn updated(used: &Macros, mut current: Macros) -> Option<Macros> {
     let mut has_changed = false;
     for (key, old) in used {
         match current.get(key).filter(|_| !is_variable(&key.0)) {
@@ -69,7 +67,7 @@ pub(crate) fn updated(used: &Macros, mut current: Macros) -> Option<Macros> {
 
 /// The name and syntax of each of a session's own macros, sorted by name. The forms of an
 /// overloaded macro are joined with " or ".
-pub(crate) fn signatures(session_macros: &Macros) -> impl Iterator<Item = (String, String)> {
+pub fn signatures(session_macros: &Macros) -> impl Iterator<Item = (String, String)> {
     let mut forms: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for ((name, _), defined) in session_macros
         .iter()
@@ -82,7 +80,7 @@ pub(crate) fn signatures(session_macros: &Macros) -> impl Iterator<Item = (Strin
 }
 
 /// The key and the macro of each form of a CREATE MACRO or CREATE FUNCTION.
-pub(crate) fn define_macros(create: &CreateMacro) -> Vec<((String, usize), Macro)> {
+pub fn define_macros(create: &CreateMacro) -> Vec<((String, usize), Macro)> {
     let name = create.name.to_string().to_lowercase();
     create
         .forms
@@ -118,12 +116,12 @@ fn define_form(form: &MacroForm) -> Macro {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::statement::Statement;
+    use crate::statement::Statement;
 
     fn check(sql: &str, expected: &str) {
         let mut session_macros = Macros::new();
         let mut last = String::new();
-        for mut statement in crate::sql::parser::parse(sql).expect("parses") {
+        for mut statement in crate::parser::parse(sql).expect("parses") {
             match &statement {
                 Statement::CreateMacro(create) => session_macros.extend(define_macros(create)),
                 Statement::SetVariable(name, value) => {

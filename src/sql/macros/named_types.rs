@@ -8,33 +8,33 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::{Macro, Macros};
-use crate::sql::ast::build;
-use crate::sql::ast::visit::{alias_mut, walk_mut};
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::statement::Statement;
-use crate::sql::statement::create::CreateType;
+use crate::ast::build;
+use crate::ast::visit::{alias_mut, walk_mut};
+use crate::binder::identifiers::written_name;
+use crate::statement::Statement;
+use crate::statement::create::CreateType;
 
 const PREFIX: &str = "type ";
 /// How deeply defined types can name each other. Each level can multiply the size of a type.
 const NESTING_MAX: usize = 4;
 
 /// The name of the type that the macro with this name holds, if it holds one.
-pub(crate) fn type_name(macro_name: &str) -> Option<&str> {
+pub fn type_name(macro_name: &str) -> Option<&str> {
     macro_name.strip_prefix(PREFIX)
 }
 
-pub(crate) fn type_key(name: &str) -> String {
+pub fn type_key(name: &str) -> String {
     format!("{PREFIX}{}", name.to_lowercase())
 }
 
 /// The key and the macro that hold a type.
-pub(crate) fn define_type(create: &CreateType) -> ((String, usize), Macro) {
+pub fn define_type(create: &CreateType) -> ((String, usize), Macro) {
     let definition = MacroDefinition::Expr(build::cast(build::null(), create.data_type.clone()));
     ((type_key(&create.name), 0), Macro::new(Vec::new(), definition))
 }
 
 /// Replaces the names of types in casts, column definitions and column lists by their definitions.
-pub(crate) fn expand_types(statement: &mut Statement, session_macros: &Macros) {
+pub fn expand_types(statement: &mut Statement, session_macros: &Macros) {
     if !session_macros.keys().any(|(name, _)| type_name(name).is_some()) {
         return;
     }

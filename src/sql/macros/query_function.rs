@@ -2,16 +2,16 @@
 //! query may call macros, and its text may be an argument of one.
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query};
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::hygiene::without_annotation;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::call_sites::forget_call_sites;
-use crate::sql::ast::inspect::{is_subquery, unparenthesized};
-use crate::sql::ast::visit::has;
-use crate::sql::binder::references::parameter_key;
-use crate::sql::statement::Statement;
-use crate::sql::{desugar, parser, unsupported};
+use crate::ast::build;
+use crate::ast::call_sites::forget_call_sites;
+use crate::ast::inspect::{is_subquery, unparenthesized};
+use crate::ast::visit::has;
+use crate::binder::references::parameter_key;
+use crate::statement::Statement;
+use crate::{desugar, parser, unsupported};
 
 /// The value of a string literal, or of a concatenation of them.
 pub(super) fn constant_text(expr: &Expr) -> Option<String> {

@@ -1,9 +1,9 @@
 //! `switch`, which writes the branches of a CASE as a map literal.
 
 use datafusion::sql::sqlparser::ast::Expr;
+use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// Rewrites `switch([key, ] MAP {..} [, default])` to a CASE. Without a key, the keys of the map
 /// are conditions.

@@ -7,7 +7,7 @@ use datafusion::arrow::datatypes::Date32Type;
 use datafusion::common::ScalarValue;
 
 use super::Param;
-use crate::sql::types::type_names::UTC;
+use crate::types::type_names::UTC;
 
 macro_rules! from {
     ($($source:ty => $variant:expr),*) => {$(

@@ -5,16 +5,16 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArguments, TimezoneInfo,
 };
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Result;
+use swath_functions::annotation;
+use swath_functions::registry::{Property, has_property};
 
 use super::{Param, Params};
-use crate::common::error::Result;
-use crate::functions::annotation;
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::unparenthesized;
-use crate::sql::binder::references::parameter_key;
-use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
-use crate::sql::parser::parse_with;
+use crate::ast::build;
+use crate::ast::inspect::unparenthesized;
+use crate::binder::references::parameter_key;
+use crate::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
+use crate::parser::parse_with;
 
 /// The text as a value of the named type.
 pub(super) fn with_type(text: &str, type_name: &str) -> Result<Expr, String> {

@@ -9,9 +9,9 @@ use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, IntervalMonthDayNanoType, IntervalUnit};
 use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::ast::{Expr, Value};
+use swath_common::sql_type::sql_type_name;
 
-use crate::common::sql_type::sql_type_name;
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// The error says why a value has no literal.
 type Result<T> = std::result::Result<T, String>;

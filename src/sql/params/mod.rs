@@ -13,14 +13,14 @@ use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::sql::sqlparser::ast::{Expr, ExprWithAlias, Query};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::time_zone::{UTC, in_time_zone};
 
 use super::ast::build;
 use super::ast::visit::{flow, result, visit_expressions_mut};
 use super::binder::references::parameter_key;
 use super::desugar::double;
 use super::statement::Statement;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::time_zone::{UTC, in_time_zone};
 
 /// The value of one parameter.
 #[derive(Debug, Clone, PartialEq)]
@@ -60,8 +60,8 @@ impl Param {
     ///
     /// `007` and `+49` are strings, because as numbers they would lose characters.
     pub fn parse(text: &str) -> Self {
-        use crate::values::parse::number_shape;
-        use crate::values::parse::parse_integer;
+        use swath_common::values::parse::number_shape;
+        use swath_common::values::parse::parse_integer;
         if let Some(number) = parse_integer(text.as_bytes(), true) {
             return Param::Integer(number);
         }
@@ -80,7 +80,8 @@ impl Param {
     }
 
     /// The type that the value has in a statement.
-    pub(crate) fn data_type(&self, state: &SessionState) -> Option<DataType> {
+    #[doc(hidden)]
+    pub fn data_type(&self, state: &SessionState) -> Option<DataType> {
         let expr = ExprWithAlias { expr: self.to_expr().ok()?, alias: None };
         let schema = DFSchema::empty();
         state.create_logical_expr_from_sql_expr(expr, &schema).ok()?.get_type(&schema).ok()
@@ -125,27 +126,11 @@ impl Param {
     }
 }
 
-/// Makes [`Params`]: `params! { "day" => "2024-01-01", "limit" => 10 }`.
-#[macro_export]
-macro_rules! params {
-    ($($name:expr => $value:expr),* $(,)?) => {
-        $crate::Params::from([$(($name.to_string(), $crate::Param::from($value))),*])
-    };
-}
-
-/// Makes [`Params`] for `?` or `$1`, `$2` and so on: `positional_params!["2024-01-01", 10]`.
-#[macro_export]
-macro_rules! positional_params {
-    ($($value:expr),* $(,)?) => {
-        $crate::Param::positional::<$crate::Param>([$($crate::Param::from($value)),*])
-    };
-}
-
 /// Replaces each parameter by its value. `variable` supplies those that `params` lacks.
 ///
 /// # Errors
 /// When the statement names a parameter that has no value, or an invalid one.
-pub(crate) fn bind(
+pub fn bind(
     statement: &mut Statement,
     params: &Params,
     zone: &str,
@@ -169,7 +154,7 @@ pub(crate) fn bind(
 ///
 /// # Errors
 /// When there is no such variable.
-pub(crate) fn bind_view_variables(
+pub fn bind_view_variables(
     query: &mut Query,
     variable: &dyn Fn(&str) -> Option<Expr>,
 ) -> Result<()> {
@@ -189,7 +174,7 @@ pub(crate) fn bind_view_variables(
 }
 
 /// The value of one parameter. `placeholder` is how the statement spells it.
-pub(crate) fn value_of(
+pub fn value_of(
     placeholder: &str,
     key: &str,
     params: &Params,

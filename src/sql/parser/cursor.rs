@@ -4,10 +4,10 @@ use datafusion::sql::sqlparser::ast::{Expr, Ident, Value};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::units::quote_literal;
 
 use super::location_parameters::unmark;
 use super::names::is_keyword;
-use crate::common::units::quote_literal;
 
 pub(crate) type Parse<T> = Result<T, ParserError>;
 

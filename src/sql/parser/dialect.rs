@@ -9,19 +9,19 @@ use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, Word};
+use swath_common::error::Result;
 
 use super::cursor::Cursor;
 use super::grammar;
 use super::names::{self, ends_operand, is_keyword, is_unreserved};
-use crate::common::error::Result;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::complexity_limits::Retries;
+use crate::ast::build;
+use crate::ast::inspect::text_in;
+use crate::complexity_limits::Retries;
 
 /// The generic dialect with numbers such as `1_000_000`, `ORDER BY ALL`, lambdas and trailing
 /// commas.
 #[derive(Debug, Default)]
-pub(crate) struct SwathDialect {
+pub struct SwathDialect {
     /// The parser calls its dialect before each expression, which is the only place to stop it.
     pub(crate) retries: RefCell<Retries>,
 }

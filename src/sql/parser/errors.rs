@@ -5,10 +5,10 @@
 
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::tokenizer::Location;
+use swath_common::error::{Detail, Error, ErrorCode, Place};
 
 use super::foreign_clauses::find_foreign_clause;
-use crate::common::error::{Detail, Error, ErrorCode, Place};
-use crate::sql::complexity_limits::too_deep;
+use crate::complexity_limits::too_deep;
 
 /// The error for a statement on which the parser was stopped because it backtracked too much.
 pub(super) fn backtracking_limit(location: Location) -> Error {

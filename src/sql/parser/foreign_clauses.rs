@@ -2,10 +2,10 @@
 //! reported as an unsupported feature, with the form to use instead.
 
 use datafusion::sql::sqlparser::tokenizer::{Location, Token};
+use swath_common::error::Error;
 
 use super::errors::place_of;
 use super::lexer::tokenize;
-use crate::common::error::Error;
 
 const ROLLUP: (&str, &str) = ("WITH ROLLUP / CUBE / TOTALS", "use GROUP BY ROLLUP(a, b)");
 const LOCK: (&str, &str) = ("FOR UPDATE", "remove it: files are never locked");

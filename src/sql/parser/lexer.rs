@@ -10,7 +10,7 @@ use datafusion::sql::sqlparser::tokenizer::{
 };
 
 use super::dialect::SwathDialect;
-use crate::sql::error_span::Offsets;
+use crate::error_span::Offsets;
 
 /// The tokens of a text, including whitespace and comments.
 pub(super) fn tokenize(sql: &str) -> Result<Vec<TokenWithSpan>, TokenizerError> {

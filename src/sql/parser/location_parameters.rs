@@ -9,11 +9,11 @@ use datafusion::sql::sqlparser::ast::{
     ObjectName, ObjectNamePart, Value, ValueWithSpan, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use swath_common::error::{Error, Result};
 
-use crate::common::error::{Error, Result};
-use crate::sql::ast::visit::{flow, result, walk_mut};
-use crate::sql::statement::Statement;
-use crate::sql::statement::copy::CopyValue;
+use crate::ast::visit::{flow, result, walk_mut};
+use crate::statement::Statement;
+use crate::statement::copy::CopyValue;
 
 /// No path contains a NUL character.
 const PREFIX: &str = "\0__swath_parameter";
@@ -98,12 +98,12 @@ pub(super) fn marked(placeholder: &str) -> String {
 }
 
 /// The key of the parameter that a marked string stands for.
-pub(crate) fn key_of(text: &str) -> Option<&str> {
+pub fn key_of(text: &str) -> Option<&str> {
     text.strip_prefix(PREFIX)?.get(1..)
 }
 
 /// A printed statement with its parameters as they were written.
-pub(crate) fn unmark(sql: &str) -> String {
+pub fn unmark(sql: &str) -> String {
     let start = format!("'{PREFIX}");
     let parts = sql.split(&start).enumerate();
     parts.map(|(idx, part)| part.replacen('\'', "", idx.min(1))).collect()
@@ -113,7 +113,7 @@ pub(crate) fn unmark(sql: &str) -> String {
 type Lookup<'a> = &'a mut dyn FnMut(&str) -> Result<String>;
 
 /// Replaces each marked string by its value.
-pub(crate) fn substitute(statement: &mut Statement, lookup: Lookup<'_>) -> Result<()> {
+pub fn substitute(statement: &mut Statement, lookup: Lookup<'_>) -> Result<()> {
     let mut values = Substitution(lookup);
     result(walk_mut(statement, &mut values))?;
     let options = match statement.innermost_mut() {

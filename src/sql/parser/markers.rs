@@ -8,11 +8,11 @@ use std::sync::LazyLock;
 use datafusion::sql::sqlparser::ast::{ExceptSelectItem, Expr};
 use regex::Regex;
 
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::args_of_call;
+use crate::ast::build;
+use crate::ast::inspect::args_of_call;
 
 /// Starts the names that swath reserves.
-pub(crate) const PREFIX: &str = "__swath_";
+pub const PREFIX: &str = "__swath_";
 /// Wraps the list of a desugared `x IN list`, in which a NULL matches nothing.
 pub(crate) const LISTED: &str = "__swath_listed";
 /// Wraps a value, a NULL with the type of the column that it is assigned to, and its name.
@@ -23,7 +23,7 @@ pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 /// Wraps the text of a statement such as DESCRIBE that is used as a subquery.
 pub(crate) const NESTED_STATEMENT: &str = "__swath_answer_of";
 /// Qualifies a string that names a table if there is one, and otherwise a location.
-pub(crate) const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
+pub const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
 /// Wraps `COLUMNS(..)` for the `*` before it.
 pub(crate) const UNPACK: &str = "UNPACK";
 /// Represents the GROUP BY of a PIVOT, among its aggregates.
@@ -62,12 +62,12 @@ pub(crate) mod sample_of_tables {
         TableSampleSeed, TableSampleSeedModifier, TableSampleUnit,
     };
 
-    use crate::sql::ast::build;
-    use crate::sql::ast::inspect::{args_of_call, text_in};
+    use crate::ast::build;
+    use crate::ast::inspect::{args_of_call, text_in};
 
-    pub(in crate::sql::parser) const NAME: &str = "__swath_sample";
+    pub(in crate::parser) const NAME: &str = "__swath_sample";
 
-    pub(in crate::sql::parser) fn to_marker(sample: &TableSample) -> Expr {
+    pub(in crate::parser) fn to_marker(sample: &TableSample) -> Expr {
         let size = sample.quantity.as_ref();
         let unit = match size.and_then(|size| size.unit) {
             _ if sample.name.is_some() => "BLOCK",
@@ -154,7 +154,7 @@ pub(crate) fn marker_args<'a>(expr: &'a Expr, marker: &str) -> Option<Vec<&'a Ex
 }
 
 /// Printed SQL with the syntax that its markers stand for. The result is for people to read.
-pub(crate) fn without_markers(printed: &str) -> String {
+pub fn without_markers(printed: &str) -> String {
     let mut text = printed.to_string();
     if text.contains("ASOF JOIN ") {
         text = restore_joins(&text);
@@ -190,7 +190,7 @@ pub(crate) fn without_markers(printed: &str) -> String {
 }
 
 /// A printed expression as it was written, which is the name of its column.
-pub(crate) fn as_written(printed: &str) -> String {
+pub fn as_written(printed: &str) -> String {
     without_markers(&build::in_plain_quotes(&restore_type_names(&restore_windows(printed))))
 }
 
@@ -275,7 +275,7 @@ mod tests {
     use super::*;
 
     fn check(sql: &str) {
-        let statement = crate::sql::parser::parse(sql).expect("parses").remove(0);
+        let statement = crate::parser::parse(sql).expect("parses").remove(0);
         assert_eq!(without_markers(&statement.as_query().expect("a query").to_string()), sql);
     }
 

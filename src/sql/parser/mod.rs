@@ -4,18 +4,19 @@
 //! complexity limits. All statements of a text are parsed before any of them runs.
 
 pub(crate) mod cursor;
-pub(crate) mod dialect;
+pub mod dialect;
 mod errors;
 mod foreign_clauses;
 pub(crate) mod grammar;
 mod lexer;
-pub(crate) mod location_parameters;
-pub(crate) mod markers;
+pub mod location_parameters;
+pub mod markers;
 mod names;
 mod split;
 
 use std::ops::ControlFlow;
 
+use cursor::Cursor;
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{DFParser, DFParserBuilder};
 use datafusion::sql::sqlparser::ast::{
@@ -23,16 +24,15 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
+use dialect::SwathDialect;
+pub use split::split_statements;
+use swath_common::error::{Detail, Error, ErrorCode, Result};
 
 use super::complexity_limits::{DEPTH_MAX, check_chains};
 use super::statement::Statement;
-use crate::common::error::{Detail, Error, ErrorCode, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{arguments, is_called};
-use crate::sql::ast::visit::{has, visit_expressions_mut};
-use cursor::Cursor;
-use dialect::SwathDialect;
-pub(crate) use split::split_statements;
+use crate::ast::build;
+use crate::ast::inspect::{arguments, is_called};
+use crate::ast::visit::{has, visit_expressions_mut};
 
 /// Walking the deepest accepted tree needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -41,7 +41,7 @@ const STACK_LEN_BYTES: usize = 64 << 20;
 ///
 /// # Errors
 /// When there is a syntax error. It has the line and column of the unexpected token.
-pub(crate) fn parse(sql: &str) -> Result<Vec<Statement>> {
+pub fn parse(sql: &str) -> Result<Vec<Statement>> {
     let dialect = SwathDialect::default();
     let translate = |error: DataFusionError| errors::translate(error, sql);
     let mut tokens =
@@ -108,14 +108,14 @@ fn parse_all(
 }
 
 /// Runs work on a statement's tree with enough stack, whatever the caller's thread has.
-pub(crate) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
+pub fn with_stack<T>(work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(STACK_LEN_BYTES / 2, STACK_LEN_BYTES, work)
 }
 
 /// Whether a text is one or more whole statements: the last one ends with `;`.
 ///
 /// Quotes, dollar quotes and comments are respected, because the tokenizer knows them.
-pub(crate) fn is_complete(text: &str) -> bool {
+pub fn is_complete(text: &str) -> bool {
     let dialect = SwathDialect::default();
     match Tokenizer::new(&dialect, text).tokenize() {
         // An open quote or comment: more lines must follow.
@@ -130,7 +130,7 @@ pub(crate) fn is_complete(text: &str) -> bool {
 
 /// What may follow the beginning of a statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Following {
+pub enum Following {
     /// Nothing, because no statement begins this way.
     Nothing,
     /// A value, such as a column.
@@ -140,7 +140,7 @@ pub(crate) enum Following {
 }
 
 /// What may follow an incomplete statement.
-pub(crate) fn following(text: &str) -> Following {
+pub fn following(text: &str) -> Following {
     match parse(text) {
         // A list may end with a comma, but another item is likely. In FROM, that is a table.
         Ok(_) if text.trim_end().ends_with(',') && parse(&format!("{text} 1")).is_ok() => {
@@ -154,7 +154,7 @@ pub(crate) fn following(text: &str) -> Following {
 }
 
 /// Whether a name needs no quotes as a column reference.
-pub(crate) fn is_plain_name(name: &str) -> bool {
+pub fn is_plain_name(name: &str) -> bool {
     parse_with(&format!("SELECT {name} FROM a"), grammar::parse_query).is_ok_and(|query| {
         matches!(query.body.as_select().map(|select| &select.projection[..]),
             Some([SelectItem::UnnamedExpr(Expr::Identifier(ident))])
@@ -165,7 +165,7 @@ pub(crate) fn is_plain_name(name: &str) -> bool {
 /// The headers of a query's result as the user wrote them: `sum(amount)`, not `sum(sales.amount)`.
 ///
 /// `None` where a column has a name of its own, or a wildcard makes the list unknown.
-pub(crate) fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
+pub fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
     naming_side(&query.body)?
         .projection
         .iter()
@@ -238,9 +238,10 @@ fn naming_side(body: &SetExpr) -> Option<&Select> {
 
 #[cfg(test)]
 mod tests {
+    use swath_common::error::Place;
+
     use super::*;
-    use crate::common::error::Place;
-    use crate::sql::statement::explain::ExplainView;
+    use crate::statement::explain::ExplainView;
 
     #[test]
     fn what_the_parser_takes_for_something_else_needs_quotes() {

@@ -3,10 +3,10 @@
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
 use super::dialect::SwathDialect;
-use crate::sql::error_span::Offsets;
+use crate::error_span::Offsets;
 
 /// The statements of a text, without semicolons and without the comments around them.
-pub(crate) fn split_statements(sql: &str) -> Vec<&str> {
+pub fn split_statements(sql: &str) -> Vec<&str> {
     let dialect = SwathDialect::default();
     let tokens = Tokenizer::new(&dialect, sql).tokenize_with_location().unwrap_or_default();
     let mut offsets = Offsets::new(sql);

@@ -5,14 +5,14 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct AlterTable {
+pub struct AlterTable {
     pub table: ObjectName,
     pub if_exists: bool,
     pub operations: Vec<AlterOperation>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum AlterOperation {
+pub enum AlterOperation {
     AddColumn {
         column: Box<ColumnDef>,
         if_not_exists: bool,
@@ -43,7 +43,7 @@ pub(crate) enum AlterOperation {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum ColumnChange {
+pub enum ColumnChange {
     NotNull(bool),
     Default(Option<Box<Expr>>),
     /// With the expression after USING.
@@ -62,7 +62,7 @@ impl AlterOperation {
 
 /// `ALTER TABLE ... RENAME TO` or `ALTER VIEW ... RENAME TO`.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Rename {
+pub struct Rename {
     pub old: ObjectName,
     pub new: ObjectName,
     pub if_exists: bool,
@@ -71,7 +71,7 @@ pub(crate) struct Rename {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Comment {
+pub struct Comment {
     pub table: ObjectName,
     pub column: Option<Ident>,
     pub if_exists: bool,
@@ -79,7 +79,7 @@ pub(crate) struct Comment {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CreateIndex {
+pub struct CreateIndex {
     pub name: Option<Ident>,
     pub table: ObjectName,
     pub columns: Vec<Expr>,

@@ -8,36 +8,36 @@ use datafusion::sql::sqlparser::ast::{
     ColumnDef, ExcludeSelectItem, Expr, Ident, IdentWithAlias, ObjectName, Query, RenameSelectItem,
     ReplaceSelectElement, ReplaceSelectItem, SelectItem, TableFactor, WildcardAdditionalOptions,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::Notes;
 
 use super::alter::{AlterOperation, ColumnChange};
 use super::create::{generated_value, is_generated};
 use super::declarations::{Declarations, DeclaredColumn, find_column};
 use super::table_names::quote_name;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::Notes;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::as_identifier;
-use crate::sql::ast::visit::{has, visit_expressions_mut};
-use crate::sql::binder::identifiers::{is_same_name, normalize};
-use crate::sql::parser::markers::ASSIGNED;
+use crate::ast::build;
+use crate::ast::inspect::as_identifier;
+use crate::ast::visit::{has, visit_expressions_mut};
+use crate::binder::identifiers::{is_same_name, normalize};
+use crate::parser::markers::ASSIGNED;
 
 /// A table that is being altered.
-pub(crate) struct Alteration {
+pub struct Alteration {
     table: String,
     /// Those of its columns.
     pub(crate) names: Vec<String>,
-    pub(crate) declared: Declarations,
+    pub declared: Declarations,
     /// A select list for each operation that changes the columns, over the result of the one
     /// before.
     projections: Vec<Vec<SelectItem>>,
     /// Whether existing rows get other values than NULL in a new column, or values of another type.
-    pub(crate) changes_values: bool,
+    pub changes_values: bool,
     /// Whether existing rows may violate a new constraint.
-    pub(crate) adds_constraint: bool,
+    pub adds_constraint: bool,
 }
 
 impl Alteration {
-    pub(crate) fn new(table: String, schema: &Schema, mut declared: Declarations) -> Self {
+    pub fn new(table: String, schema: &Schema, mut declared: Declarations) -> Self {
         declared.columns.resize_with(schema.fields().len(), Default::default);
         for (column, field) in declared.columns.iter_mut().zip(schema.fields().iter()) {
             column.is_not_null |= !field.is_nullable();
@@ -53,19 +53,19 @@ impl Alteration {
         }
     }
 
-    pub(crate) fn changes_columns(&self) -> bool {
+    pub fn changes_columns(&self) -> bool {
         !self.projections.is_empty()
     }
 
     /// The query for the rows of the altered table.
-    pub(crate) fn select_rows(&self, table: TableFactor) -> Query {
+    pub fn select_rows(&self, table: TableFactor) -> Query {
         let mut lists = self.projections.iter().cloned();
         let first =
             build::select_from(lists.next().unwrap_or_else(|| vec![build::wildcard()]), table);
         lists.fold(first, |rows, items| build::select_from(items, build::derived(rows, None)))
     }
 
-    pub(crate) fn apply(&mut self, operation: &AlterOperation, notes: &Notes) -> Result<()> {
+    pub fn apply(&mut self, operation: &AlterOperation, notes: &Notes) -> Result<()> {
         use AlterOperation::{
             AddColumn, AddConstraint, AddUnique, AlterColumn, DropColumn, DropConstraint,
             DropPrimaryKey, RenameColumn, SetComment,
@@ -236,7 +236,7 @@ impl Alteration {
         self.projections.push(vec![SelectItem::Wildcard(options)]);
     }
 
-    pub(crate) fn has_column(&self, name: &Ident) -> bool {
+    pub fn has_column(&self, name: &Ident) -> bool {
         find_column(&self.names, name).is_ok()
     }
 

@@ -2,17 +2,17 @@
 
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::sql::sqlparser::ast::{DictionaryField, Expr, Ident};
+use swath_common::error::{Error, Result};
 
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::{is_same_name, written_name};
+use crate::ast::build;
+use crate::binder::identifiers::{is_same_name, written_name};
 
 /// A path from a column through the fields of structs, and the value for its end.
-pub(crate) type FieldValue = (Vec<Ident>, Option<Expr>);
+pub type FieldValue = (Vec<Ident>, Option<Expr>);
 
 /// The new value of a field at some depth of the paths, if one of them leads through it. As in
 /// PostgreSQL, assigning a field of a NULL struct gives a struct whose other fields are NULL.
-pub(crate) fn assemble(
+pub fn assemble(
     field: &FieldRef,
     depth: usize,
     assigned: &[&FieldValue],
@@ -42,12 +42,12 @@ pub(crate) fn assemble(
     }
 }
 
-pub(crate) fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
+pub fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
     fields.iter().find(|field| is_same_name(field.name(), name))
 }
 
 /// Whether a path leads from a column through the fields of structs, and no two match it.
-pub(crate) fn is_field(fields: &Fields, path: &[Ident]) -> bool {
+pub fn is_field(fields: &Fields, path: &[Ident]) -> bool {
     let Some((first, rest)) = path.split_first() else { return false };
     let mut found = fields.iter().filter(|field| is_same_name(field.name(), &first.value));
     match found.next().filter(|_| found.next().is_none()).map(|field| field.data_type()) {

@@ -3,14 +3,14 @@
 use std::fmt;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Attachment {
+pub enum Attachment {
     Attach { name: String, warehouse: String, options: AttachOptions, if_not_exists: bool },
     Detach { name: String, if_exists: bool },
 }
 
 /// Lower-case names and their values, which may be secret.
 #[derive(Clone, PartialEq)]
-pub(crate) struct AttachOptions(pub Vec<(String, String)>);
+pub struct AttachOptions(pub Vec<(String, String)>);
 
 impl fmt::Debug for AttachOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -12,12 +12,12 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::merge::Merge;
 use super::on_conflict::OnConflict;
-use crate::sql::ast::build;
-use crate::sql::ast::visit::change_outside_subqueries;
+use crate::ast::build;
+use crate::ast::visit::change_outside_subqueries;
 
 /// INSERT, UPDATE, DELETE, MERGE or TRUNCATE.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Change {
+pub struct Change {
     /// A query that has only the WITH clause before an UPDATE or a DELETE. That of an INSERT or a
     /// MERGE is part of its source.
     pub with: Option<Box<Query>>,
@@ -29,7 +29,7 @@ pub(crate) struct Change {
 
 #[derive(Debug, Clone, PartialEq)]
 #[expect(clippy::large_enum_variant, reason = "a `Change` is always boxed")]
-pub(crate) enum ChangeKind {
+pub enum ChangeKind {
     Insert(Insert),
     Filtered(FilteredChange),
     Merge(Merge),
@@ -37,7 +37,7 @@ pub(crate) enum ChangeKind {
 
 /// The kind of a change, for messages and the history of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verb {
+pub enum Verb {
     Delete,
     Insert,
     Merge,
@@ -46,7 +46,7 @@ pub(crate) enum Verb {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Insert {
+pub struct Insert {
     pub columns: InsertColumns,
     /// `None` for DEFAULT VALUES.
     pub source: Option<Box<Query>>,
@@ -57,7 +57,7 @@ pub(crate) struct Insert {
 
 /// The columns of a table that the columns of a query are assigned to.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum InsertColumns {
+pub enum InsertColumns {
     /// All of them, in order.
     All,
     ByName,
@@ -66,7 +66,7 @@ pub(crate) enum InsertColumns {
 
 /// An UPDATE, a DELETE or a TRUNCATE.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct FilteredChange {
+pub struct FilteredChange {
     pub clause: Clause,
     /// The tables after FROM or USING.
     pub others: Vec<TableWithJoins>,
@@ -77,7 +77,7 @@ pub(crate) struct FilteredChange {
 
 /// A WHEN clause of a MERGE, or all of an UPDATE or a DELETE.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Clause {
+pub struct Clause {
     pub rows: Rows,
     pub condition: Option<Expr>,
     pub action: Action,
@@ -85,7 +85,7 @@ pub(crate) struct Clause {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Action {
+pub enum Action {
     Delete,
     Insert,
     Nothing,
@@ -94,14 +94,14 @@ pub(crate) enum Action {
 
 /// Which rows a clause is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Rows {
+pub enum Rows {
     Matched,
     SourceOnly,
     TargetOnly,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Assignment {
+pub struct Assignment {
     /// A column or a field of a struct, as it is written.
     pub column: ObjectName,
     /// `None` stands for DEFAULT.
@@ -124,7 +124,7 @@ impl Change {
         Change { with: None, table, alias: None, kind, returning: None }
     }
 
-    pub(crate) fn verb(&self) -> Verb {
+    pub fn verb(&self) -> Verb {
         match &self.kind {
             ChangeKind::Insert(_) => Verb::Insert,
             ChangeKind::Merge(_) => Verb::Merge,
@@ -135,13 +135,13 @@ impl Change {
     }
 
     /// The table with its alias.
-    pub(crate) fn target(&self) -> TableFactor {
+    pub fn target(&self) -> TableFactor {
         build::table(self.table.clone(), None, self.alias.clone().map(build::alias))
     }
 
     /// The query for the result of the statement, if it has RETURNING. `action` replaces
     /// `merge_action`.
-    pub(crate) fn returning_query(&self, rows: TableFactor, action: &Expr) -> Option<Query> {
+    pub fn returning_query(&self, rows: TableFactor, action: &Expr) -> Option<Query> {
         const MERGE_ACTION: &str = "merge_action";
         let is_action = |expr: &Expr| matches!(expr, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(MERGE_ACTION));
         let mut items = self.returning.clone()?;
@@ -160,7 +160,7 @@ impl Change {
     }
 
     /// The query for `items` in the rows of `target` that an UPDATE or a DELETE affects.
-    pub(crate) fn select_affected(&self, target: TableFactor, items: Vec<SelectItem>) -> Query {
+    pub fn select_affected(&self, target: TableFactor, items: Vec<SelectItem>) -> Query {
         let mut select = build::select(items, [target]);
         if let ChangeKind::Filtered(FilteredChange { others, selection, .. }) = &self.kind {
             // A DELETE can match a row many times, and needs nothing but its ID.
@@ -175,7 +175,7 @@ impl Change {
 
     /// A query for the columns that an INSERT of VALUES or an UPDATE assigns, and the rows of
     /// values for them.
-    pub(crate) fn assigned_values(&self) -> Option<(Query, Vec<Vec<&Expr>>)> {
+    pub fn assigned_values(&self) -> Option<(Query, Vec<Vec<&Expr>>)> {
         let (columns, rows): (Vec<Expr>, _) = match &self.kind {
             ChangeKind::Insert(insert) => {
                 let names = match &insert.columns {
@@ -204,7 +204,7 @@ impl Change {
 
 impl Insert {
     /// Its source, if that is a VALUES list.
-    pub(crate) fn values(&self) -> Option<&Values> {
+    pub fn values(&self) -> Option<&Values> {
         match self.source.as_ref()?.body.as_ref() {
             SetExpr::Values(values) => Some(values),
             _ => None,
@@ -213,17 +213,17 @@ impl Insert {
 }
 
 impl FilteredChange {
-    pub(crate) fn deletes_all_rows(&self) -> bool {
+    pub fn deletes_all_rows(&self) -> bool {
         self.is_delete_without_where() && self.others.is_empty()
     }
 
-    pub(crate) fn is_delete_without_where(&self) -> bool {
+    pub fn is_delete_without_where(&self) -> bool {
         self.clause.action == Action::Delete && self.selection.is_none()
     }
 }
 
 /// A select list whose columns have names that no expression can refer to by accident.
-pub(crate) fn value_items(values: Vec<Expr>) -> Vec<SelectItem> {
+pub fn value_items(values: Vec<Expr>) -> Vec<SelectItem> {
     let name = |(idx, value)| build::item(value, Ident::new(format!("__swath_value{idx}")));
     values.into_iter().enumerate().map(name).collect()
 }

@@ -3,15 +3,15 @@
 use std::path::is_separator;
 
 use datafusion::sql::sqlparser::ast::{ObjectName, Query};
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::create::{CreateTable, IfExists};
 use super::table_names::as_location;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::build;
-use crate::sql::locations::has_file_extension;
+use crate::ast::build;
+use crate::locations::has_file_extension;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CopyTo {
+pub struct CopyTo {
     pub query: Box<Query>,
     /// A location.
     pub target: String,
@@ -19,7 +19,7 @@ pub(crate) struct CopyTo {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CopyInto {
+pub struct CopyInto {
     /// A table, a view, or a location in single quotes.
     pub table: ObjectName,
     pub query: Box<Query>,
@@ -28,14 +28,14 @@ pub(crate) struct CopyInto {
 
 /// The options of a COPY, before it is known which of them apply.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct WrittenOptions {
+pub struct WrittenOptions {
     pub partition_by: Vec<String>,
     /// By lower-case name, in the order of the text.
     pub values: Vec<(String, CopyValue)>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum CopyValue {
+pub enum CopyValue {
     /// The option has no value, which means true.
     Omitted,
     Number(String),
@@ -44,13 +44,13 @@ pub(crate) enum CopyValue {
 }
 
 impl WrittenOptions {
-    pub(crate) fn has(&self, name: &str) -> bool {
+    pub fn has(&self, name: &str) -> bool {
         self.values.iter().any(|(written, _)| written.trim_start_matches("format.") == name)
     }
 }
 
 impl CopyValue {
-    pub(crate) fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         match self {
             CopyValue::Omitted => "true",
             CopyValue::Number(text) | CopyValue::Text(text) => text,
@@ -64,7 +64,7 @@ impl CreateTable {
     ///
     /// # Errors
     /// When the statement has clauses that a location cannot store.
-    pub(crate) fn as_copy(&self) -> Result<Option<CopyTo>> {
+    pub fn as_copy(&self) -> Result<Option<CopyTo>> {
         let Some(location) = as_location(&self.name).filter(|_| !self.is_select_into) else {
             return Ok(None);
         };

@@ -6,15 +6,15 @@ use datafusion::sql::sqlparser::ast::{
     ColumnDef, ColumnOption, DataType, EnumMember, Expr, Ident, MacroDefinition, ObjectName, Query,
     TableConstraint,
 };
+use swath_common::units::quote_literal;
 
 use super::table_names::as_location;
-use crate::common::units::quote_literal;
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::normalize;
+use crate::ast::build;
+use crate::binder::identifiers::normalize;
 
 /// What CREATE does if the name is taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IfExists {
+pub enum IfExists {
     Fail,
     Keep,
     Replace,
@@ -41,7 +41,7 @@ impl IfExists {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CreateTable {
+pub struct CreateTable {
     pub name: ObjectName,
     pub if_exists: IfExists,
     pub is_temporary: bool,
@@ -54,7 +54,7 @@ pub(crate) struct CreateTable {
 }
 
 impl CreateTable {
-    pub(crate) fn new(name: ObjectName, if_exists: IfExists, query: Option<Box<Query>>) -> Self {
+    pub fn new(name: ObjectName, if_exists: IfExists, query: Option<Box<Query>>) -> Self {
         CreateTable {
             name,
             if_exists,
@@ -68,7 +68,7 @@ impl CreateTable {
     }
 
     /// A query without rows that has its columns. A generated one needs no declared type.
-    pub(crate) fn select_no_rows(&self) -> Query {
+    pub fn select_no_rows(&self) -> Query {
         let is_location = as_location(&self.name).is_some();
         let name = |column: &ColumnDef| match is_location {
             true => build::name(&column.name.value),
@@ -90,7 +90,7 @@ impl CreateTable {
 
     /// Removes what only `Declarations` records. DataFusion would reject it, or pass it to its
     /// optimizer.
-    pub(crate) fn remove_constraints(&mut self) {
+    pub fn remove_constraints(&mut self) {
         use ColumnOption::{Check, ForeignKey, PrimaryKey, Unique};
         self.constraints.clear();
         for column in &mut self.columns {
@@ -101,7 +101,7 @@ impl CreateTable {
     }
 }
 
-pub(crate) fn is_generated(column: &ColumnDef) -> bool {
+pub fn is_generated(column: &ColumnDef) -> bool {
     let is_computed =
         |option| matches!(option, &ColumnOption::Generated { .. }) && !is_identity(option);
     column.options.iter().any(|it| is_computed(&it.option))
@@ -125,7 +125,7 @@ pub(super) fn generated_value(column: &ColumnDef) -> Option<Expr> {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CreateView {
+pub struct CreateView {
     pub name: ObjectName,
     pub if_exists: IfExists,
     pub is_temporary: bool,
@@ -137,7 +137,7 @@ pub(crate) struct CreateView {
 
 impl CreateView {
     /// Its query, with its names for the columns.
-    pub(crate) fn renamed_query(&self) -> Query {
+    pub fn renamed_query(&self) -> Query {
         let query = Query::clone(&self.query);
         if self.columns.is_empty() {
             return query;
@@ -160,7 +160,7 @@ impl fmt::Display for CreateView {
 
 /// CREATE MACRO or CREATE FUNCTION.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CreateMacro {
+pub struct CreateMacro {
     pub name: ObjectName,
     pub if_exists: IfExists,
     pub is_temporary: bool,
@@ -169,7 +169,7 @@ pub(crate) struct CreateMacro {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct MacroForm {
+pub struct MacroForm {
     pub parameters: Vec<MacroParameter>,
     pub body: MacroDefinition,
     pub return_type: Option<DataType>,
@@ -178,7 +178,7 @@ pub(crate) struct MacroForm {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct MacroParameter {
+pub struct MacroParameter {
     pub name: Ident,
     pub data_type: Option<DataType>,
     pub default: Option<Expr>,
@@ -212,7 +212,7 @@ impl fmt::Display for CreateMacro {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CreateType {
+pub struct CreateType {
     /// In lower case.
     pub name: String,
     pub if_exists: IfExists,
@@ -222,7 +222,7 @@ pub(crate) struct CreateType {
 }
 
 impl CreateType {
-    pub(crate) fn set_labels(&mut self, labels: Vec<String>) {
+    pub fn set_labels(&mut self, labels: Vec<String>) {
         self.data_type = DataType::Enum(labels.into_iter().map(EnumMember::Name).collect(), None);
         self.labels = None;
     }
@@ -241,7 +241,7 @@ impl fmt::Display for CreateType {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CreateSequence {
+pub struct CreateSequence {
     pub name: ObjectName,
     pub if_exists: IfExists,
     pub is_temporary: bool,
@@ -250,7 +250,7 @@ pub(crate) struct CreateSequence {
 
 /// The numbers are as they were written, and may be out of range.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct SequenceOptions {
+pub struct SequenceOptions {
     pub start: Option<String>,
     pub min: Option<String>,
     pub max: Option<String>,

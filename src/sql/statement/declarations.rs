@@ -6,62 +6,62 @@ use datafusion::sql::sqlparser::ast::{
     ColumnDef, ColumnOption, ColumnOptionDef, DataType as SqlType, Expr, Ident, IndexColumn,
     NullsDistinctOption, TableConstraint,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::units::quote_literal;
 
 use super::Statement;
 use super::create::{CreateTable, IfExists};
 use super::table_names::quote_name;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::units::quote_literal;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{as_identifier, is_subquery};
-use crate::sql::ast::visit::has;
-use crate::sql::binder::identifiers::{is_same_name, normalize};
-use crate::sql::parser::{parse, with_stack};
+use crate::ast::build;
+use crate::ast::inspect::{as_identifier, is_subquery};
+use crate::ast::visit::has;
+use crate::binder::identifiers::{is_same_name, normalize};
+use crate::parser::{parse, with_stack};
 
 /// Stands for the type of a column in [`Declarations::to_text`].
 const ANY_TYPE: &str = "ANY";
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Declarations {
+pub struct Declarations {
     /// Empty if the table was created without a list of columns.
-    pub(crate) columns: Vec<DeclaredColumn>,
-    pub(crate) checks: Vec<Check>,
-    pub(crate) keys: Vec<UniqueKey>,
-    pub(crate) comment: Option<String>,
+    pub columns: Vec<DeclaredColumn>,
+    pub checks: Vec<Check>,
+    pub keys: Vec<UniqueKey>,
+    pub comment: Option<String>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct DeclaredColumn {
-    pub(crate) is_not_null: bool,
-    pub(crate) default: Option<Expr>,
-    pub(crate) comment: Option<String>,
+pub struct DeclaredColumn {
+    pub is_not_null: bool,
+    pub default: Option<Expr>,
+    pub comment: Option<String>,
     /// The expression of a generated column.
-    pub(crate) generated: Option<Expr>,
+    pub generated: Option<Expr>,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Check {
-    pub(crate) name: Option<String>,
-    pub(crate) condition: Expr,
+pub struct Check {
+    pub name: Option<String>,
+    pub condition: Expr,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct UniqueKey {
-    pub(crate) name: Option<String>,
-    pub(crate) columns: Vec<usize>,
-    pub(crate) is_primary: bool,
+pub struct UniqueKey {
+    pub name: Option<String>,
+    pub columns: Vec<usize>,
+    pub is_primary: bool,
 }
 
 impl Declarations {
     /// Whether the values of the column at this position are computed from other columns.
-    pub(crate) fn is_generated(&self, column: usize) -> bool {
+    pub fn is_generated(&self, column: usize) -> bool {
         self.columns.get(column).is_some_and(|it| it.generated.is_some())
     }
 
     /// The text in which a table of files stores them, or `None` if there are none. It refers to
     /// columns by name and has no types, because only the files say which columns there are.
-    pub(crate) fn to_text(&self, schema: &Schema) -> Result<Option<String>> {
+    pub fn to_text(&self, schema: &Schema) -> Result<Option<String>> {
         let is_used = |idx: &usize| {
             self.keys.iter().any(|key| key.columns.contains(idx))
                 || self.columns.get(*idx).is_some_and(|it| {
@@ -86,7 +86,7 @@ impl Declarations {
     }
 
     /// The declarations in such a text, for a table with these columns.
-    pub(crate) fn from_text(text: &str, schema: &Schema) -> Result<Self> {
+    pub fn from_text(text: &str, schema: &Schema) -> Result<Self> {
         let mut parsed = with_stack(|| parse(&format!("CREATE TABLE t {text}")))
             .map_err(Error::without_place)?;
         let Some(Statement::CreateTable(table)) = parsed.pop().filter(|_| parsed.is_empty()) else {
@@ -113,7 +113,7 @@ impl Declarations {
 
     /// A CREATE TABLE whose plan has the bound defaults. The planner does not know all stored
     /// types, and does not need them for that.
-    pub(crate) fn table_of_defaults(&self, schema: &Schema) -> Option<Statement> {
+    pub fn table_of_defaults(&self, schema: &Schema) -> Option<Statement> {
         let columns = self.columns.iter().zip(schema.fields()).filter_map(|(column, field)| {
             let option = ColumnOption::Default(column.default.clone()?);
             let options = vec![ColumnOptionDef { name: None, option }];
@@ -124,7 +124,7 @@ impl Declarations {
         (!table.columns.is_empty()).then(|| Statement::CreateTable(Box::new(table)))
     }
 
-    pub(crate) fn from_sql(table: &CreateTable, notes: &Notes) -> Result<Self> {
+    pub fn from_sql(table: &CreateTable, notes: &Notes) -> Result<Self> {
         let mut declared = Declarations { comment: table.comment.clone(), ..Self::default() };
         let names: Vec<String> = table.columns.iter().map(|it| normalize(&it.name)).collect();
         table.columns.iter().try_for_each(|column| declared.add_column(column, notes))?;
@@ -227,7 +227,7 @@ impl Declarations {
         }
     }
 
-    pub(crate) fn has_constraint(&self, name: &str) -> bool {
+    pub fn has_constraint(&self, name: &str) -> bool {
         let names =
             self.keys.iter().map(|it| &it.name).chain(self.checks.iter().map(|it| &it.name));
         names.flatten().any(|known| is_same_name(known, name))
@@ -239,12 +239,12 @@ impl Declarations {
     }
 
     /// A unique index is a named UNIQUE constraint.
-    pub(crate) fn index_names(&self) -> impl Iterator<Item = &str> {
+    pub fn index_names(&self) -> impl Iterator<Item = &str> {
         self.keys.iter().filter(|key| !key.is_primary).filter_map(|key| key.name.as_deref())
     }
 
     /// A schema whose columns are nullable unless they are declared NOT NULL.
-    pub(crate) fn with_nullability(&self, schema: &Schema) -> Schema {
+    pub fn with_nullability(&self, schema: &Schema) -> Schema {
         let field = |(idx, field): (usize, &FieldRef)| {
             field
                 .as_ref()
@@ -255,7 +255,7 @@ impl Declarations {
     }
 
     /// The items of a CREATE TABLE, given the name and type of each column as SQL.
-    pub(crate) fn format_items(&self, mut items: Vec<String>, schema: &Schema) -> Vec<String> {
+    pub fn format_items(&self, mut items: Vec<String>, schema: &Schema) -> Vec<String> {
         for (item, column) in items.iter_mut().zip(&self.columns) {
             item.extend(
                 column.generated.iter().map(|value| format!(" GENERATED ALWAYS AS ({value})")),
@@ -270,13 +270,13 @@ impl Declarations {
     }
 
     /// What follows the items of a CREATE TABLE.
-    pub(crate) fn format_options(&self) -> String {
+    pub fn format_options(&self) -> String {
         format_comment(self.comment.as_deref())
     }
 }
 
 impl UniqueKey {
-    pub(crate) fn to_sql(&self, schema: &Schema) -> String {
+    pub fn to_sql(&self, schema: &Schema) -> String {
         let names: Vec<String> =
             self.columns.iter().map(|idx| quote_name(schema.field(*idx).name())).collect();
         let kind = if self.is_primary { "PRIMARY KEY" } else { "UNIQUE" };
@@ -285,7 +285,7 @@ impl UniqueKey {
 }
 
 impl Check {
-    pub(crate) fn to_sql(&self) -> String {
+    pub fn to_sql(&self) -> String {
         format!("{}CHECK ({})", format_name(self.name.as_deref()), self.condition)
     }
 }
@@ -299,7 +299,7 @@ fn format_comment(text: Option<&str>) -> String {
 }
 
 /// The position of the column with exactly this name, or else of one that differs in case.
-pub(crate) fn find_column(names: &[String], written: &Ident) -> Result<usize> {
+pub fn find_column(names: &[String], written: &Ident) -> Result<usize> {
     let wanted = normalize(written);
     let exact = names.iter().position(|name| *name == wanted);
     exact

@@ -7,13 +7,13 @@ use datafusion::sql::sqlparser::ast::{self, Ident, ObjectName};
 use super::{Dependents, DropObjects, ObjectKind, Statement};
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Delegated {
+pub struct Delegated {
     pub kind: DelegatedKind,
     pub(super) statement: Box<ast::Statement>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DelegatedKind {
+pub enum DelegatedKind {
     Set,
     Show,
     Other,
@@ -24,7 +24,7 @@ impl Delegated {
         Statement::Delegated(Delegated { kind, statement: Box::new(statement) })
     }
 
-    pub(crate) fn to_datafusion(&self) -> DfStatement {
+    pub fn to_datafusion(&self) -> DfStatement {
         match self.statement.as_ref() {
             ast::Statement::Reset(ast::ResetStatement {
                 reset: ast::Reset::ConfigurationParameter(name),
@@ -38,16 +38,16 @@ impl Delegated {
         Self::wrap(DelegatedKind::Set, ast::Statement::Reset(ast::ResetStatement { reset }))
     }
 
-    pub(crate) fn show(variable: Vec<Ident>) -> Statement {
+    pub fn show(variable: Vec<Ident>) -> Statement {
         Self::wrap(DelegatedKind::Show, ast::Statement::ShowVariable { variable })
     }
 
-    pub(crate) fn show_create(obj_name: ObjectName) -> Statement {
+    pub fn show_create(obj_name: ObjectName) -> Statement {
         let obj_type = ast::ShowCreateObject::Table;
         Self::wrap(DelegatedKind::Show, ast::Statement::ShowCreate { obj_type, obj_name })
     }
 
-    pub(crate) fn create_schema(name: ObjectName, if_not_exists: bool) -> Statement {
+    pub fn create_schema(name: ObjectName, if_not_exists: bool) -> Statement {
         let statement = ast::Statement::CreateSchema {
             schema_name: ast::SchemaName::Simple(name),
             if_not_exists,
@@ -60,7 +60,7 @@ impl Delegated {
     }
 
     /// DROP FUNCTION or DROP SCHEMA.
-    pub(crate) fn drop(drop: &DropObjects) -> Statement {
+    pub fn drop(drop: &DropObjects) -> Statement {
         let (names, if_exists) = (drop.names.clone(), drop.if_exists);
         let statement = match drop.kind {
             ObjectKind::Macro => ast::Statement::DropFunction(ast::DropFunction {

@@ -5,17 +5,17 @@ use datafusion::sql::sqlparser::ast::{
     Expr, JoinConstraint, JoinOperator, ObjectName, Query, SelectItem,
     SelectItemQualifiedWildcardKind, SetExpr, TableFactor, WildcardAdditionalOptions,
 };
+use swath_common::error::{Error, Result};
 
 use super::Statement;
 use super::change::{Assignment, Change, ChangeKind, Clause, Rows, Verb, is_default};
 use super::delegated::{Delegated, DelegatedKind};
 use super::merge::{Merge, MergeColumns, MergeCondition, select_joined, visible_name};
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::written_name;
+use crate::ast::build;
+use crate::binder::identifiers::written_name;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Explain {
+pub struct Explain {
     pub statement: Statement,
     pub view: ExplainView,
     pub options: ExplainStatementOptions,
@@ -23,7 +23,7 @@ pub(crate) struct Explain {
 
 /// How EXPLAIN shows a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum ExplainView {
+pub enum ExplainView {
     /// As a tree of operators, or with ANALYZE as stages.
     #[default]
     Tree,
@@ -35,7 +35,7 @@ pub(crate) enum ExplainView {
 
 impl Explain {
     /// Whether it asks for one of DataFusion's formats.
-    pub(crate) fn is_drawn_by_datafusion(&self) -> bool {
+    pub fn is_drawn_by_datafusion(&self) -> bool {
         self.options.verbose || self.options.format.is_some()
     }
 }
@@ -45,7 +45,7 @@ impl Statement {
     ///
     /// # Errors
     /// When there is no such part.
-    pub(crate) fn reading_part(&self) -> Result<(Statement, Option<String>)> {
+    pub fn reading_part(&self) -> Result<(Statement, Option<String>)> {
         let (query, write) = match self {
             Statement::Query(_) | Statement::Describe(_) => return Ok((self.clone(), None)),
             Statement::Delegated(it) if it.kind == DelegatedKind::Show => {

@@ -4,11 +4,11 @@ use datafusion::sql::sqlparser::ast::{
     ColumnDef, ColumnOption, ColumnOptionDef, DataType, Expr, GeneratedAs,
     SequenceOptions as SequenceNode, Value,
 };
+use swath_common::error::{Error, Result};
+use swath_common::notes::{NoteKind, Notes};
 
 use super::create::{CreateTable, SequenceOptions, is_identity};
-use crate::common::error::{Error, Result};
-use crate::common::notes::{NoteKind, Notes};
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// Whether the user has defined a type of this name, which then is not SERIAL.
 pub(crate) type IsDefined<'a> = &'a dyn Fn(&str) -> bool;
@@ -24,7 +24,7 @@ fn serial_type(column: &ColumnDef, is_defined: IsDefined<'_>) -> Option<DataType
     (!is_defined(&name)).then_some(data_type)
 }
 
-pub(crate) fn has_identity(table: &CreateTable, is_defined: IsDefined<'_>) -> bool {
+pub fn has_identity(table: &CreateTable, is_defined: IsDefined<'_>) -> bool {
     table.columns.iter().any(|column| {
         serial_type(column, is_defined).is_some()
             || column.options.iter().any(|it| is_identity(&it.option))
@@ -32,7 +32,7 @@ pub(crate) fn has_identity(table: &CreateTable, is_defined: IsDefined<'_>) -> bo
 }
 
 /// Removes what makes a column an identity, and returns the options of its sequence.
-pub(crate) fn take_identity(
+pub fn take_identity(
     column: &mut ColumnDef,
     is_defined: IsDefined<'_>,
     notes: &Notes,
@@ -66,7 +66,7 @@ pub(crate) fn take_identity(
 }
 
 /// Makes a column NOT NULL, with the next value of a sequence as its default. The name is quoted.
-pub(crate) fn set_sequence_default(column: &mut ColumnDef, sequence: String) {
+pub fn set_sequence_default(column: &mut ColumnDef, sequence: String) {
     let default = build::call("nextval", [build::text(sequence)]);
     let options = [ColumnOption::NotNull, ColumnOption::Default(default)];
     column.options.extend(options.map(|option| ColumnOptionDef { name: None, option }));

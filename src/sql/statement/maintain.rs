@@ -3,20 +3,20 @@
 use datafusion::sql::sqlparser::ast::{Expr, ObjectName};
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Maintenance {
+pub struct Maintenance {
     pub table: MaintainedTable,
     pub command: Command,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum MaintainedTable {
+pub enum MaintainedTable {
     Name(ObjectName),
     /// A string or a parameter.
     Location(Box<Expr>),
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Command {
+pub enum Command {
     Vacuum { hours: Option<Expr>, is_forced: bool, is_dry_run: bool },
     Optimize,
     RestoreVersion(Expr),
@@ -27,11 +27,11 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    pub(crate) fn gives_rows(&self) -> bool {
+    pub fn gives_rows(&self) -> bool {
         !matches!(self, Command::SetProperties(_) | Command::UnsetProperties { .. })
     }
 
-    pub(crate) fn only_reads(&self) -> bool {
+    pub fn only_reads(&self) -> bool {
         matches!(self, Command::ShowProperties | Command::Vacuum { is_dry_run: true, .. })
     }
 }

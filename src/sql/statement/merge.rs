@@ -3,34 +3,34 @@
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, Query, SelectItem, TableFactor,
 };
+use swath_common::error::{Error, Result};
 
 use super::change::{Assignment, Clause, value_items};
 use super::table_names::other_schema;
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
+use crate::ast::build;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Merge {
+pub struct Merge {
     pub source: TableFactor,
     pub condition: MergeCondition,
     pub clauses: Vec<MergeClause>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum MergeCondition {
+pub enum MergeCondition {
     On(Box<Expr>),
     Using(Vec<Ident>),
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct MergeClause {
+pub struct MergeClause {
     pub clause: Clause,
     pub columns: MergeColumns,
 }
 
 /// Which columns an action assigns, and where their values come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MergeColumns {
+pub enum MergeColumns {
     /// The assignments of the clause say so.
     Listed,
     /// The assignments have values for all columns of the target, and no names.
@@ -43,7 +43,7 @@ pub(crate) enum MergeColumns {
 
 /// The target or the source, as the statement sees it.
 #[derive(Debug)]
-pub(crate) struct Side {
+pub struct Side {
     pub alias: Ident,
     /// Set for a table outside the default schema that has no explicit alias.
     pub schema: Option<Ident>,
@@ -56,7 +56,7 @@ pub(crate) struct Side {
 
 impl Side {
     /// The side for a table in a FROM clause, which the statement knows as `alias`.
-    pub(crate) fn new(table: &TableFactor, alias: Ident, columns: Vec<String>) -> Self {
+    pub fn new(table: &TableFactor, alias: Ident, columns: Vec<String>) -> Self {
         let schema = match table {
             TableFactor::Table { name, alias: None, args: None, .. } => other_schema(name),
             _ => None,
@@ -64,7 +64,7 @@ impl Side {
         Side { alias, schema, columns, generated: Vec::new(), needs_qualifier: false }
     }
 
-    pub(crate) fn column(&self, name: Ident) -> Expr {
+    pub fn column(&self, name: Ident) -> Expr {
         Expr::CompoundIdentifier(vec![self.alias.clone(), name])
     }
 
@@ -75,13 +75,13 @@ impl Side {
 
 /// A MERGE statement with explicit columns and values.
 #[derive(Debug)]
-pub(crate) struct LoweredMerge {
+pub struct LoweredMerge {
     pub condition: Expr,
     pub clauses: Vec<Clause>,
 }
 
 /// The name by which a statement refers to a table in its FROM clause.
-pub(crate) fn visible_name(table: &TableFactor) -> Option<Ident> {
+pub fn visible_name(table: &TableFactor) -> Option<Ident> {
     match table {
         TableFactor::Table { alias: Some(alias), .. }
         | TableFactor::Derived { alias: Some(alias), .. }
@@ -95,18 +95,13 @@ pub(crate) fn visible_name(table: &TableFactor) -> Option<Ident> {
 }
 
 /// The same for the first table of a query.
-pub(crate) fn first_visible_name(query: &Query) -> Option<Ident> {
+pub fn first_visible_name(query: &Query) -> Option<Ident> {
     visible_name(&query.body.as_select()?.from.first()?.relation)
 }
 
 impl LoweredMerge {
     /// `is_star_by_name` applies to actions with neither BY NAME nor BY POSITION.
-    pub(crate) fn new(
-        merge: &Merge,
-        target: &Side,
-        source: &Side,
-        is_star_by_name: bool,
-    ) -> Result<Self> {
+    pub fn new(merge: &Merge, target: &Side, source: &Side, is_star_by_name: bool) -> Result<Self> {
         let equality =
             |name: &Ident| build::eq(target.column(name.clone()), source.column(name.clone()));
         let condition = match &merge.condition {
@@ -121,7 +116,7 @@ impl LoweredMerge {
     }
 
     /// The query for `values` in the matched rows.
-    pub(crate) fn select_matched(
+    pub fn select_matched(
         &self,
         values: Vec<Expr>,
         target: TableFactor,
@@ -145,7 +140,7 @@ pub(super) fn select_joined(
 
 /// The query for `values` in the rows of `target` whose `row_id` is not in the column `id` of the
 /// table `matched`.
-pub(crate) fn select_unmatched(
+pub fn select_unmatched(
     values: Vec<Expr>,
     target: TableFactor,
     row_id: Expr,

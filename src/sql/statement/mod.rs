@@ -3,32 +3,33 @@
 //! Invariant: a node has only the clauses that swath honors. The grammar rejects the others, and
 //! destructures without `..` the nodes that sqlparser parses for it.
 
-pub(crate) mod alter;
-pub(crate) mod alteration;
-pub(crate) mod assigned_fields;
-pub(crate) mod attach;
-pub(crate) mod change;
-pub(crate) mod copy;
-pub(crate) mod create;
-pub(crate) mod declarations;
-pub(crate) mod delegated;
-pub(crate) mod explain;
-pub(crate) mod identity;
-pub(crate) mod maintain;
-pub(crate) mod merge;
+pub mod alter;
+pub mod alteration;
+pub mod assigned_fields;
+pub mod attach;
+pub mod change;
+pub mod copy;
+pub mod create;
+pub mod declarations;
+pub mod delegated;
+pub mod explain;
+pub mod identity;
+pub mod maintain;
+pub mod merge;
 pub(crate) mod no_effect;
-pub(crate) mod on_conflict;
-pub(crate) mod prepare;
-pub(crate) mod rename_view;
-pub(crate) mod setting;
+pub mod on_conflict;
+pub mod prepare;
+pub mod rename_view;
+pub mod setting;
 #[cfg(feature = "delta")]
-pub(crate) mod spark_conditions;
-pub(crate) mod summarize;
-pub(crate) mod table_names;
-pub(crate) mod transaction;
+pub mod spark_conditions;
+pub mod summarize;
+pub mod table_names;
+pub mod transaction;
 mod visit;
 
 use datafusion::sql::sqlparser::ast::{DataType, Expr, Ident, ObjectName, Query};
+use swath_common::error::Error;
 
 use self::alter::{AlterTable, Comment, CreateIndex, Rename};
 use self::attach::Attachment;
@@ -42,10 +43,9 @@ use self::prepare::{Prepared, PreparedAction};
 use self::setting::StandardSetting;
 use self::transaction::TransactionControl;
 use super::locations::external_table::ExternalTable;
-use crate::common::error::Error;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Statement {
+pub enum Statement {
     Query(Box<Query>),
     Describe(Box<Query>),
     Summarize(Box<Query>),
@@ -94,7 +94,7 @@ pub(crate) enum Statement {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct DropObjects {
+pub struct DropObjects {
     pub kind: ObjectKind,
     pub names: Vec<ObjectName>,
     pub if_exists: bool,
@@ -102,7 +102,7 @@ pub(crate) struct DropObjects {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ObjectKind {
+pub enum ObjectKind {
     Index,
     Macro,
     Schema,
@@ -116,13 +116,13 @@ pub(crate) enum ObjectKind {
 
 /// What DROP does about the objects that depend on one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dependents {
+pub enum Dependents {
     Unstated,
     Cascade,
     Restrict,
 }
 
-pub(crate) fn filtered_show_tables() -> Error {
+pub fn filtered_show_tables() -> Error {
     Error::unsupported("SHOW TABLES with a filter")
         .hint("use SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'")
 }
@@ -134,7 +134,7 @@ impl From<Query> for Statement {
 }
 
 impl Statement {
-    pub(crate) fn as_query(&self) -> Option<&Query> {
+    pub fn as_query(&self) -> Option<&Query> {
         match self {
             Statement::Query(query) => Some(query),
             _ => None,
@@ -142,18 +142,18 @@ impl Statement {
     }
 
     /// Whether the names and parameters in it are resolved only when what it defines is used.
-    pub(crate) fn is_template(&self) -> bool {
+    pub fn is_template(&self) -> bool {
         matches!(self, Statement::CreateMacro(_) | Statement::Prepared(PreparedAction::Keep(..)))
     }
 
     /// Whether a catalog would store its text.
-    pub(crate) fn is_definition(&self) -> bool {
+    pub fn is_definition(&self) -> bool {
         use Statement::{CreateMacro, CreateType, CreateView};
         matches!(self, CreateMacro(_) | CreateType(_) | CreateView(_))
     }
 
     /// Whether it is a DESCRIBE or a SHOW.
-    pub(crate) fn only_inspects(&self) -> bool {
+    pub fn only_inspects(&self) -> bool {
         use Statement::{Describe, Show, ShowCreate, ShowTables};
         match self {
             Statement::Delegated(delegated) => delegated.kind == DelegatedKind::Show,
@@ -163,7 +163,7 @@ impl Statement {
     }
 
     /// Whether it returns rows, as opposed to only taking effect.
-    pub(crate) fn gives_rows(&self) -> bool {
+    pub fn gives_rows(&self) -> bool {
         use Statement::{Change, CopyInto, CopyTo, Explain, Query, Summarize};
         match self {
             Query(_) | Summarize(_) | Explain(_) | Change(_) | CopyTo(_) | CopyInto(_) => true,
@@ -174,7 +174,7 @@ impl Statement {
     }
 
     /// Whether its result is the number of rows that it wrote or changed.
-    pub(crate) fn gives_count(&self) -> bool {
+    pub fn gives_count(&self) -> bool {
         match self {
             Statement::Change(change) => change.returning.is_none(),
             Statement::CopyInto(_) => true,
@@ -184,7 +184,7 @@ impl Statement {
     }
 
     /// The table that it creates, changes or drops.
-    pub(crate) fn written_table(&self) -> Option<&ObjectName> {
+    pub fn written_table(&self) -> Option<&ObjectName> {
         match self {
             Statement::AlterTable(alter) => Some(&alter.table),
             Statement::Change(change) => Some(&change.table),
@@ -215,7 +215,7 @@ impl Statement {
     }
 
     /// The statement that a PREPARE or an EXPLAIN contains, or else itself.
-    pub(crate) fn innermost_mut(&mut self) -> &mut Statement {
+    pub fn innermost_mut(&mut self) -> &mut Statement {
         match self {
             Statement::Explain(explain) => explain.statement.innermost_mut(),
             Statement::Prepared(PreparedAction::Keep(_, prepared)) => {
@@ -228,7 +228,7 @@ impl Statement {
 }
 
 impl ObjectKind {
-    pub(crate) fn is_relation(self) -> bool {
+    pub fn is_relation(self) -> bool {
         matches!(self, ObjectKind::Table | ObjectKind::TemporaryTable | ObjectKind::View)
     }
 }

@@ -1,7 +1,8 @@
 //! INSTALL, LOAD and CHECKPOINT. Scripts for DuckDB have them, and swath needs none of them.
 
+use swath_common::error::{Error, Result};
+
 use super::Statement;
-use crate::common::error::{Error, Result};
 
 /// The procedure that CHECKPOINT is short for.
 pub(crate) const CHECKPOINT: &str = "checkpoint";

@@ -6,12 +6,12 @@ use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
 
 use super::change::{Action, Assignment, Clause, Rows};
 use super::merge::{LoweredMerge, Side};
-use crate::sql::ast::build;
+use crate::ast::build;
 
 const EXCLUDED: &str = "excluded";
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct OnConflict {
+pub struct OnConflict {
     pub key: ConflictKey,
     pub resolution: Resolution,
     /// Whether it was written as OR IGNORE or OR REPLACE.
@@ -20,7 +20,7 @@ pub(crate) struct OnConflict {
 
 /// The key whose conflicts are resolved.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum ConflictKey {
+pub enum ConflictKey {
     Unstated,
     Columns(Vec<Ident>),
     Constraint(ObjectName),
@@ -28,7 +28,7 @@ pub(crate) enum ConflictKey {
 
 /// What becomes of a row whose key is taken.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Resolution {
+pub enum Resolution {
     Ignore,
     /// Updates the columns that the INSERT lists.
     Replace,
@@ -36,7 +36,7 @@ pub(crate) enum Resolution {
 }
 
 /// The source of the MERGE.
-pub(crate) fn excluded_side(target: &Side) -> Side {
+pub fn excluded_side(target: &Side) -> Side {
     Side {
         alias: Ident::new(EXCLUDED),
         schema: None,
@@ -47,7 +47,7 @@ pub(crate) fn excluded_side(target: &Side) -> Side {
 }
 
 /// `keys` and `listed` are indices of columns: those of the keys to match, and those with values.
-pub(crate) fn lower_conflict_clause(
+pub fn lower_conflict_clause(
     resolution: &Resolution,
     keys: &[Vec<usize>],
     listed: &[usize],

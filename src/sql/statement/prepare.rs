@@ -7,17 +7,17 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, Value};
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::Statement;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::ast::visit::visit_expressions_mut;
-use crate::sql::parser::location_parameters;
+use crate::ast::build;
+use crate::ast::inspect::text_in;
+use crate::ast::visit::visit_expressions_mut;
+use crate::parser::location_parameters;
 
 /// A prepared statement, whose parameters have no values yet.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Prepared {
+pub struct Prepared {
     pub statement: Statement,
     /// The types of `$1`, `$2` and so on, as far as they are given.
     pub types: Vec<DataType>,
@@ -27,7 +27,7 @@ pub(crate) struct Prepared {
 
 /// A PREPARE, DEALLOCATE or EXECUTE. Names are in lower case.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum PreparedAction {
+pub enum PreparedAction {
     /// Stores a statement under a name.
     Keep(String, Box<Prepared>),
     /// Removes one statement, or all.
@@ -41,7 +41,7 @@ impl Prepared {
     ///
     /// # Errors
     /// When a parameter has no value, or a value no parameter.
-    pub(crate) fn with(&self, values: &[Expr]) -> Result<Statement> {
+    pub fn with(&self, values: &[Expr]) -> Result<Statement> {
         let mut named = Vec::with_capacity(values.len());
         for (idx, value) in values.iter().enumerate() {
             named.push(match value {
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn values_replace_parameters() {
-        let parse = |sql: &str| crate::sql::parser::parse(sql).expect("parses").remove(0);
+        let parse = |sql: &str| crate::parser::parse(sql).expect("parses").remove(0);
         let run = |prepare: &str, execute: &str| {
             let Statement::Prepared(PreparedAction::Keep(_, prepared)) = parse(prepare) else {
                 panic!("{prepare}")

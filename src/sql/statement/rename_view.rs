@@ -3,13 +3,13 @@
 use datafusion::sql::sqlparser::ast::ObjectName;
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Result;
 
-use crate::common::error::Result;
-use crate::sql::error_span::Offsets;
-use crate::sql::parser::parse_with;
+use crate::error_span::Offsets;
+use crate::parser::parse_with;
 
 /// Replaces the name in the text of a CREATE VIEW, and keeps its layout and comments.
-pub(crate) fn replace_view_name(text: &str, name: &ObjectName) -> Result<String> {
+pub fn replace_view_name(text: &str, name: &ObjectName) -> Result<String> {
     let bounds = parse_with(text, |parser| {
         while !parser.parse_keyword(Keyword::VIEW) && parser.next_token().token != Token::EOF {}
         let _ = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);

@@ -2,14 +2,14 @@
 
 use datafusion::sql::sqlparser::ast::{ContextModifier, Expr, ObjectName, Set};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Result;
 
 use super::Statement;
-use crate::common::error::Result;
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::parser::parse_with;
+use crate::binder::identifiers::written_name;
+use crate::parser::parse_with;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum StandardSetting {
+pub enum StandardSetting {
     MemoryLimit,
     PreserveInsertionOrder,
     SearchPath,
@@ -19,7 +19,7 @@ pub(crate) enum StandardSetting {
 }
 
 impl StandardSetting {
-    pub(crate) const ALL: [(&'static str, Self); 6] = [
+    pub const ALL: [(&'static str, Self); 6] = [
         ("memory_limit", Self::MemoryLimit),
         ("preserve_insertion_order", Self::PreserveInsertionOrder),
         ("search_path", Self::SearchPath),
@@ -28,7 +28,7 @@ impl StandardSetting {
         ("TimeZone", Self::TimeZone),
     ];
 
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub fn named(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
             "memory_limit" | "max_memory" => Self::MemoryLimit,
             "preserve_insertion_order" => Self::PreserveInsertionOrder,
@@ -77,7 +77,7 @@ impl StandardSetting {
 }
 
 /// The names of the schemas in a value of `search_path`.
-pub(crate) fn parse_schema_names(text: &str) -> Result<Vec<ObjectName>> {
+pub fn parse_schema_names(text: &str) -> Result<Vec<ObjectName>> {
     if text.trim().is_empty() {
         return Ok(Vec::new());
     }

@@ -9,17 +9,17 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, DataType as SqlType, Expr, Ident, UnaryOperator, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::declarations::Check;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{arguments, positional, text_in};
-use crate::sql::ast::visit::has;
-use crate::sql::parser::parse_with;
+use crate::ast::build;
+use crate::ast::inspect::{arguments, positional, text_in};
+use crate::ast::visit::has;
+use crate::parser::parse_with;
 
 /// The checks of a table with the columns of `schema`, from their names and stored conditions.
 /// `table` is its location.
-pub(crate) fn parse_checks(
+pub fn parse_checks(
     constraints: Vec<(String, String)>,
     table: &str,
     schema: &Schema,
@@ -53,7 +53,7 @@ pub(crate) fn parse_checks(
 }
 
 /// A condition with its names quoted as all tools understand them.
-pub(crate) fn to_portable(condition: &Expr, schema: &Schema) -> Result<Expr> {
+pub fn to_portable(condition: &Expr, schema: &Schema) -> Result<Expr> {
     let mut condition = condition.clone();
     match classify(&mut condition, schema)? {
         Kind::Boolean | Kind::Predicate => Ok(condition),

@@ -10,9 +10,9 @@ use datafusion::sql::sqlparser::ast::DataType as SqlType;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, ExactNumberInfo, Expr, Ident, Query, TimezoneInfo,
 };
+use swath_common::sql_type::sql_type_name;
 
-use crate::common::sql_type::sql_type_name;
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// The names of the values of [`column_statistics`].
 const STATISTICS: [&str; 14] = [
@@ -34,7 +34,7 @@ const STATISTICS: [&str; 14] = [
 
 /// Builds the query that summarizes `source`, whose rows have this schema. If `is_small`, all
 /// values may be held in memory, which makes the quantiles exact.
-pub(crate) fn build_query(source: Query, schema: &Schema, is_small: bool) -> Query {
+pub fn build_query(source: Query, schema: &Schema, is_small: bool) -> Query {
     let mut lists: [Vec<Expr>; STATISTICS.len()] = Default::default();
     for field in schema.fields() {
         for (list, value) in lists.iter_mut().zip(column_statistics(field, is_small)) {

@@ -6,42 +6,42 @@ use datafusion::sql::sqlparser::ast::{
     Expr, Ident, ObjectName, ObjectNamePart, Query, TableFactor, VisitMut, VisitorMut,
 };
 use datafusion::sql::sqlparser::keywords::ALL_KEYWORDS;
+use swath_common::error::{Error, ErrorCode};
 
 use super::Statement;
-use crate::common::error::{Error, ErrorCode};
-use crate::sql::ast::build;
-use crate::sql::ast::visit::{visit_expressions_mut, walk_mut};
-use crate::sql::binder::identifiers::{ctes_of, name_parts};
+use crate::ast::build;
+use crate::ast::visit::{visit_expressions_mut, walk_mut};
+use crate::binder::identifiers::{ctes_of, name_parts};
 
-pub(crate) const DEFAULT_SCHEMA: &str = "public";
+pub const DEFAULT_SCHEMA: &str = "public";
 /// DuckDB's name for the default schema.
-pub(crate) const MAIN_SCHEMA: &str = "main";
+pub const MAIN_SCHEMA: &str = "main";
 
 /// Whether a name is that of the database, in swath, DataFusion or DuckDB.
-pub(crate) fn is_database_name(name: &Ident) -> bool {
+pub fn is_database_name(name: &Ident) -> bool {
     ["swath", "datafusion", "memory"].iter().any(|known| name.value.eq_ignore_ascii_case(known))
 }
 
-pub(crate) fn undefined_schema(name: &[Ident]) -> Error {
+pub fn undefined_schema(name: &[Ident]) -> Error {
     Error::sql(format!("schema `{}` does not exist", ObjectName::from(name.to_vec())))
         .with_code(ErrorCode::UndefinedObject)
         .hint("FROM duckdb_schemas() lists the schemas, and CREATE SCHEMA adds one")
 }
 
 /// The path or URL that a name is, if it is in single quotes.
-pub(crate) fn as_location(name: &ObjectName) -> Option<&str> {
+pub fn as_location(name: &ObjectName) -> Option<&str> {
     let [ObjectNamePart::Identifier(only)] = &name.0[..] else { return None };
     (only.quote_style == Some('\'')).then_some(&only.value)
 }
 
 /// A location as the name of a table.
-pub(crate) fn location_name(location: impl Into<String>) -> ObjectName {
+pub fn location_name(location: impl Into<String>) -> ObjectName {
     Ident::with_quote('\'', location).into()
 }
 
 impl Statement {
     /// The name of the table or view that it creates.
-    pub(crate) fn created_name_mut(&mut self) -> Option<&mut ObjectName> {
+    pub fn created_name_mut(&mut self) -> Option<&mut ObjectName> {
         match self.innermost_mut() {
             Statement::CreateExternalTable(table) => Some(&mut table.name),
             Statement::CreateTable(table) if matches!(table.as_copy(), Ok(None)) => {
@@ -53,7 +53,7 @@ impl Statement {
     }
 
     /// [`change_references`] for a statement. The names in a macro are resolved where it is called.
-    pub(crate) fn change_references(&mut self, change: &mut dyn FnMut(&mut ObjectName, bool)) {
+    pub fn change_references(&mut self, change: &mut dyn FnMut(&mut ObjectName, bool)) {
         if self.is_template() {
             return;
         }
@@ -76,27 +76,24 @@ impl Statement {
 
 /// Calls `change` with each name that refers to an existing table, a view or a location, and with
 /// whether a CTE in scope has the same unqualified name. References to CTEs are skipped.
-pub(crate) fn change_references(
-    tree: &mut impl VisitMut,
-    change: &mut dyn FnMut(&mut ObjectName, bool),
-) {
+pub fn change_references(tree: &mut impl VisitMut, change: &mut dyn FnMut(&mut ObjectName, bool)) {
     let _ = walk_mut(tree, &mut References { change, scopes: CteScopes::default() });
 }
 
 /// The schema of a resolved name, unless it is the default one.
-pub(crate) fn other_schema(name: &ObjectName) -> Option<Ident> {
+pub fn other_schema(name: &ObjectName) -> Option<Ident> {
     let schema = name.0.iter().nth_back(1)?.as_ident()?;
     (!schema.value.eq_ignore_ascii_case(DEFAULT_SCHEMA)).then(|| schema.clone())
 }
 
 /// Whether a name has the form `main.name`.
-pub(crate) fn is_in_main(name: &ObjectName) -> bool {
+pub fn is_in_main(name: &ObjectName) -> bool {
     matches!(&name.0[..], [ObjectNamePart::Identifier(schema), _]
         if schema.value.eq_ignore_ascii_case(MAIN_SCHEMA))
 }
 
 /// The name of a function or a macro, which belong to no schema.
-pub(crate) fn without_main(mut name: ObjectName) -> ObjectName {
+pub fn without_main(mut name: ObjectName) -> ObjectName {
     name.0.drain(..usize::from(is_in_main(&name)));
     name
 }
@@ -118,7 +115,7 @@ pub(crate) fn unqualify_functions(tree: &mut impl VisitMut) {
 }
 
 /// The name and the arguments of a table in a FROM clause.
-pub(crate) struct NamedTable<'a> {
+pub struct NamedTable<'a> {
     pub name: &'a ObjectName,
     /// Set for a table function.
     pub argument_count: Option<usize>,
@@ -127,14 +124,14 @@ pub(crate) struct NamedTable<'a> {
 }
 
 /// What takes the place of a table.
-pub(crate) enum Replacement {
+pub enum Replacement {
     Table(ObjectName),
     Query(Box<Query>),
 }
 
 /// Replaces the tables for which `find` has a replacement. One without an alias gets the last part
 /// of its name as that.
-pub(crate) fn replace_tables(
+pub fn replace_tables(
     tree: &mut impl VisitMut,
     find: &mut dyn FnMut(NamedTable<'_>) -> Option<Replacement>,
 ) {
@@ -176,7 +173,7 @@ pub(crate) fn replace_tables(
 }
 
 /// Removes the schema from the columns of a table that has become an alias.
-pub(crate) fn unqualify_columns(tree: &mut impl VisitMut, schema: &str, table: &str) {
+pub fn unqualify_columns(tree: &mut impl VisitMut, schema: &str, table: &str) {
     let _ = visit_expressions_mut(tree, |expr| {
         if let Expr::CompoundIdentifier(parts) = expr
             && let [first, second, _] = &parts[..]
@@ -190,7 +187,7 @@ pub(crate) fn unqualify_columns(tree: &mut impl VisitMut, schema: &str, table: &
 }
 
 /// A name as SQL, in quotes unless every tool reads it without them.
-pub(crate) fn quote_name(name: &str) -> String {
+pub fn quote_name(name: &str) -> String {
     let is_plain = name.starts_with(|c: char| c.is_ascii_lowercase())
         && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
         && !ALL_KEYWORDS.contains(&name.to_uppercase().as_str());

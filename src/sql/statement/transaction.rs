@@ -1,7 +1,7 @@
 //! The statements that begin and end a transaction.
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum TransactionControl {
+pub enum TransactionControl {
     Begin { is_read_only: bool, is_serializable: bool },
     Commit,
     Rollback,

@@ -5,23 +5,23 @@ use datafusion::common::DFSchema;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast, when};
 use datafusion::prelude::SessionConfig;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::nested_types::{contains_type, element_of, fields_of, list_item};
+use swath_common::sql_type::{sql_type_name, wider_type_name};
+use swath_common::units::format_counted;
+use swath_functions::cast::common_type::{Context, common_type};
+use swath_functions::cast::from_string;
+use swath_functions::cast::lossless::{self, Hint};
+use swath_functions::cast::table::{CastLevel, TypeClass, cast_level, field_pairs};
 
 use super::json_conversion::{SqlType, convert_json};
 use super::logical::{LogicalType, LogicalTypeExt};
 use super::postgres_literals::read_bytea;
 use super::propagation::ColumnTypes;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::nested_types::{contains_type, element_of, fields_of, list_item};
-use crate::common::sql_type::{sql_type_name, wider_type_name};
-use crate::common::units::format_counted;
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::from_string;
-use crate::functions::cast::lossless::{self, Hint};
-use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, field_pairs};
 
 /// A column of a table, as the target of an INSERT.
 #[derive(Debug, Clone)]
-pub(crate) struct TargetColumn {
+pub struct TargetColumn {
     pub field: Field,
     pub logical_type: Option<LogicalType>,
     pub default: Option<Expr>,
@@ -33,17 +33,17 @@ pub(crate) struct TargetColumn {
 
 impl TargetColumn {
     /// A column without a default, whose type is part of a schema.
-    pub(crate) fn declared(field: &Field, logical_type: Option<LogicalType>) -> Self {
+    pub fn declared(field: &Field, logical_type: Option<LogicalType>) -> Self {
         let field = field.clone();
         TargetColumn { field, logical_type, default: None, is_inferred: false, is_in_path: false }
     }
 
-    pub(crate) fn sql_type(&self) -> SqlType<'_> {
+    pub fn sql_type(&self) -> SqlType<'_> {
         SqlType { arrow: self.field.data_type(), logical: self.logical_type.as_ref() }
     }
 
     /// A value of the logical type `source`, with the type and the name of the column.
-    pub(crate) fn assign(
+    pub fn assign(
         &self,
         value: Expr,
         source: Option<&LogicalType>,
@@ -72,7 +72,7 @@ impl TargetColumn {
     }
 
     /// Sets the default, so that the places that use it need not know its logical type.
-    pub(crate) fn set_default(&mut self, default: Option<Expr>) -> Result<()> {
+    pub fn set_default(&mut self, default: Option<Expr>) -> Result<()> {
         let schema = &DFSchema::empty();
         let convert = |value| {
             let source = ColumnTypes { schema, logical_type: &|_| None }.derive_type(&value);
@@ -156,7 +156,7 @@ impl TargetColumn {
 
     /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a
     /// time.
-    pub(crate) fn assign_exactly(
+    pub fn assign_exactly(
         &self,
         value: Expr,
         source: Option<&LogicalType>,
@@ -265,7 +265,7 @@ fn widen_elements(given: &DataType, wanted: &DataType) -> DataType {
 }
 
 /// Checks that a query has one column for each column of the table that it fills.
-pub(crate) fn check_width(given: usize, wanted: usize) -> Result<()> {
+pub fn check_width(given: usize, wanted: usize) -> Result<()> {
     if given == wanted {
         return Ok(());
     }
@@ -276,7 +276,7 @@ pub(crate) fn check_width(given: usize, wanted: usize) -> Result<()> {
 }
 
 /// Casts a value to the type of a column.
-pub(crate) fn assignment_cast(
+pub fn assignment_cast(
     value: Expr,
     column: &Field,
     schema: &DFSchema,

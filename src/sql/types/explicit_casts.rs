@@ -3,12 +3,12 @@
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, try_cast};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::sql_type::sql_type_name;
+use swath_functions::cast::epoch_check;
+use swath_functions::cast::table::{TypeClass, cast_level, counts_seconds};
 
 use super::implicit_casts::nearest_double;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::sql_type::sql_type_name;
-use crate::functions::cast::epoch_check;
-use crate::functions::cast::table::{TypeClass, cast_level, counts_seconds};
 
 pub(crate) fn explicit_cast(
     mut value: Expr,

@@ -24,11 +24,11 @@ use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_
 use datafusion::logical_expr::{
     AggregateUDF, BinaryExpr, Expr, ExprSchemable, Operator, TypeSignature, cast, lit,
 };
+use swath_functions::cast::implicit;
+use swath_functions::cast::table::decoded;
+use swath_functions::registry::is_built_in;
 
 use super::string_literals::number_type;
-use crate::functions::cast::implicit;
-use crate::functions::cast::table::decoded;
-use crate::functions::registry::is_built_in;
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
@@ -192,7 +192,7 @@ pub(crate) fn to_condition(value: Expr, schema: &DFSchema) -> Expr {
     match &value {
         // Finding the type of a long chain again for each link would take quadratic time.
         Expr::BinaryExpr(BinaryExpr { op, .. })
-            if op.is_logic_operator() || crate::plan::inspect::compares(*op) =>
+            if op.is_logic_operator() || swath_plan::inspect::compares(*op) =>
         {
             value
         }

@@ -5,16 +5,16 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable};
+use swath_common::nested_types::element_of;
+use swath_functions::cast::table::{TypeClass, field_pairs};
+use swath_functions::json::encode::{Encoding, Step};
+use swath_functions::json::unquote;
 
 use super::logical::{KEY, LogicalType, VALUE};
-use crate::common::nested_types::element_of;
-use crate::functions::cast::table::{TypeClass, field_pairs};
-use crate::functions::json::encode::{Encoding, Step};
-use crate::functions::json::unquote;
 
 /// A type as SQL sees it.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) struct SqlType<'a> {
+pub struct SqlType<'a> {
     pub(crate) arrow: &'a DataType,
     pub(crate) logical: Option<&'a LogicalType>,
 }
@@ -61,7 +61,7 @@ impl<'a> SqlType<'a> {
 }
 
 /// Prepares a value of the logical type `source` for a conversion to `target`, at any depth.
-pub(crate) fn convert_json(
+pub fn convert_json(
     value: Expr,
     source: Option<&LogicalType>,
     target: SqlType<'_>,

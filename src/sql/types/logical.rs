@@ -6,15 +6,16 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use datafusion::execution::{FunctionRegistry, SessionState};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, lit};
+pub(crate) use swath_common::logical_type::{KEY, VALUE};
+pub use swath_common::logical_type::{LogicalType, LogicalTypes};
+use swath_functions::annotation;
+use swath_functions::cast::enums::EnumConversion;
+use swath_functions::cast::json_uuid::{NORMALIZE_UUID, TRY_UUID, UUID};
 
 use super::implicit_casts::string_literal;
-pub(crate) use crate::common::logical_type::{KEY, LogicalType, LogicalTypes, VALUE};
-use crate::functions::annotation;
-use crate::functions::cast::enums::EnumConversion;
-use crate::functions::cast::json_uuid::{NORMALIZE_UUID, TRY_UUID, UUID};
 
 /// The expressions that convert a value to a logical type, or declare that it has one.
-pub(crate) trait LogicalTypeExt: Sized {
+pub trait LogicalTypeExt: Sized {
     /// Applies a conversion to each ENUM within a value of this type, or within lists of such
     /// values.
     fn convert_enums(&self, conversion: EnumConversion, value: Expr) -> Expr;

@@ -8,14 +8,14 @@ use datafusion::common::{Column, DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
+use swath_common::values::postgres::{DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array};
+use swath_functions::cast::{from_string, implicit};
 
 use super::implicit_casts::string_literal;
-use crate::functions::cast::{from_string, implicit};
-use crate::values::postgres::{DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array};
 
 /// Marks the configuration of a session in which strings become BLOB values as `bytea` does.
 #[derive(Debug)]
-pub(crate) struct ByteaStrings;
+pub struct ByteaStrings;
 
 /// The innermost type of a list, and the number of lists around it.
 fn element(mut data_type: &DataType) -> (&DataType, usize) {

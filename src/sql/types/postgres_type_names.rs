@@ -9,9 +9,9 @@ use datafusion::sql::sqlparser::ast::{
     ArrayElemTypeDef, DataType, ExactNumberInfo, Expr, TypedString, VisitorMut,
 };
 
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::statement::Statement;
-use crate::sql::statement::prepare::PreparedAction;
+use crate::ast::visit::walk_mut;
+use crate::statement::Statement;
+use crate::statement::prepare::PreparedAction;
 
 const NUMERIC_COLUMN: &str = "NUMERIC without a precision is DECIMAL(38,10): values are rounded to \
     10 decimal places";
@@ -19,7 +19,7 @@ const FLOAT_IN_DEFINITION: &str = "FLOAT has 32 bits in a view, a macro or a typ
     write DOUBLE PRECISION";
 
 /// Replaces FLOAT by DOUBLE. Returns notices about the names that keep their meaning.
-pub(crate) fn adapt(statement: &mut Statement) -> Vec<&'static str> {
+pub fn adapt(statement: &mut Statement) -> Vec<&'static str> {
     let mut names = TypeNames::default();
     if let Statement::Prepared(PreparedAction::Keep(_, prepared)) = statement {
         prepared.types.iter_mut().for_each(|data_type| names.visit(data_type, false));

@@ -3,17 +3,17 @@
 use datafusion::arrow::datatypes::{DataType, Fields};
 use datafusion::common::{Column, DFSchema};
 use datafusion::logical_expr::{Expr, ExprSchemable};
+use swath_functions::annotation;
+use swath_functions::cast::implicit;
+use swath_functions::json::entries::{JSON_COLUMNS, JSON_EACH, JSON_TREE};
+use swath_functions::json::lookup::JSON_MATCHES;
+use swath_functions::list::higher_order::{CAUGHT, NAMED, NUMBERED};
+use swath_functions::registry::{Property, has_property};
+use swath_functions::struct_map::lookup;
+use swath_functions::window::general;
 
 use super::implicit_casts::{is_null_literal, string_literal};
 use super::logical::{KEY, LogicalType, LogicalTypeExt, VALUE};
-use crate::functions::annotation;
-use crate::functions::cast::implicit;
-use crate::functions::json::entries::{JSON_COLUMNS, JSON_EACH, JSON_TREE};
-use crate::functions::json::lookup::JSON_MATCHES;
-use crate::functions::list::higher_order::{CAUGHT, NAMED, NUMBERED};
-use crate::functions::registry::{Property, has_property};
-use crate::functions::struct_map::lookup;
-use crate::functions::window::general;
 
 /// The types of the columns that expressions refer to.
 pub(crate) struct ColumnTypes<'a> {

@@ -6,11 +6,11 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::Expr;
+use swath_functions::cast::common_type::{Context, common_digits, common_type};
+use swath_functions::cast::from_string::cast_constant;
+use swath_functions::cast::number_text::as_decimal;
 
 use super::implicit_casts::string_literal;
-use crate::functions::cast::common_type::{Context, common_digits, common_type};
-use crate::functions::cast::from_string::cast_constant;
-use crate::functions::cast::number_text::as_decimal;
 
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 

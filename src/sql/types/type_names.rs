@@ -15,20 +15,20 @@ use datafusion::sql::sqlparser::ast::{
     ArrayElemTypeDef, DataType as SqlType, EnumMember, ExactNumberInfo, Expr, ExprWithAlias,
     StructField, TimezoneInfo,
 };
+use swath_common::error::{Error, ErrorCode};
+pub use swath_common::time_zone::UTC;
 
-use crate::common::error::{Error, ErrorCode};
-pub(crate) use crate::common::time_zone::UTC;
-use crate::sql::ast::build;
-use crate::sql::ast::visit::{visit_expressions, visit_expressions_mut};
-use crate::sql::parser;
-use crate::sql::statement::Statement;
+use crate::ast::build;
+use crate::ast::visit::{visit_expressions, visit_expressions_mut};
+use crate::parser;
+use crate::statement::Statement;
 
 /// The name of a TIMESTAMPTZ whose argument is its zone; see [`bind_time_zone`].
 const ZONED: &str = "swath_timestamptz";
 
 /// Plans types that DataFusion knows under one name only.
 #[derive(Debug)]
-pub(crate) struct SqlTypePlanner;
+pub struct SqlTypePlanner;
 
 impl TypePlanner for SqlTypePlanner {
     fn plan_type_field(&self, sql_type: &SqlType) -> Result<Option<FieldRef>> {
@@ -92,25 +92,25 @@ fn plan_element(sql_type: &SqlType) -> Result<DataType> {
     plan_type(sql_type.clone(), &STATE)
 }
 
-pub(crate) fn plan_type(sql_type: SqlType, state: &SessionState) -> Result<DataType> {
+pub fn plan_type(sql_type: SqlType, state: &SessionState) -> Result<DataType> {
     let cast = ExprWithAlias { expr: build::cast(build::null(), sql_type), alias: None };
     let schema = DFSchema::empty();
     state.create_logical_expr_from_sql_expr(cast, &schema)?.get_type(&schema)
 }
 
 /// The type that a name such as `STRUCT(a INTEGER)[]` stands for.
-pub(crate) fn parse_type(name: &str, state: &SessionState) -> Option<DataType> {
+pub fn parse_type(name: &str, state: &SessionState) -> Option<DataType> {
     plan_type(parse_sql_type(name, state, |_| {})?, state).ok()
 }
 
 /// The argument of a type that is written as `name(argument)`.
-pub(crate) fn argument_of(sql_type: &SqlType, name: &str) -> Option<String> {
+pub fn argument_of(sql_type: &SqlType, name: &str) -> Option<String> {
     let SqlType::Custom(written, arguments) = sql_type else { return None };
     (written.to_string() == name).then(|| arguments.concat())
 }
 
 /// The syntax of a type. `expand` gets a statement that casts to it, to replace named types.
-pub(crate) fn parse_sql_type(
+pub fn parse_sql_type(
     name: &str,
     state: &SessionState,
     expand: impl FnOnce(&mut Statement),
@@ -128,7 +128,7 @@ pub(crate) fn parse_sql_type(
 
 /// Writes the session time zone into each TIMESTAMPTZ within a struct or a map, where the type
 /// planner has no session to ask.
-pub(crate) fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
+pub fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
     fn bind(sql_type: &mut SqlType, zone: &str, is_inside: bool) {
         use ArrayElemTypeDef::{AngleBracket, SquareBracket};
         match sql_type {
@@ -160,7 +160,7 @@ pub(crate) fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
 }
 
 /// The first string type in a statement that has a length limit.
-pub(crate) fn find_length_limited_type(statement: &mut Statement) -> Option<String> {
+pub fn find_length_limited_type(statement: &mut Statement) -> Option<String> {
     let is_limited = |sql_type: &SqlType| {
         matches!(
             sql_type,

@@ -25,18 +25,17 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::platform::files::{sync_directory, sync_file};
+use swath_common::platform::identity::Inode;
+use swath_common::platform::paths::{canonicalize, has_drive};
+use swath_common::platform::rename::rename;
 
-pub(crate) use self::names::{FileId, Kind, listed_data_files, with_data_files};
-pub(crate) use self::protect::{
-    check_no_catalog_below, check_outside_catalog, holds_catalog_files,
-};
-pub(crate) use self::sweep::{Lease, StagedFile};
+pub use self::names::{FileId, Kind, listed_data_files, with_data_files};
+pub(crate) use self::protect::check_outside_catalog;
+pub use self::protect::{check_no_catalog_below, holds_catalog_files};
+pub use self::sweep::{Lease, StagedFile};
 use super::sandbox::Sandbox;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::platform::files::{sync_directory, sync_file};
-use crate::common::platform::identity::Inode;
-use crate::common::platform::paths::{canonicalize, has_drive};
-use crate::common::platform::rename::rename;
 
 /// That of a new catalog, which every release can open.
 const FIRST_VERSION: u64 = 1;
@@ -50,9 +49,9 @@ const JOURNAL: &str = "journal";
 const SETTLED: Duration = Duration::from_secs(2);
 
 /// The content of a definition file, or why it cannot be read.
-pub(crate) type Text = std::result::Result<Arc<str>, String>;
+pub type Text = std::result::Result<Arc<str>, String>;
 /// All definition files at one moment.
-pub(crate) type Files = BTreeMap<FileId, Text>;
+pub type Files = BTreeMap<FileId, Text>;
 
 /// One state of a file. Any program can set the modification time, but none the time of the change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,14 +77,14 @@ impl FileState {
 
 /// A definition file that a commit writes or, without a text, deletes.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Change {
+pub struct Change {
     pub file: FileId,
     pub text: Option<String>,
 }
 
 /// A catalog directory.
 #[derive(Debug)]
-pub(crate) struct Store {
+pub struct Store {
     /// Absolute and without links.
     directory: PathBuf,
     /// If statements are confined, links in the catalog must not lead out of it.
@@ -96,7 +95,7 @@ pub(crate) struct Store {
 
 impl Store {
     /// Opens a catalog, and creates it if the directory is missing or empty.
-    pub(crate) fn open(path: &Path, is_confined: bool) -> Result<Self> {
+    pub fn open(path: &Path, is_confined: bool) -> Result<Self> {
         let name = path.display().to_string();
         if super::object_store::is_url(&name) || name.is_empty() || path.is_file() {
             return Err(Error::usage("a catalog must be a local directory")
@@ -119,30 +118,30 @@ impl Store {
         Ok(store)
     }
 
-    pub(crate) fn directory(&self) -> &Path {
+    pub fn directory(&self) -> &Path {
         &self.directory
     }
 
-    pub(crate) fn sandbox(&self) -> &Sandbox {
+    pub fn sandbox(&self) -> &Sandbox {
         &self.sandbox
     }
 
     /// The directory for files that can be recomputed.
-    pub(crate) fn cache_directory(&self) -> PathBuf {
+    pub fn cache_directory(&self) -> PathBuf {
         self.directory.join(CACHE)
     }
 
-    pub(crate) fn definition_path(&self, file: &FileId) -> PathBuf {
+    pub fn definition_path(&self, file: &FileId) -> PathBuf {
         self.directory.join(file.kind.directory()).join(format!("{}.sql", file.stem))
     }
 
-    pub(crate) fn data_path(&self, name: &str) -> PathBuf {
+    pub fn data_path(&self, name: &str) -> PathBuf {
         self.directory.join(DATA).join(name)
     }
 
     /// Passes the committed definitions to `load`. Their data files, and those of all later
     /// commits, exist for as long as the lease does.
-    pub(crate) fn read(&self, load: impl FnOnce(&Files)) -> Result<Lease> {
+    pub fn read(&self, load: impl FnOnce(&Files)) -> Result<Lease> {
         let lock = self.open_work_file("lock").ok();
         if let Some(lock) = &lock {
             lock.lock_shared().map_err(|error| self.cannot_read(&error))?;
@@ -152,7 +151,7 @@ impl Store {
     }
 
     /// Makes the changes that `decide` derives from the latest definitions, all or none of them.
-    pub(crate) fn commit(
+    pub fn commit(
         &self,
         staged: Vec<Arc<StagedFile>>,
         decide: impl FnOnce(&Files) -> Result<Vec<Change>>,
@@ -174,13 +173,13 @@ impl Store {
     }
 
     /// The lock by which the writers of one table take turns, or `None` if another one holds it.
-    pub(crate) fn try_lock_table(&self, name: &str) -> Result<Option<File>> {
+    pub fn try_lock_table(&self, name: &str) -> Result<Option<File>> {
         let file = self.open_work_file(&format!("{}.lock", names::encode(name)));
         file.and_then(try_lock).map_err(|error| self.cannot_write(&error))
     }
 
     /// The locks of several tables, or `None` if another writer holds one.
-    pub(crate) fn try_lock_tables(&self, names: &BTreeSet<String>) -> Result<Option<Vec<File>>> {
+    pub fn try_lock_tables(&self, names: &BTreeSet<String>) -> Result<Option<Vec<File>>> {
         // Long names can share a lock.
         let distinct: BTreeMap<_, _> = names.iter().map(|it| (names::encode(it), it)).collect();
         distinct.values().map(|name| self.try_lock_table(name)).collect()
@@ -216,7 +215,7 @@ impl Store {
     }
 
     /// Raises the format version to the latest. Requires the exclusive lock of a commit.
-    pub(crate) fn upgrade_format(&self) -> Result<()> {
+    pub fn upgrade_format(&self) -> Result<()> {
         if self.check_version()? == FORMAT_VERSION {
             return Ok(());
         }
@@ -373,12 +372,12 @@ impl Store {
         Error::io("read the catalog", &self.directory.display().to_string(), error)
     }
 
-    pub(crate) fn cannot_write(&self, error: &io::Error) -> Error {
+    pub fn cannot_write(&self, error: &io::Error) -> Error {
         Error::cannot_write(&self.directory, error)
     }
 }
 
-pub(crate) fn overlay(files: &mut Files, changes: &[Change]) {
+pub fn overlay(files: &mut Files, changes: &[Change]) {
     for Change { file, text } in changes {
         match text {
             Some(text) => files.insert(file.clone(), Ok(text.as_str().into())),

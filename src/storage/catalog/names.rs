@@ -5,9 +5,9 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
+use swath_common::platform::paths::escape_name;
 
 use super::Files;
-use crate::common::platform::paths::escape_name;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 const STEM_LEN_MAX: usize = 120;
@@ -16,7 +16,7 @@ const DATA_LINE: &str = "-- data: ";
 
 /// What a definition file defines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) enum Kind {
+pub enum Kind {
     Macro,
     Schema,
     Sequence,
@@ -28,7 +28,7 @@ impl Kind {
     pub(super) const ALL: [Kind; 5] =
         [Kind::Macro, Kind::Schema, Kind::Sequence, Kind::Table, Kind::View];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Kind::Macro => "macro",
             Kind::Schema => "schema",
@@ -51,7 +51,7 @@ impl Kind {
 
 /// A definition file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct FileId {
+pub struct FileId {
     pub kind: Kind,
     /// The file name without `.sql`.
     pub stem: String,
@@ -59,7 +59,7 @@ pub(crate) struct FileId {
 
 impl FileId {
     /// A file for a new object: `name`, or if that is taken `name.2`, and so on.
-    pub(crate) fn unused(kind: Kind, name: &str, files: &Files) -> Self {
+    pub fn unused(kind: Kind, name: &str, files: &Files) -> Self {
         let is_taken = |stem: &str| {
             files.keys().any(|file| file.kind == kind && file.stem.eq_ignore_ascii_case(stem))
         };
@@ -73,7 +73,7 @@ impl FileId {
     }
 
     /// The lower-case name that the file name suggests, for a file that cannot be parsed.
-    pub(crate) fn likely_name(&self) -> String {
+    pub fn likely_name(&self) -> String {
         let base = self.stem.split('.').next().unwrap_or_default();
         percent_decode_str(base).decode_utf8_lossy().to_lowercase()
     }
@@ -105,7 +105,7 @@ fn is_plain(c: char) -> bool {
 /// Splits the text of a table into its definition and its data files, in the order of their rows.
 /// The list follows the last `;`, so a string in the definition cannot be taken for a part of it.
 /// Returns the offending name if one is invalid.
-pub(crate) fn listed_data_files(text: &str) -> Result<(String, Vec<String>), String> {
+pub fn listed_data_files(text: &str) -> Result<(String, Vec<String>), String> {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let is_comment = |line: &&&str| line.trim().is_empty() || line.trim_start().starts_with("--");
     let (statement, comments) =
@@ -122,7 +122,7 @@ pub(crate) fn listed_data_files(text: &str) -> Result<(String, Vec<String>), Str
 }
 
 /// The text of a table with these data files.
-pub(crate) fn with_data_files(definition: &str, files: &[String]) -> String {
+pub fn with_data_files(definition: &str, files: &[String]) -> String {
     let lines = files.iter().map(|name| format!("{DATA_LINE}{name}\n"));
     format!("{}\n{}", definition.trim_end(), lines.collect::<String>())
 }

@@ -9,10 +9,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use swath_common::error::{Error, ErrorCode, Result};
+
 use super::names::mentioned_data_files;
 use super::{DATA, Kind, VERSION_FILE, WORK, list};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::storage::sandbox::{Sandbox, resolve_links};
+use crate::sandbox::{Sandbox, resolve_links};
 
 /// The subdirectories that only a catalog has. A clone of its git repository lacks the empty ones.
 fn marker_directories() -> impl Iterator<Item = &'static str> {
@@ -33,7 +34,7 @@ fn find_owner<'a>(directory: &'a Path, sandbox: &Sandbox) -> Option<&'a Path> {
 }
 
 /// Whether a directory is a catalog, or one in which a catalog keeps its files.
-pub(crate) fn holds_catalog_files(directory: &Path, sandbox: &Sandbox) -> bool {
+pub fn holds_catalog_files(directory: &Path, sandbox: &Sandbox) -> bool {
     is_catalog(directory, sandbox) || find_owner(directory, sandbox).is_some()
 }
 
@@ -89,11 +90,7 @@ pub(crate) fn check_outside_catalog(target: &Path, sandbox: &Sandbox) -> Result<
 ///
 /// # Errors
 /// When there is a catalog at any depth.
-pub(crate) fn check_no_catalog_below(
-    target: &Path,
-    replaced: &Path,
-    sandbox: &Sandbox,
-) -> Result<()> {
+pub fn check_no_catalog_below(target: &Path, replaced: &Path, sandbox: &Sandbox) -> Result<()> {
     let mut pending: Vec<PathBuf> = vec![replaced.to_path_buf()];
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
@@ -120,7 +117,7 @@ fn protected_target(target: &Path, relation: &str, catalog: &Path) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::catalog::Store;
+    use crate::catalog::Store;
 
     #[test]
     fn a_new_name_is_rejected_only_if_the_catalog_would_read_it() {

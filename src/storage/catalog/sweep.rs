@@ -14,29 +14,29 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::platform::files::sync_directory;
 
 use super::names::{is_data_file, listed_data_files, mentioned_data_files, new_data_file};
 use super::{DATA, Files, JOURNAL, Kind, Store, WORK, list, try_lock};
-use crate::common::platform::files::sync_directory;
 
 const EPOCH: &str = "epoch-";
 const STAGED: &str = ".staged";
 
 /// Keeps the data files that a statement may read from being deleted.
 #[derive(Debug)]
-pub(crate) struct Lease {
+pub struct Lease {
     epoch: Option<File>,
     _shared: Option<(Arc<Lease>, Vec<Arc<StagedFile>>)>,
 }
 
 impl Lease {
     /// The lease of a statement in a transaction, which also reads the files that this has staged.
-    pub(crate) fn shared(outer: Arc<Lease>, staged: Vec<Arc<StagedFile>>) -> Self {
+    pub fn shared(outer: Arc<Lease>, staged: Vec<Arc<StagedFile>>) -> Self {
         Lease { epoch: None, _shared: Some((outer, staged)) }
     }
 
     /// Ends the lease early, because the statement has read all that it needs.
-    pub(crate) fn release(&self) {
+    pub fn release(&self) {
         if let Some(epoch) = &self.epoch {
             let _ = epoch.unlock();
         }
@@ -45,7 +45,7 @@ impl Lease {
 
 /// A data file that no table lists yet. Dropping it deletes the file.
 #[derive(Debug)]
-pub(crate) struct StagedFile {
+pub struct StagedFile {
     name: String,
     /// The file and its marker.
     paths: Mutex<Vec<PathBuf>>,
@@ -53,7 +53,7 @@ pub(crate) struct StagedFile {
 }
 
 impl StagedFile {
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         &self.name
     }
 
@@ -73,7 +73,7 @@ impl Drop for StagedFile {
 
 impl Store {
     /// Creates a data file for a table.
-    pub(crate) fn stage(&self, table: &str) -> io::Result<(StagedFile, File)> {
+    pub fn stage(&self, table: &str) -> io::Result<(StagedFile, File)> {
         let name = new_data_file(table);
         let marker_name = format!("{name}{STAGED}");
         // No sweep may find the marker before it is locked.

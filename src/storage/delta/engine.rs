@@ -25,10 +25,10 @@ use delta_kernel::{
 use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
+use swath_common::parallel::in_parallel;
 use url::Url;
 
 use super::io::Storage;
-use crate::common::parallel::in_parallel;
 
 /// How many files of a log are requested from an object store at once.
 const CONCURRENT_READS: usize = 32;

@@ -3,13 +3,13 @@
 use delta_kernel::FileMeta;
 use serde::Deserialize;
 use serde_json::Value;
+use swath_common::error::Result;
 
 use super::DeltaLog;
-use crate::common::error::Result;
 
 /// One commit. Writers are free to omit everything but the version and the time.
 #[derive(Debug)]
-pub(crate) struct Commit {
+pub struct Commit {
     pub version: u64,
     /// The time that time travel uses, in milliseconds since 1970.
     pub timestamp_ms: i64,
@@ -32,7 +32,7 @@ struct Action {
 
 impl DeltaLog {
     /// The commits, newest first.
-    pub(crate) fn history(&self) -> Result<Vec<Commit>> {
+    pub fn history(&self) -> Result<Vec<Commit>> {
         let (versions, files): (Vec<u64>, Vec<FileMeta>) = self.list_commits()?.into_iter().unzip();
         let mut commits: Vec<Commit> = Vec::with_capacity(files.len());
         for ((version, file), read) in

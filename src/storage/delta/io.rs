@@ -15,20 +15,20 @@ use delta_kernel::{
     FileMeta, FileSlice, KernelError, KernelResult, KernelResultIteratorStatic, StorageHandler,
 };
 use percent_encoding::percent_decode_str;
+use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::platform::files::{default_permissions, sync_file};
+use swath_common::platform::rename::persist;
 use url::{Position, Url};
 
 use super::commit_version;
 use super::pending::PendingLog;
-use crate::common::error::{Error, ErrorCode, Place};
-use crate::common::platform::files::{default_permissions, sync_file};
-use crate::common::platform::rename::persist;
-use crate::storage::file_location::FileLocation;
-use crate::storage::object_store::{Object, Objects};
-use crate::storage::sandbox::Sandbox;
+use crate::file_location::FileLocation;
+use crate::object_store::{Object, Objects};
+use crate::sandbox::Sandbox;
 
 impl FileLocation {
     /// Where a URL of the kernel leads.
-    pub(crate) fn from_url(url: &Url) -> crate::Result<Self> {
+    pub(crate) fn from_url(url: &Url) -> swath_common::error::Result<Self> {
         let invalid = || {
             Error::data("invalid path in the Delta Lake log")
                 .with_code(ErrorCode::BadFileFormat)

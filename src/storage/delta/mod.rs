@@ -17,9 +17,9 @@ mod history;
 mod io;
 mod partition_values;
 mod paths;
-pub(crate) mod pending;
+pub mod pending;
 mod version;
-pub(crate) mod write;
+pub mod write;
 
 use std::hash::{Hash, Hasher};
 use std::path::Path;
@@ -28,20 +28,20 @@ use std::sync::Arc;
 use delta_kernel::history_manager::error::LogHistoryError;
 use delta_kernel::history_manager::{HistoryCommitType, latest_version_as_of};
 use delta_kernel::{Engine, FileMeta, KernelError, Snapshot, SnapshotRef};
+use swath_common::error::{Error, ErrorCode, Place, Result};
 use url::Url;
 
 use self::engine::LogEngine;
 use self::io::Storage;
 use self::pending::PendingLog;
-pub(crate) use self::version::{DataFile, TableColumn, TableVersion};
+pub use self::version::{DataFile, TableColumn, TableVersion};
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
 use super::table_format::{TableFormat, time_travel_error};
-use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// The log of a Delta Lake table, which need not exist yet.
 #[derive(Debug, Clone)]
-pub(crate) struct DeltaLog {
+pub struct DeltaLog {
     /// The location of the table, as messages show it.
     name: String,
     /// The root directory, with a trailing slash.
@@ -51,7 +51,7 @@ pub(crate) struct DeltaLog {
 
 impl DeltaLog {
     /// `location` is a local path, with `~` resolved, or the URL of a directory in an object store.
-    pub(crate) fn new(location: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+    pub fn new(location: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
         let name = object_store::shown(location);
         let invalid = || {
             Error::sql("invalid location of a Delta Lake table")
@@ -77,22 +77,18 @@ impl DeltaLog {
 
     /// The log at a location, if that is the root of a table. A directory that may not be listed is
     /// not one.
-    pub(crate) fn find(
-        location: &str,
-        objects: &Objects,
-        sandbox: &Sandbox,
-    ) -> Result<Option<Self>> {
+    pub fn find(location: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Option<Self>> {
         let exists =
             TableFormat::find_at(location, &[TableFormat::Delta], objects, sandbox)?.is_some();
         exists.then(|| DeltaLog::new(location, objects, sandbox)).transpose()
     }
 
     /// The location of the table, as messages show it.
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         &self.name
     }
 
-    pub(crate) fn url(&self) -> &Url {
+    pub fn url(&self) -> &Url {
         &self.url
     }
 
@@ -132,7 +128,7 @@ impl DeltaLog {
     }
 
     /// The version that was current at a time, in milliseconds since 1970.
-    pub(crate) fn version_at(&self, timestamp_ms: i64) -> Result<u64> {
+    pub fn version_at(&self, timestamp_ms: i64) -> Result<u64> {
         let latest = self.snapshot(None)?;
         let kind = HistoryCommitType::Recreatable;
         match latest_version_as_of(&latest, self.engine(), timestamp_ms, kind) {
@@ -163,7 +159,7 @@ impl DeltaLog {
     }
 
     /// Hashes the last commit, which changes whenever the table does.
-    pub(crate) fn hash_state(&self, hasher: &mut impl Hasher) -> Result<()> {
+    pub fn hash_state(&self, hasher: &mut impl Hasher) -> Result<()> {
         let last = self.list_commits()?.pop();
         last.map(|(version, file)| (version, file.size, file.last_modified)).hash(hasher);
         Ok(())

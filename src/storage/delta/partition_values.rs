@@ -4,9 +4,8 @@ use datafusion::arrow::datatypes::TimeUnit;
 use delta_kernel::expressions::Scalar;
 use delta_kernel::schema::{DataType, PrimitiveType};
 use delta_kernel::{KernelError, KernelResult};
-
-use crate::common::time_zone::local_to_utc;
-use crate::common::zone::Zone;
+use swath_common::time_zone::local_to_utc;
+use swath_common::zone::Zone;
 
 /// An empty string is NULL. As in Spark, a time without an offset is in the session time zone.
 pub(super) fn parse(data_type: &DataType, text: &str, zone: &str) -> KernelResult<Scalar> {

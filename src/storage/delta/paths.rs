@@ -16,10 +16,10 @@ use delta_kernel::{FileMeta, KernelResult, Snapshot};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::Value;
+use swath_common::error::Result;
 use url::Url;
 
 use super::DeltaLog;
-use crate::common::error::Result;
 
 /// What is escaped in a path: only what a URI does not allow. Some programs decode a path and
 /// encode it again in this way before they log its removal, so they cannot remove one that escapes

@@ -11,27 +11,27 @@ use std::sync::Arc;
 use bytes::Bytes;
 use delta_kernel::{FileMeta, KernelError, KernelResult};
 use parking_lot::Mutex;
+use swath_common::commit_point::transaction_ended;
+use swath_common::error::{Error, ErrorCode, Result};
 use url::Url;
 
 use super::io::{Storage, to_kernel};
 use super::write::{DeltaTable, now_ms};
 use super::{DeltaLog, LogEngine, commit_version, paths};
-use crate::common::commit_point::transaction_ended;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::storage::table_format::TableFormat;
+use crate::table_format::TableFormat;
 
 const CHECKPOINT_HINT: &str = "_last_checkpoint";
 
 /// The logs that a transaction has opened, by the URL of the table. `None` once it has ended.
 #[derive(Debug)]
-pub(crate) struct PendingLogs(Mutex<Option<BTreeMap<Url, Arc<PendingLog>>>>);
+pub struct PendingLogs(Mutex<Option<BTreeMap<Url, Arc<PendingLog>>>>);
 
 /// The commits up to a savepoint.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SavedLogs(HashMap<Url, Commits>);
+pub struct SavedLogs(HashMap<Url, Commits>);
 
 #[derive(Debug)]
-pub(crate) struct PendingLog {
+pub struct PendingLog {
     /// The committed version that the transaction reads.
     pub(super) base: DeltaTable,
     /// The URL of the log, with a trailing slash.
@@ -68,7 +68,7 @@ impl Default for PendingLogs {
 
 impl PendingLogs {
     /// The log of the table at `location` as the transaction sees it.
-    pub(crate) fn open(&self, location: &str, log: DeltaLog) -> Result<DeltaLog> {
+    pub fn open(&self, location: &str, log: DeltaLog) -> Result<DeltaLog> {
         let known = self.0.lock().as_ref().ok_or_else(transaction_ended)?.get(&log.url).cloned();
         let pending = match known {
             Some(known) => known,
@@ -87,12 +87,12 @@ impl PendingLogs {
         self.0.lock().clone().unwrap_or_default()
     }
 
-    pub(crate) fn has_commits(&self, table: &Url) -> bool {
+    pub fn has_commits(&self, table: &Url) -> bool {
         self.all().get(table).is_some_and(|log| !log.commits.lock().strings.is_empty())
     }
 
     /// Moves a table that was only read to its latest version, if only maintenance has led to that.
-    pub(crate) fn follow_maintenance(&self, location: &str, log: DeltaLog) -> Result<()> {
+    pub fn follow_maintenance(&self, location: &str, log: DeltaLog) -> Result<()> {
         let url = log.url.clone();
         let Some(read) = self.all().remove(&url) else { return Ok(()) };
         let latest = PendingLog::new(location, log)?;
@@ -105,26 +105,26 @@ impl PendingLogs {
         Ok(())
     }
 
-    pub(crate) fn save(&self) -> SavedLogs {
+    pub fn save(&self) -> SavedLogs {
         let all = self.all().into_iter();
         SavedLogs(all.map(|(url, log)| (url, Commits::clone(&log.commits.lock()))).collect())
     }
 
-    pub(crate) fn restore(&self, saved: &SavedLogs) {
+    pub fn restore(&self, saved: &SavedLogs) {
         for (url, log) in self.all() {
             *log.commits.lock() = saved.0.get(&url).cloned().unwrap_or_default();
         }
     }
 
     /// Later commits fail.
-    pub(crate) fn end(&self) -> BTreeMap<Url, Arc<PendingLog>> {
+    pub fn end(&self) -> BTreeMap<Url, Arc<PendingLog>> {
         let all = self.0.lock().take().unwrap_or_default();
         all.values().for_each(|log| log.commits.lock().has_ended = true);
         all
     }
 
     /// Fails if a table has a later version than the one that was read.
-    pub(crate) fn check_unchanged(&self) -> Result<()> {
+    pub fn check_unchanged(&self) -> Result<()> {
         for log in self.all().values() {
             let (mut latest, name) = (log.base.clone(), log.base.shown());
             latest.refresh()?;
@@ -148,7 +148,7 @@ impl PendingLog {
     }
 
     /// Records a data file that a statement writes.
-    pub(crate) fn add_data_file(&self, name: &str, staged: Option<PathBuf>) {
+    pub fn add_data_file(&self, name: &str, staged: Option<PathBuf>) {
         let file = NewDataFile { name: name.to_string(), staged };
         self.new_files.lock().insert(paths::encode(name), file);
     }

@@ -13,19 +13,19 @@ use delta_kernel::scan::state::{DvInfo, ScanFile};
 use delta_kernel::schema::{DataType as DeltaType, PrimitiveType, StructField, StructType};
 use delta_kernel::table_features::ColumnMappingMode;
 use delta_kernel::{KernelError, KernelResult, SnapshotRef};
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::logical_type::LogicalType;
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::platform::paths::path_text;
+use swath_common::units::format_counted;
 
 use super::{DeltaLog, partition_values};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::logical_type::LogicalType;
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::platform::paths::path_text;
-use crate::common::units::format_counted;
-use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
-use crate::storage::file_location::FileLocation;
+use crate::column_mapping::{ColumnMapping, MappedField, StoredAs};
+use crate::file_location::FileLocation;
 
 /// The schema of a table at one version.
 #[derive(Debug)]
-pub(crate) struct TableVersion {
+pub struct TableVersion {
     log: DeltaLog,
     snapshot: SnapshotRef,
     /// The session time zone.
@@ -39,7 +39,7 @@ pub(crate) struct TableVersion {
 }
 
 #[derive(Debug)]
-pub(crate) struct TableColumn {
+pub struct TableColumn {
     pub name: String,
     /// Its name in the statistics and partition values of the log.
     pub physical_name: String,
@@ -51,7 +51,7 @@ pub(crate) struct TableColumn {
 
 /// A data file that belongs to a version.
 #[derive(Debug)]
-pub(crate) struct DataFile {
+pub struct DataFile {
     /// As the log has it: a URL, or a percent-encoded path below the table.
     pub path: String,
     pub len_bytes: u64,
@@ -70,11 +70,7 @@ pub(crate) struct DataFile {
 
 impl DeltaLog {
     /// Reads a version, or the latest one. Instants get the time zone `zone`.
-    pub(crate) fn table_version(
-        &self,
-        version: Option<u64>,
-        zone: &Arc<str>,
-    ) -> Result<TableVersion> {
+    pub fn table_version(&self, version: Option<u64>, zone: &Arc<str>) -> Result<TableVersion> {
         TableVersion::new(self, self.snapshot(version)?, zone)
     }
 }
@@ -120,16 +116,16 @@ impl TableVersion {
         Ok(TableVersion { log, snapshot, zone, columns, partition_columns, mapping })
     }
 
-    pub(crate) fn log(&self) -> &DeltaLog {
+    pub fn log(&self) -> &DeltaLog {
         &self.log
     }
 
-    pub(crate) fn number(&self) -> u64 {
+    pub fn number(&self) -> u64 {
         self.snapshot.version()
     }
 
     /// Replays the log. The files are in the order in which they were written.
-    pub(crate) fn data_files(&self, notes: &Notes) -> Result<Vec<DataFile>> {
+    pub fn data_files(&self, notes: &Notes) -> Result<Vec<DataFile>> {
         let mut added = self.replay().map_err(|error| self.log.error(error))?;
         let paths = added.iter().map(|(file, _)| file.path.as_str());
         let superseded = self.log.find_superseded(&self.snapshot, paths)?;
@@ -214,7 +210,7 @@ impl TableVersion {
     }
 
     /// Where a data file is, and the name by which the user knows it.
-    pub(crate) fn locate(&self, file: &DataFile) -> Result<(FileLocation, String)> {
+    pub fn locate(&self, file: &DataFile) -> Result<(FileLocation, String)> {
         let root = self.log.url();
         let url = root.join(&file.path).map_err(|error| self.log.error(error.into()))?;
         let location = FileLocation::from_url(&url)?;
@@ -237,12 +233,12 @@ impl TableVersion {
     }
 
     /// Where a local file is until its transaction commits.
-    pub(crate) fn staged_path(&self, file: &DataFile) -> Option<PathBuf> {
+    pub fn staged_path(&self, file: &DataFile) -> Option<PathBuf> {
         self.log.pending()?.new_files.lock().get(&file.path)?.staged.clone()
     }
 
     /// The positions of the deleted rows of a file, in ascending order.
-    pub(crate) fn deleted_rows(&self, file: &DataFile) -> Result<Vec<u64>> {
+    pub fn deleted_rows(&self, file: &DataFile) -> Result<Vec<u64>> {
         let rows = file.deletion_vector.get_row_indexes(self.log.engine(), self.log.url());
         let rows = rows.map_err(|error| self.log.error(error))?.unwrap_or_default();
         if rows.len() as u64 != file.deleted_row_count {

@@ -7,15 +7,15 @@
 use std::ops::Range;
 
 use roaring::RoaringTreemap;
+use swath_common::error::Result;
 
 use super::{ContentFile, TableState, invalid};
-use crate::common::error::Result;
 
 const MAGIC: [u8; 4] = [0xd1, 0xd3, 0x39, 0x64];
 
 impl TableState {
     /// Reads the vector at `range` of a delete file.
-    pub(crate) fn read_deletion_vector(
+    pub fn read_deletion_vector(
         &self,
         file: &ContentFile,
         range: Range<u64>,

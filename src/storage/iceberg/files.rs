@@ -6,17 +6,17 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::platform::paths::has_drive;
 
 use super::invalid;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::platform::paths::has_drive;
-use crate::storage::file_location::FileLocation;
-use crate::storage::object_store::{Objects, is_url, shown};
-use crate::storage::sandbox::Sandbox;
+use crate::file_location::FileLocation;
+use crate::object_store::{Objects, is_url, shown};
+use crate::sandbox::Sandbox;
 
 /// Opens the files of one table.
 #[derive(Debug)]
-pub(crate) struct TableFiles {
+pub struct TableFiles {
     pub(super) objects: Objects,
     pub(super) sandbox: Sandbox,
     /// Stores with the credentials that a catalog has vended for a prefix.
@@ -34,7 +34,7 @@ impl TableFiles {
     }
 
     /// Where a file is now, and the name by which the user knows it.
-    pub(crate) fn locate(&self, path: &str) -> Result<(FileLocation, String)> {
+    pub fn locate(&self, path: &str) -> Result<(FileLocation, String)> {
         let moved = self.moved.as_ref();
         let relocated =
             moved.and_then(|(old, new)| Some(format!("{new}/{}", path_below(path, old)?)));
@@ -50,7 +50,7 @@ impl TableFiles {
     }
 
     /// The stores with the credentials for a file.
-    pub(crate) fn objects_for(&self, location: &FileLocation) -> &Objects {
+    pub fn objects_for(&self, location: &FileLocation) -> &Objects {
         let FileLocation::Object(url) = location else { return &self.objects };
         let matching = self.vended.iter().filter(|(prefix, _)| url.starts_with(prefix));
         matching.max_by_key(|(prefix, _)| prefix.len()).map_or(&self.objects, |(_, stores)| stores)
@@ -71,7 +71,7 @@ impl TableFiles {
         Ok((bytes.ok_or_else(|| Self::missing_file(&name))?, name))
     }
 
-    pub(crate) fn missing_file(name: &str) -> Error {
+    pub fn missing_file(name: &str) -> Error {
         Error::data("a file of the Iceberg table is missing")
             .with_code(ErrorCode::UndefinedFile)
             .at(Place::file(name))

@@ -13,7 +13,7 @@ use super::schema::{Field, Primitive, Type};
 
 /// A primitive value in a form that the promotion of its type does not change.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Literal {
+pub enum Literal {
     /// Also a Boolean, an unscaled decimal, and the days or ticks of a temporal value.
     Integer(i128),
     /// The bits of a double, whose order is not that of the values.
@@ -28,7 +28,7 @@ impl Literal {
     }
 
     /// The inverse of [`Primitive::to_scalar`], for the types that can be hashed into buckets.
-    pub(crate) fn from_scalar(value: &ScalarValue, primitive: Primitive) -> Option<Self> {
+    pub fn from_scalar(value: &ScalarValue, primitive: Primitive) -> Option<Self> {
         Some(match value {
             ScalarValue::Int32(value) | ScalarValue::Date32(value) => {
                 Literal::Integer((*value)?.into())
@@ -94,7 +94,7 @@ impl Primitive {
     }
 
     /// A value as one of the Arrow types of this type; `None` if it does not fit.
-    pub(crate) fn to_scalar(self, value: &Literal, data_type: &DataType) -> Option<ScalarValue> {
+    pub fn to_scalar(self, value: &Literal, data_type: &DataType) -> Option<ScalarValue> {
         let string = |bytes: &[u8]| match self {
             Primitive::Uuid => Some(Uuid::from_slice(bytes).ok()?.to_string()),
             _ => String::from_utf8(bytes.to_vec()).ok(),
@@ -167,7 +167,7 @@ impl Primitive {
 
 impl Field {
     /// Its value in files that lack it, as one of its Arrow types.
-    pub(crate) fn default_value(&self, data_type: &DataType) -> Result<ScalarValue, String> {
+    pub fn default_value(&self, data_type: &DataType) -> Result<ScalarValue, String> {
         build_array(&self.field_type, data_type, &[&self.initial_default])
             .and_then(|array| ScalarValue::try_from_array(&array, 0).ok())
             .ok_or_else(|| {

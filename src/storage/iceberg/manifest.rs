@@ -6,12 +6,12 @@ use std::sync::Arc;
 use apache_avro::schema::RecordSchema;
 use apache_avro::types::Value;
 use apache_avro::{Reader, Schema};
+use swath_common::error::Result;
 
 use super::literal::Literal;
 use super::metadata::Snapshot;
 use super::schema::Primitive;
 use super::{TableState, invalid, unsupported};
-use crate::common::error::Result;
 
 const ADDED: i64 = 1;
 const DELETED: i64 = 2;
@@ -19,7 +19,7 @@ const SYNC_MARKER_LEN_BYTES: usize = 16;
 
 /// An entry of a manifest list.
 #[derive(Debug, Default)]
-pub(crate) struct Manifest {
+pub struct Manifest {
     path: String,
     len_bytes: u64,
     pub spec_id: i32,
@@ -34,14 +34,14 @@ pub(crate) struct Manifest {
 
 /// The values of one partition field in the files of a manifest.
 #[derive(Debug)]
-pub(crate) struct PartitionSummary {
+pub struct PartitionSummary {
     pub has_nulls: bool,
     pub min: Option<Literal>,
     pub max: Option<Literal>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Content {
+pub enum Content {
     Data,
     /// With the data file, if all its rows refer to one.
     PositionDeletes(Option<String>),
@@ -53,7 +53,7 @@ pub(crate) enum Content {
 
 /// A live data file or delete file.
 #[derive(Debug)]
-pub(crate) struct ContentFile {
+pub struct ContentFile {
     pub content: Content,
     /// As it was written, which is how delete files refer to it.
     pub path: String,
@@ -71,16 +71,16 @@ pub(crate) struct ContentFile {
 }
 
 impl ContentFile {
-    pub(crate) fn null_count(&self, id: i32) -> Option<u64> {
+    pub fn null_count(&self, id: i32) -> Option<u64> {
         find_metric(&self.null_counts, id).copied()
     }
 
-    pub(crate) fn nan_count(&self, id: i32) -> Option<u64> {
+    pub fn nan_count(&self, id: i32) -> Option<u64> {
         find_metric(&self.nan_counts, id).copied()
     }
 
     /// The lower and the upper bound of the values of a field, apart from NaN.
-    pub(crate) fn bounds(&self, id: i32, primitive: Primitive) -> [Option<Literal>; 2] {
+    pub fn bounds(&self, id: i32, primitive: Primitive) -> [Option<Literal>; 2] {
         [&self.lower_bounds, &self.upper_bounds].map(|all| primitive.decode(find_metric(all, id)?))
     }
 }
@@ -205,7 +205,7 @@ fn find_partition_ids(entry: &Schema) -> Option<Vec<i64>> {
 
 impl TableState {
     /// The manifests of a snapshot, oldest first.
-    pub(crate) fn read_manifest_list(&self, snapshot: &Snapshot) -> Result<Vec<Manifest>> {
+    pub fn read_manifest_list(&self, snapshot: &Snapshot) -> Result<Vec<Manifest>> {
         if snapshot.key_id.is_some() {
             return Err(unsupported(&self.name, "encryption"));
         }
@@ -281,7 +281,7 @@ impl TableState {
     }
 
     /// The live files of a manifest.
-    pub(crate) fn read_manifest(&self, manifest: &Manifest) -> Result<Vec<Arc<ContentFile>>> {
+    pub fn read_manifest(&self, manifest: &Manifest) -> Result<Vec<Arc<ContentFile>>> {
         let (bytes, name) = self.files.read(&manifest.path, None)?;
         let reader = open_avro(&bytes, &name)?;
         let fields = self.metadata.partition_fields(manifest.spec_id);

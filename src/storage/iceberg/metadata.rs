@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
+use swath_common::error::{Error, Result};
 
 use super::schema::{Field, NameMapping, Primitive, Schema, parse_name_mapping};
 use super::transform::Transform;
 use super::{TableState, invalid, unsupported};
-use crate::common::error::{Error, Result};
-use crate::storage::table_format::time_travel_error;
+use crate::table_format::time_travel_error;
 
 const FORMAT_VERSION_MAX: u64 = 3;
 /// Format version 1 may omit the IDs of partition fields, which then count from here.
@@ -18,7 +18,7 @@ const MAIN_BRANCH: &str = "main";
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct TableMetadata {
+pub struct TableMetadata {
     /// Where the table was written.
     pub(super) location: String,
     /// The current schema, in format version 1.
@@ -52,7 +52,7 @@ struct PartitionSpec {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct PartitionField {
+pub struct PartitionField {
     /// `None` if the transform has several arguments.
     pub source_id: Option<i32>,
     pub(super) field_id: Option<i32>,
@@ -61,7 +61,7 @@ pub(crate) struct PartitionField {
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct Snapshot {
+pub struct Snapshot {
     pub snapshot_id: i64,
     pub parent_snapshot_id: Option<i64>,
     #[serde(default)]
@@ -94,7 +94,7 @@ struct Reference {
 
 /// Which state of a table is read.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum SnapshotChoice<'a> {
+pub enum SnapshotChoice<'a> {
     Current,
     Id(i64),
     /// A branch or a tag.
@@ -111,7 +111,7 @@ pub(super) fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + D
 
 impl Snapshot {
     /// A number in the summary.
-    pub(crate) fn count(&self, key: &str) -> Option<u64> {
+    pub fn count(&self, key: &str) -> Option<u64> {
         self.summary[key].as_str()?.parse().ok()
     }
 }
@@ -160,13 +160,13 @@ impl TableMetadata {
         self.properties.get(key)?.as_str()
     }
 
-    pub(crate) fn partition_fields(&self, spec_id: i32) -> Option<&[PartitionField]> {
+    pub fn partition_fields(&self, spec_id: i32) -> Option<&[PartitionField]> {
         let spec = self.partition_specs.iter().find(|spec| spec.spec_id == spec_id)?;
         Some(&spec.fields)
     }
 
     /// The fields that lead to a field in the latest schema that has it, which has its widest type.
-    pub(crate) fn find_path(&self, id: i32) -> Option<Vec<&Field>> {
+    pub fn find_path(&self, id: i32) -> Option<Vec<&Field>> {
         self.schemas.iter().rev().find_map(|schema| Field::find_path(&schema.fields, id))
     }
 
@@ -177,7 +177,7 @@ impl TableMetadata {
     }
 
     /// The branches and tags that point to a snapshot.
-    pub(crate) fn names_of(&self, snapshot: &Snapshot) -> Vec<&str> {
+    pub fn names_of(&self, snapshot: &Snapshot) -> Vec<&str> {
         let id = snapshot.snapshot_id;
         let named =
             self.refs.iter().filter(|(name, it)| it.snapshot_id == id && *name != MAIN_BRANCH);
@@ -189,7 +189,7 @@ impl TableMetadata {
 impl TableState {
     /// The chosen snapshot, which an empty table lacks, and its columns. A branch has the current
     /// columns, and any other snapshot those that it was written with.
-    pub(crate) fn choose_snapshot(
+    pub fn choose_snapshot(
         &self,
         choice: SnapshotChoice<'_>,
     ) -> Result<(Option<&Snapshot>, &[Field])> {
@@ -244,7 +244,7 @@ impl TableState {
     }
 
     /// The names of the fields in imported files, if the table has any.
-    pub(crate) fn name_mapping(&self) -> Result<Option<NameMapping>> {
+    pub fn name_mapping(&self) -> Result<Option<NameMapping>> {
         const KEY: &str = "schema.name-mapping.default";
         let parsed = self.metadata.property(KEY).map(parse_name_mapping).transpose();
         parsed.map_err(|error| invalid(&self.metadata_file, format!("{KEY}: {error}")))

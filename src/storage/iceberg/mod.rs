@@ -26,20 +26,21 @@ mod transform;
 
 use std::fmt::Display;
 
-pub(crate) use self::files::TableFiles;
-pub(crate) use self::literal::Literal;
-pub(crate) use self::manifest::{Content, ContentFile, Manifest};
+use swath_common::error::{Error, ErrorCode, Place};
+
+pub use self::files::TableFiles;
+pub use self::literal::Literal;
+pub use self::manifest::{Content, ContentFile, Manifest};
 use self::metadata::TableMetadata;
-pub(crate) use self::metadata::{PartitionField, Snapshot, SnapshotChoice};
-pub(crate) use self::rest::Attachments;
-pub(crate) use self::schema::{Field, NameMapping, Primitive, Type, map_columns};
-pub(crate) use self::source::{PinnedTables, TableSource};
-pub(crate) use self::transform::{Transform, find_bucket};
-use crate::common::error::{Error, ErrorCode, Place};
+pub use self::metadata::{PartitionField, Snapshot, SnapshotChoice};
+pub use self::rest::Attachments;
+pub use self::schema::{Field, NameMapping, Primitive, Type, map_columns};
+pub use self::source::{PinnedTables, TableSource};
+pub use self::transform::{Transform, find_bucket};
 
 /// A table as one metadata file describes it.
 #[derive(Debug)]
-pub(crate) struct TableState {
+pub struct TableState {
     /// The table as messages show it.
     pub name: String,
     /// Whether `name` is a name in an attached catalog, and not a location.
@@ -54,7 +55,7 @@ pub(crate) struct TableState {
 
 impl TableState {
     /// It differs after each commit, also for a table that was created again.
-    pub(crate) fn commit_key(&self) -> String {
+    pub fn commit_key(&self) -> String {
         let latest =
             self.metadata.snapshots.iter().map(|it| (it.timestamp_ms, it.snapshot_id)).max();
         format!("{} {latest:?}", self.metadata_file)
@@ -62,14 +63,14 @@ impl TableState {
 }
 
 /// The error for a damaged file of a table.
-pub(crate) fn invalid(file: &str, reason: impl Display) -> Error {
+pub fn invalid(file: &str, reason: impl Display) -> Error {
     Error::data(format!("invalid Iceberg table: {reason}"))
         .with_code(ErrorCode::BadFileFormat)
         .at(Place::file(file))
 }
 
 /// The error for a feature that is not implemented.
-pub(crate) fn unsupported(file: &str, feature: impl Display) -> Error {
+pub fn unsupported(file: &str, feature: impl Display) -> Error {
     Error::data(format!("unsupported Iceberg feature: {feature}"))
         .with_code(ErrorCode::FeatureNotSupported)
         .at(Place::file(file))

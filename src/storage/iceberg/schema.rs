@@ -6,9 +6,9 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, Field as ArrowField, TimeUnit};
 use serde::Deserialize;
 use serde_json::Value;
+use swath_common::logical_type::LogicalType;
 
-use crate::common::logical_type::LogicalType;
-use crate::storage::column_mapping::{ColumnMapping, FieldDefault, MappedField, StoredAs};
+use crate::column_mapping::{ColumnMapping, FieldDefault, MappedField, StoredAs};
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -21,7 +21,7 @@ pub(crate) struct Schema {
 /// A column, a struct field, the element of a list, or the key or value of a map.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct Field {
+pub struct Field {
     pub id: i32,
     pub name: String,
     #[serde(rename = "type")]
@@ -33,7 +33,7 @@ pub(crate) struct Field {
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(try_from = "Value")]
-pub(crate) enum Type {
+pub enum Type {
     Primitive(Primitive),
     Variant,
     Struct(Vec<Field>),
@@ -44,7 +44,7 @@ pub(crate) enum Type {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Primitive {
+pub enum Primitive {
     /// Always NULL.
     Unknown,
     Boolean,
@@ -66,7 +66,7 @@ pub(crate) enum Primitive {
 }
 
 /// The names that a field has in data files without field IDs.
-pub(crate) type NameMapping = HashMap<i32, Vec<String>>;
+pub type NameMapping = HashMap<i32, Vec<String>>;
 
 impl Primitive {
     fn parse(name: &str) -> Option<Self> {
@@ -97,7 +97,7 @@ impl Primitive {
         })
     }
 
-    pub(crate) fn is_floating(self) -> bool {
+    pub fn is_floating(self) -> bool {
         matches!(self, Primitive::Float | Primitive::Double)
     }
 
@@ -147,7 +147,7 @@ impl TryFrom<Value> for Type {
 }
 
 impl Type {
-    pub(crate) fn as_primitive(&self) -> Option<Primitive> {
+    pub fn as_primitive(&self) -> Option<Primitive> {
         if let Type::Primitive(primitive) = self { Some(*primitive) } else { None }
     }
 
@@ -170,7 +170,7 @@ impl Type {
     }
 
     /// The type of a column. Instants get the time zone `zone`.
-    pub(crate) fn column_type(&self, zone: &Arc<str>) -> DataType {
+    pub fn column_type(&self, zone: &Arc<str>) -> DataType {
         match self {
             Type::Primitive(Primitive::String | Primitive::Uuid) => DataType::Utf8View,
             Type::Primitive(Primitive::Binary) => DataType::BinaryView,
@@ -179,7 +179,7 @@ impl Type {
     }
 
     /// The type within a column, where a UUID is a BLOB as in plain Parquet files.
-    pub(crate) fn nested_type(&self, zone: &Arc<str>) -> DataType {
+    pub fn nested_type(&self, zone: &Arc<str>) -> DataType {
         let field = |name: &str, child: &Field| {
             ArrowField::new(name, child.field_type.nested_type(zone), true)
         };
@@ -200,7 +200,7 @@ impl Type {
     }
 
     /// The logical type of a column.
-    pub(crate) fn logical_type(&self) -> Option<LogicalType> {
+    pub fn logical_type(&self) -> Option<LogicalType> {
         let nested = |field: &Field| {
             field.field_type.logical_type().filter(|logical| *logical != LogicalType::Uuid)
         };
@@ -219,7 +219,7 @@ impl Type {
 
 impl Field {
     /// The fields that lead from one of `fields` through its structs to the field with an ID.
-    pub(crate) fn find_path(fields: &[Field], id: i32) -> Option<Vec<&Field>> {
+    pub fn find_path(fields: &[Field], id: i32) -> Option<Vec<&Field>> {
         fields.iter().find_map(|field| match &field.field_type {
             _ if field.id == id => Some(vec![field]),
             Type::Struct(inner) => Some([vec![field], Field::find_path(inner, id)?].concat()),
@@ -243,7 +243,7 @@ impl Schema {
 
 /// How data files store these columns: by field ID, or under `names`. The error describes a default
 /// that does not fit its type.
-pub(crate) fn map_columns(
+pub fn map_columns(
     columns: &[Field],
     names: Option<&NameMapping>,
     zone: &Arc<str>,

@@ -10,17 +10,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::units::{format_bytes, quote_literal};
 
 use super::files::{TableFiles, path_below};
 use super::metadata::TableMetadata;
 use super::rest::CatalogTable;
 use super::{TableState, invalid};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::units::{format_bytes, quote_literal};
-use crate::storage::file_location::FileLocation;
-use crate::storage::object_store::{Objects, Scope, is_web, shown};
-use crate::storage::sandbox::{Sandbox, resolve_links};
-use crate::storage::table_format::is_iceberg_metadata;
+use crate::file_location::FileLocation;
+use crate::object_store::{Objects, Scope, is_web, shown};
+use crate::sandbox::{Sandbox, resolve_links};
+use crate::table_format::is_iceberg_metadata;
 
 /// The limit for table metadata, after decompression.
 pub(super) const METADATA_LEN_MAX_BYTES: u64 = 512 << 20;
@@ -29,21 +29,21 @@ const LISTED_FILES_MAX: usize = 2_000_000;
 
 /// What names a table. Paths are local, with `~` resolved, or URLs.
 #[derive(Debug, Clone)]
-pub(crate) enum TableSource {
+pub enum TableSource {
     Directory(String),
     MetadataFile(String),
     Catalog(CatalogTable),
 }
 
 impl TableSource {
-    pub(crate) fn from_path(path: String) -> Self {
+    pub fn from_path(path: String) -> Self {
         match SUFFIXES.iter().any(|suffix| path.ends_with(suffix)) {
             true => TableSource::MetadataFile(path),
             false => TableSource::Directory(path.trim_end_matches('/').to_string()),
         }
     }
 
-    pub(crate) fn load(&self, objects: &Objects, sandbox: &Sandbox) -> Result<TableState> {
+    pub fn load(&self, objects: &Objects, sandbox: &Sandbox) -> Result<TableState> {
         let path = match self {
             TableSource::Catalog(table) => return table.load(objects, sandbox),
             TableSource::Directory(path) | TableSource::MetadataFile(path) => path,
@@ -211,10 +211,10 @@ fn list_metadata_files(directory: &str, files: &TableFiles) -> Result<Vec<String
 
 /// The tables that a transaction has read, each as it was then.
 #[derive(Debug, Default)]
-pub(crate) struct PinnedTables(Mutex<BTreeMap<String, (TableSource, Arc<TableState>)>>);
+pub struct PinnedTables(Mutex<BTreeMap<String, (TableSource, Arc<TableState>)>>);
 
 impl PinnedTables {
-    pub(crate) fn load(
+    pub fn load(
         &self,
         source: &TableSource,
         objects: &Objects,
@@ -229,7 +229,7 @@ impl PinnedTables {
     }
 
     /// Fails if one of the tables has a new commit.
-    pub(crate) fn check_unchanged(&self) -> Result<()> {
+    pub fn check_unchanged(&self) -> Result<()> {
         let pinned = Vec::from_iter(self.0.lock().values().cloned());
         for (source, state) in pinned {
             let latest = source.load(&state.files.objects, &state.files.sandbox)?;

@@ -9,7 +9,7 @@ use super::schema::Primitive;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]
-pub(crate) enum Transform {
+pub enum Transform {
     Identity,
     /// With the number of buckets.
     Bucket(u32),
@@ -56,7 +56,7 @@ impl Transform {
     }
 
     /// A lower bound of the source values in this partition and in all greater ones.
-    pub(crate) fn source_min(self, source: Primitive, value: &Literal) -> Option<Literal> {
+    pub fn source_min(self, source: Primitive, value: &Literal) -> Option<Literal> {
         match (self, value) {
             (Transform::Identity, _) | (Transform::Truncate(_), Literal::Bytes(_)) => {
                 Some(value.clone())
@@ -77,7 +77,7 @@ impl Transform {
     }
 
     /// An upper bound of the source values in this partition and in all smaller ones.
-    pub(crate) fn source_max(self, source: Primitive, value: &Literal) -> Option<Literal> {
+    pub fn source_max(self, source: Primitive, value: &Literal) -> Option<Literal> {
         match (self, value) {
             (Transform::Identity, _) => Some(value.clone()),
             (Transform::Truncate(width), Literal::Integer(start)) => {
@@ -132,7 +132,7 @@ fn prefix_max(source: Primitive, prefix: &[u8], width: usize) -> Option<Vec<u8>>
 }
 
 /// The bucket of a value among `count`.
-pub(crate) fn find_bucket(source: Primitive, value: &Literal, count: u32) -> Option<u32> {
+pub fn find_bucket(source: Primitive, value: &Literal, count: u32) -> Option<u32> {
     let hash = |mut bytes: &[u8]| murmur3::murmur3_32(&mut bytes, 0).ok();
     let hashed = match (value, source) {
         (Literal::Bytes(bytes), _) => hash(bytes),

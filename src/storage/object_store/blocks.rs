@@ -10,10 +10,10 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{Charge, Object, PendingRequest};
-use crate::common::error::{Error, Result};
 
 /// One range request and its response.
 pub(super) struct Block {
@@ -40,7 +40,7 @@ impl Blocks {
 }
 
 /// Keeps blocks in memory until it is dropped.
-pub(crate) struct Lease(Vec<Arc<Block>>);
+pub struct Lease(Vec<Arc<Block>>);
 
 /// When the bytes of a request are needed.
 #[derive(Clone, Copy)]
@@ -52,12 +52,12 @@ pub(super) enum Need {
 
 impl Object {
     /// Starts to fetch a range, as far as memory allows. Errors are left to its readers.
-    pub(crate) fn prefetch(self: &Arc<Self>, range: Range<u64>) -> Lease {
+    pub fn prefetch(self: &Arc<Self>, range: Range<u64>) -> Lease {
         self.lease(range, Need::Later).unwrap_or(Lease(Vec::new()))
     }
 
     /// Starts to fetch a range that a reader cannot do without.
-    pub(crate) fn hold(self: &Arc<Self>, range: Range<u64>) -> Result<Lease> {
+    pub fn hold(self: &Arc<Self>, range: Range<u64>) -> Result<Lease> {
         self.lease(range, Need::Now)
     }
 
@@ -74,26 +74,26 @@ impl Object {
     }
 
     /// Prefetches a range, and keeps it beyond the lease if the budget for samples allows.
-    pub(crate) fn prefetch_sample(self: &Arc<Self>, range: Range<u64>) -> Lease {
+    pub fn prefetch_sample(self: &Arc<Self>, range: Range<u64>) -> Lease {
         let lease = self.prefetch(range);
         lease.0.iter().for_each(|block| self.keep_sample(block));
         lease
     }
 
     /// Holds the blocks that overlap a range, without making a request.
-    pub(crate) fn lease_existing(&self, range: Range<u64>) -> Lease {
+    pub fn lease_existing(&self, range: Range<u64>) -> Lease {
         let blocks = self.blocks.lock();
         let before_end = blocks.live.range(..range.end).rev().filter_map(|(_, it)| it.upgrade());
         Lease(before_end.take_while(|block| block.range.end > range.start).collect())
     }
 
     /// Whether the byte at an offset is in memory or in flight.
-    pub(crate) fn has_block_at(&self, offset: u64) -> bool {
+    pub fn has_block_at(&self, offset: u64) -> bool {
         self.blocks.lock().find(offset).is_some()
     }
 
     /// Counts a copy of the whole object as a sample, if it fits.
-    pub(crate) fn try_charge_copy(&self) -> Option<Charge> {
+    pub fn try_charge_copy(&self) -> Option<Charge> {
         self.budget.try_charge_sample(self.len_bytes())
     }
 

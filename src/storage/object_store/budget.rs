@@ -37,7 +37,7 @@ pub(super) struct ReadBudget {
 
 /// Memory that is counted until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Charge {
+pub struct Charge {
     _memory: MemoryReservation,
     _quota: Option<OwnedSemaphorePermit>,
 }

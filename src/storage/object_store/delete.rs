@@ -1,16 +1,16 @@
 //! Object deletion, in bulk where the store supports it.
 
 use futures::StreamExt;
+use swath_common::error::Result;
 
 use super::{Action, Objects, failed, wait};
-use crate::common::error::Result;
 
 impl Objects {
     /// Deletes objects of one bucket. An object that does not exist is not an error.
     ///
     /// # Errors
     /// When a request fails or is denied. The other objects are still deleted.
-    pub(crate) fn delete_all(&self, urls: &[String]) -> Result<()> {
+    pub fn delete_all(&self, urls: &[String]) -> Result<()> {
         let Some(first) = urls.first() else { return Ok(()) };
         let (store, _) = self.resolve(first)?;
         let keys = urls.iter().map(|url| Ok(self.resolve(url)?.1)).collect::<Result<Vec<_>>>()?;

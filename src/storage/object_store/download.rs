@@ -13,10 +13,10 @@ use futures::TryStreamExt;
 use object_store::path::Path;
 use object_store::{GetOptions, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
 use tempfile::SpooledTempFile;
 
 use super::{Action, Object, Objects, failed, find_swath_error, shown};
-use crate::common::error::{Error, Result};
 
 /// A copy up to this length stays in memory, so that many small files need no file descriptors.
 const MEMORY_MAX_BYTES: usize = 64 << 10;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{ListResult, ObjectMeta, ObjectStore};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 
 use super::{Action, Object, Objects, bucket_and_key, failed, is_permanent, shown, wait};
-use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 
 /// How many prefixes are listed at once.
 const CONCURRENT_LISTINGS_MAX: usize = 32;
@@ -18,7 +18,7 @@ const INTERACTIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How much of a directory is listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Scope {
+pub enum Scope {
     /// Its own objects, and the names of its subdirectories.
     Children,
     /// The objects at every depth.
@@ -27,7 +27,7 @@ pub(crate) enum Scope {
 
 /// The result of listing a directory.
 #[derive(Debug)]
-pub(crate) struct Entries {
+pub struct Entries {
     /// The names of the subdirectories. A recursive listing has none.
     pub directories: Vec<String>,
     pub objects: Vec<Object>,
@@ -58,7 +58,7 @@ impl Objects {
     ///
     /// # Errors
     /// When a request fails or is denied, or there are more than `count_max` objects in total.
-    pub(crate) fn list_directories(
+    pub fn list_directories(
         &self,
         url: &str,
         requests: &[(String, Scope)],
@@ -105,7 +105,7 @@ impl Objects {
     ///
     /// # Errors
     /// When there is no store for the URL.
-    pub(crate) fn placeholders(&self, url: &str, directories: &[String]) -> Result<Vec<Object>> {
+    pub fn placeholders(&self, url: &str, directories: &[String]) -> Result<Vec<Object>> {
         let (store, _) = self.resolve(url)?;
         let meta = ObjectMeta {
             location: Path::default(),
@@ -148,7 +148,7 @@ impl Objects {
     ///
     /// # Errors
     /// When the store fails or cannot be reached.
-    pub(crate) fn probe_prefixes(
+    pub fn probe_prefixes(
         &self,
         url: &str,
         prefixes: &[String],

@@ -37,25 +37,25 @@ use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use datafusion::execution::memory_pool::MemoryPool;
-use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt};
-use parking_lot::Mutex;
-use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
-
-use super::sandbox::Sandbox;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
-use crate::common::platform::paths::has_drive;
-pub(crate) use blocks::Lease;
-pub(crate) use budget::Charge;
+pub use blocks::Lease;
+pub use budget::Charge;
 use budget::ReadBudget;
 #[cfg(feature = "iceberg")]
 pub(crate) use connect::service::{ServiceClient, ServiceRequest};
-pub(crate) use list::{Entries, Scope};
-pub(crate) use read::{Object, is_same_version};
-pub(crate) use sequential::ObjectReader;
+use datafusion::execution::memory_pool::MemoryPool;
+pub use list::{Entries, Scope};
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
+use parking_lot::Mutex;
+pub use read::{Object, is_same_version};
+pub use sequential::ObjectReader;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::platform::paths::has_drive;
+use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use trace::{Trace, Traced};
-pub(crate) use write::already_exists;
+pub use write::already_exists;
+
+use super::sandbox::Sandbox;
 
 /// The runtime of all requests, which is independent of the runtime or thread that waits for them.
 static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -96,7 +96,7 @@ impl fmt::Debug for Objects {
 }
 
 /// Whether a location is the URL of an object or a prefix.
-pub(crate) fn is_url(location: &str) -> bool {
+pub fn is_url(location: &str) -> bool {
     split(location).is_some()
 }
 
@@ -117,7 +117,7 @@ fn split(url: &str) -> Option<(&str, &str)> {
 ///
 /// # Errors
 /// When it is not a URL, or has no bucket.
-pub(crate) fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
+pub fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
     let error = match split(url) {
         Some((root, key)) if !root.ends_with("://") => return Ok((root, key)),
         Some(_) => Error::sql("URL has no bucket name")
@@ -129,13 +129,13 @@ pub(crate) fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
 }
 
 /// Whether a URL is HTTP(S). Web servers cannot list their files.
-pub(crate) fn is_web(url: &str) -> bool {
+pub fn is_web(url: &str) -> bool {
     url.starts_with("http://") || url.starts_with("https://")
 }
 
 /// A URL for display, without the user information of a web URL and with a hash instead of the
 /// query string, because both may contain credentials.
-pub(crate) fn shown(url: &str) -> String {
+pub fn shown(url: &str) -> String {
     let Some((root, _)) = split(url) else { return url.to_string() };
     let (address, query) = url.split_once('?').unwrap_or((url, ""));
     // In other schemes `?` is a wildcard, unless a signature follows it.
@@ -176,19 +176,19 @@ impl Objects {
     /// Returns this registry with the settings and credentials of the environment as defaults.
     /// Nothing is read until a store is used.
     #[must_use]
-    pub(crate) fn with_env(&self) -> Self {
+    pub fn with_env(&self) -> Self {
         Objects(Arc::new(Inner { reads_env: true, ..self.copy() }))
     }
 
     /// Returns this registry with a directory for uploads and downloads.
     #[must_use]
-    pub(crate) fn with_temp_dir(&self, temp_dir: Option<PathBuf>) -> Self {
+    pub fn with_temp_dir(&self, temp_dir: Option<PathBuf>) -> Self {
         Objects(Arc::new(Inner { temp_dir, ..self.copy() }))
     }
 
     /// Returns this registry with a pool in which read-ahead and samples are counted.
     #[must_use]
-    pub(crate) fn with_memory_pool(&self, pool: Arc<dyn MemoryPool>) -> Self {
+    pub fn with_memory_pool(&self, pool: Arc<dyn MemoryPool>) -> Self {
         Objects(Arc::new(Inner { budget: Arc::new(ReadBudget::new(pool)), ..self.copy() }))
     }
 
@@ -197,13 +197,13 @@ impl Objects {
     }
 
     /// The directory for files that wait for their upload, and for downloads.
-    pub(crate) fn temp_dir(&self) -> PathBuf {
+    pub fn temp_dir(&self) -> PathBuf {
         self.0.temp_dir.clone().unwrap_or_else(std::env::temp_dir)
     }
 
     /// Returns this registry restricted to the URLs that a sandbox allows.
     #[must_use]
-    pub(crate) fn within(&self, sandbox: &Sandbox) -> Self {
+    pub fn within(&self, sandbox: &Sandbox) -> Self {
         Objects(Arc::new(Inner { sandbox: sandbox.clone(), ..self.copy() }))
     }
 
@@ -513,17 +513,6 @@ fn digest(value: &(impl Hash + ?Sized)) -> (u64, u64) {
         hasher.finish()
     };
     (half(0), half(1))
-}
-
-/// An in-memory store with these objects, for tests.
-#[cfg(test)]
-pub(crate) fn in_memory(objects: &[(&str, &[u8])]) -> Arc<object_store::memory::InMemory> {
-    let store = Arc::new(object_store::memory::InMemory::new());
-    for (key, bytes) in objects {
-        let key = Path::parse(key).expect("a key");
-        pollster::block_on(store.put(&key, bytes.to_vec().into())).expect("kept");
-    }
-    store
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use object_store::{GetOptions, GetRange, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
+use swath_common::error::{Error, Place, Result};
 use tempfile::SpooledTempFile;
 
 use super::blocks::Blocks;
@@ -20,7 +21,6 @@ use super::{
     AbortOnDrop, Action, ObjectReader, Objects, changed, digest, failed, is_web, reason, shown,
     wait,
 };
-use crate::common::error::{Error, Place, Result};
 
 /// A long range is fetched in requests of this length, ...
 const BLOCK_LEN_BYTES: u64 = 4 << 20;
@@ -90,7 +90,7 @@ impl Object {
     }
 
     /// Its URL as a listing spells it.
-    pub(crate) fn listed_url(&self) -> String {
+    pub fn listed_url(&self) -> String {
         match super::split(&self.url).filter(|_| !is_web(&self.url)) {
             Some((bucket, _)) => format!("{bucket}/{}", self.meta.location),
             None => self.url.clone(),
@@ -98,7 +98,7 @@ impl Object {
     }
 
     /// The ETag with which it was found.
-    pub(crate) fn listed_tag(&self) -> Option<&str> {
+    pub fn listed_tag(&self) -> Option<&str> {
         self.meta.e_tag.as_deref().map(unquote_tag)
     }
 
@@ -119,7 +119,7 @@ impl Object {
     }
 
     /// Whether responses have an ETag or a date by which a change between two of them is detected.
-    pub(crate) fn has_validator(&self) -> bool {
+    pub fn has_validator(&self) -> bool {
         self.meta.e_tag.is_some() || self.meta.last_modified.timestamp() != 0
     }
 
@@ -131,7 +131,7 @@ impl Object {
     }
 
     /// Its ETag, if that has the form of the MD5 checksum of its content or of its parts.
-    pub(crate) fn checksum(&self) -> Option<&str> {
+    pub fn checksum(&self) -> Option<&str> {
         let tag = unquote_tag(self.strong_tag().filter(|_| !is_web(&self.url))?);
         let digits = tag.split('-').next()?;
         (digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(tag)
@@ -316,7 +316,7 @@ fn modified_ns(meta: &ObjectMeta) -> i128 {
 }
 
 /// Whether two pairs of an ETag and a modification time identify the same version.
-pub(crate) fn is_same_version(one: (Option<&str>, i128), other: (Option<&str>, i128)) -> bool {
+pub fn is_same_version(one: (Option<&str>, i128), other: (Option<&str>, i128)) -> bool {
     match (one.0, other.0) {
         (Some(one), Some(other)) => unquote_tag(one) == unquote_tag(other),
         _ => one.1 == other.1,
@@ -340,9 +340,10 @@ fn join_chunks(mut chunks: Vec<Bytes>) -> Bytes {
 mod tests {
     use object_store::ObjectStoreExt;
     use object_store::memory::InMemory;
+    use swath_testing::in_memory;
 
     use super::*;
-    use crate::storage::object_store::{Objects, in_memory};
+    use crate::object_store::Objects;
 
     fn stored(bytes: &[u8]) -> (Arc<InMemory>, Arc<Object>) {
         let (store, objects) = (in_memory(&[("a/x", bytes)]), Objects::default());

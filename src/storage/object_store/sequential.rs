@@ -8,10 +8,10 @@ use std::io::{self, Read};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use swath_common::error::Result;
 
 use super::Object;
 use super::blocks::{Block, Need};
-use crate::common::error::Result;
 
 /// The length of the first request. Read-ahead starts after this many bytes.
 const FIRST_LEN_BYTES: u64 = 1 << 20;
@@ -20,7 +20,7 @@ const REST_LEN_BYTES: u64 = 64 << 10;
 const AHEAD_MAX_BYTES: u64 = 24 << 20;
 
 /// Reads a range of an object from front to back.
-pub(crate) struct ObjectReader {
+pub struct ObjectReader {
     object: Arc<Object>,
     start: u64,
     /// The offset after `chunks`.
@@ -39,7 +39,7 @@ pub(crate) struct ObjectReader {
 
 impl ObjectReader {
     /// Reads `start..end`, with read-ahead up to `likely_end`.
-    pub(crate) fn new(object: Arc<Object>, start: u64, likely_end: u64, end: u64) -> Self {
+    pub fn new(object: Arc<Object>, start: u64, likely_end: u64, end: u64) -> Self {
         ObjectReader {
             object,
             start,
@@ -59,14 +59,14 @@ impl ObjectReader {
     }
 
     /// Reads about `likely_len` bytes from the start, and keeps them for later readers.
-    pub(crate) fn sampling(object: Arc<Object>, likely_len: u64) -> Self {
+    pub fn sampling(object: Arc<Object>, likely_len: u64) -> Self {
         let end = object.len_bytes();
         let reader = ObjectReader::new(object, 0, likely_len, end);
         ObjectReader { is_eager: true, is_sample: true, ..reader }
     }
 
     /// The next bytes, without a copy; `None` at the end.
-    pub(crate) fn next_chunk(&mut self) -> Result<Option<Bytes>> {
+    pub fn next_chunk(&mut self) -> Result<Option<Bytes>> {
         self.fill()?;
         Ok(self.chunks.pop_front())
     }

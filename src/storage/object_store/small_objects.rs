@@ -8,10 +8,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::{GetOptions, ObjectMeta, ObjectStoreExt, PutMode};
+use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::read::lacks_range_support;
 use super::{Action, Object, Objects, bucket_and_key, failed, is_unsupported, shown, wait};
-use crate::common::error::{Error, ErrorCode, Place, Result};
 
 impl Objects {
     /// Reads an object, or a range of it; `None` if it does not exist.

@@ -15,8 +15,7 @@ use object_store::{
     CopyOptions, GetOptions, GetRange, GetResult, ListResult, MultipartUpload, ObjectMeta,
     ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result, UploadPart,
 };
-
-use crate::common::units::format_bytes;
+use swath_common::units::format_bytes;
 
 /// The number of objects in a page of a listing, in S3 and Google Cloud Storage.
 const PAGE_OBJECTS: usize = 1000;
@@ -190,8 +189,9 @@ impl MultipartUpload for TracedUpload {
 mod tests {
     use object_store::ObjectStoreExt;
     use parking_lot::Mutex;
+    use swath_testing::in_memory;
 
-    use crate::storage::object_store::{Objects, in_memory};
+    use crate::object_store::Objects;
 
     static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Place, Result};
 use tokio::task::JoinSet;
 
 use super::{Action, Objects, failed, is_unsupported, shown, wait};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// The largest single PUT, and the smallest part.
 const PART_LEN_MIN_BYTES: u64 = 16 << 20;
@@ -26,7 +26,7 @@ impl Objects {
     /// # Errors
     /// When the file cannot be read, a request fails or is denied, the object exists and may not be
     /// replaced, or the statement is canceled.
-    pub(crate) fn upload(
+    pub fn upload(
         &self,
         url: &str,
         mut file: File,
@@ -51,7 +51,7 @@ impl Objects {
     ///
     /// # Errors
     /// When the store fails.
-    pub(crate) fn is_known_to_exist(&self, url: &str) -> Result<bool> {
+    pub fn is_known_to_exist(&self, url: &str) -> Result<bool> {
         unless_denied(self.find(url).map(|found| found.is_some()))
     }
 }
@@ -155,7 +155,7 @@ impl Upload {
 }
 
 /// The error for a file or object that exists and may not be replaced.
-pub(crate) fn already_exists(location: &str) -> Error {
+pub fn already_exists(location: &str) -> Error {
     Error::sql("the file already exists")
         .with_code(ErrorCode::DuplicateFile)
         .at(Place::file(shown(location)))

@@ -1,9 +1,9 @@
 //! Chart axes: their ranges, ticks at round numbers and dates, and the labels of those.
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveTime};
+use swath_common::units::format_count;
 
 use super::Points;
-use crate::common::units::format_count;
 
 /// A narrower range cannot be divided into steps.
 const RANGE_MIN: f64 = 1e-300;

@@ -9,10 +9,9 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::terminal::{escape_control, is_control};
-use crate::common::zone::{Zone, array_formatter};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::terminal::{escape_control, is_control};
+use swath_common::zone::{Zone, array_formatter};
 
 /// The range of an axis with larger values could overflow.
 const MAGNITUDE_MAX: f64 = 1e300;

@@ -8,12 +8,12 @@ use std::path::Path;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
+use swath_common::error::{Error, Result};
+use swath_output::{escape, truncate_end};
 
 use super::axis::{bounds, show, x_ticks};
 use super::font::{self, label_font, label_width};
 use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
-use crate::common::error::{Error, Result};
-use crate::output::{escape, truncate_end};
 
 const WIDTH: i32 = 960;
 /// The height of the plot with its axes, unless horizontal bars need more.

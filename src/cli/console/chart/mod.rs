@@ -19,12 +19,12 @@ mod terminal;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::SchemaRef;
+pub(crate) use image::ImageFormat;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::units::format_count;
+use swath_output::OutputFile;
 
 use self::plan::Plan;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::format_count;
-use crate::output::OutputFile;
-pub(crate) use image::ImageFormat;
 
 /// The number of colors in a palette.
 const SERIES_MAX: usize = 8;

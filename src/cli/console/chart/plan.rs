@@ -1,11 +1,11 @@
 //! Chart planning: chooses the chart type, the axes, and the columns that split rows into series.
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::axis::bounds;
 use super::columns::{Groups, Role, numbers, role};
 use super::{Kind, Request, SERIES_MAX};
-use crate::common::error::{Error, ErrorCode, Result};
 
 /// Which columns are drawn, and how.
 pub(super) struct Plan {

@@ -1,13 +1,13 @@
 //! Chart data: turns the rows and a plan into bars or points, with a title, legend and caption.
 
 use datafusion::arrow::array::RecordBatch;
+use swath_common::error::{Error, Result};
+use swath_common::units::{format_count, format_counted};
 
 use super::axis::{round_step, show};
 use super::columns::{Groups, Role, names, numbers, role, row_label};
 use super::plan::Plan;
 use super::{BarGroup, Chart, Kind, Points, SERIES_MAX, Shape};
-use crate::common::error::{Error, Result};
-use crate::common::units::{format_count, format_counted};
 
 /// More bars than this are not readable.
 const BARS_MAX: usize = 40;

@@ -6,11 +6,11 @@ use ratatui_core::style::{Color, Style};
 use ratatui_core::symbols::{DOT, Marker};
 use ratatui_core::widgets::Widget;
 use ratatui_widgets::chart::{Axis, Chart as Widgets, Dataset, GraphType};
+use swath_output::truncate_end;
 use unicode_width::UnicodeWidthStr;
 
 use super::axis::{bounds, round_bounds, show, x_ticks};
 use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
-use crate::output::truncate_end;
 
 /// Eighths of a block, from none to seven.
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];

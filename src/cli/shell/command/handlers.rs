@@ -5,23 +5,23 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustyline::EditMode;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::files::is_device;
+use swath_common::platform::paths::{mkdir_command, strip_home};
+use swath_common::terminal::escape_control;
+use swath_common::units::quote_literal;
+use swath_output::OutputFormat;
+use swath_storage::object_store::is_url;
 
 use super::help::describe_functions;
 use super::{CONTINUE, CommandResult, Outcome, implies_format};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::files::is_device;
-use crate::common::platform::paths::{mkdir_command, strip_home};
-use crate::common::terminal::escape_control;
-use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, ImageFormat, Request};
 use crate::console::platform::process::{DEFAULT_EDITOR, PATH_ARGUMENT, pass_path};
 use crate::console::{
     Screen, inspect_queries, parse_format, print_line, show_rows, show_text, watch,
 };
-use crate::output::OutputFormat;
 use crate::shell::highlight::Palette;
 use crate::shell::{LAST, Output, Shell, script};
-use crate::storage::object_store::is_url;
 
 /// The default interval at which `.watch` checks for changed files.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -84,13 +84,13 @@ impl Shell<'_> {
             return CONTINUE;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
-        let executors = crate::common::units::format_counted(members.len() as u64, "executor");
+        let executors = swath_common::units::format_counted(members.len() as u64, "executor");
         print_line(&format!(
             "statements run on {executors} with {}",
-            crate::common::units::format_counted(cores.into(), "core")
+            swath_common::units::format_counted(cores.into(), "core")
         ));
         for member in members {
-            let cores = crate::common::units::format_counted(member.cores.into(), "core");
+            let cores = swath_common::units::format_counted(member.cores.into(), "core");
             print_line(&format!("  {}  {cores}", member.address()));
         }
         CONTINUE
@@ -296,7 +296,7 @@ impl Shell<'_> {
         // `.watch 5` and `.watch 500ms SELECT ...`, as in psql.
         let (first, rest) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
         let seconds = first.parse::<u64>().ok().map(Duration::from_secs);
-        let interval = seconds.or_else(|| crate::common::units::parse_duration(first).ok());
+        let interval = seconds.or_else(|| swath_common::units::parse_duration(first).ok());
         let sql = if interval.is_some() { rest.trim() } else { words };
         let sql = if sql.is_empty() { &self.last_sql } else { sql };
         if sql.is_empty() {
@@ -343,9 +343,9 @@ impl Shell<'_> {
         let shown = path.display();
         let text = std::fs::read_to_string(path).map_err(|error| {
             let error = Error::usage(format!("cannot read {shown}: {error}"));
-            crate::dataset::listing::with_nearest(error, &shown.to_string())
+            swath_dataset::listing::with_nearest(error, &shown.to_string())
         })?;
-        let text = text.trim_start_matches(crate::common::units::BOM);
+        let text = text.trim_start_matches(swath_common::units::BOM);
         if self.depth == DEPTH_MAX {
             return Err(Error::usage(format!(
                 "cannot read {shown}: .read is nested more than {DEPTH_MAX} levels deep"

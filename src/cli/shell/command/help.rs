@@ -1,8 +1,9 @@
 //! Help texts: `.help` and `.functions`.
 
+use swath_functions::registry::FunctionDoc;
+
 use super::{COMMANDS, CONTINUE, Command, CommandResult, commands, unknown};
 use crate::console::{Screen, print_line, show_text};
-use crate::functions::registry::FunctionDoc;
 
 const KEYS: [(&str, &str); 11] = [
     ("Enter", "Run the statement if it ends with `;`, otherwise start a new line"),
@@ -106,9 +107,10 @@ pub(super) fn describe_functions(
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::generated_docs::{check_section, table};
+
     use super::super::ALIASES;
     use super::*;
-    use crate::common::generated_docs::{check_section, table};
 
     const PAGE: &str = "docs/shell.md";
 

@@ -8,13 +8,14 @@ mod help;
 use std::path::Path;
 use std::rc::Rc;
 
+use swath_common::error::{Error, ErrorCode, Result, nearest};
+use swath_output::OutputFormat;
+
 use self::handlers::{switch, unquoted};
 use self::help::help;
 use super::{Output, Shell};
-use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::console::chart::ImageFormat;
 use crate::console::{Pipe, inspect_queries, print_line};
-use crate::output::OutputFormat;
 
 /// What happens after a command.
 #[derive(Debug, Clone, PartialEq, Eq)]

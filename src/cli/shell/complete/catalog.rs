@@ -9,11 +9,11 @@ use datafusion::arrow::array::Array;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use rustyline::completion::Pair;
+use swath_common::units::quote_literal;
 
 use super::Completion;
 use super::context::Source;
 use super::ranking::matching;
-use crate::common::units::quote_literal;
 
 const CACHE_TTL: Duration = Duration::from_secs(10);
 /// The maximum number of partition values to offer.

@@ -2,11 +2,12 @@
 //!
 //! The statement is usually incomplete, so this works on tokens instead of a syntax tree.
 
-use crate::dataset::options::OPTIONS;
-use crate::engine::write;
-use crate::output::{Compression, OutputFormat};
+use swath_dataset::options::OPTIONS;
+use swath_engine::write;
+use swath_output::{Compression, OutputFormat};
+use swath_sql::locations::sources::TABLE_FUNCTIONS;
+
 use crate::shell::lexer::{Kind, Lexeme, tokenize};
-use crate::sql::locations::sources::TABLE_FUNCTIONS;
 
 /// A table, location or subquery that a statement reads.
 #[derive(Debug, PartialEq, Eq)]

@@ -26,6 +26,8 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use rustyline::completion::Pair;
+use swath_engine::Session;
+use swath_output::OutputFormat;
 
 use self::paths::{escape_path, list_paths};
 use self::ranking::{matching, to_pairs};
@@ -33,8 +35,6 @@ pub use self::words::KEYWORDS;
 pub(super) use self::words::is_keyword;
 use super::command;
 use super::lexer::{Lexeme, tokenize};
-use crate::engine::Session;
-use crate::output::OutputFormat;
 
 /// Finds the completion candidates at the cursor.
 pub(super) struct Completion {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf, is_separator};
 
-use crate::storage::object_store::{self, Objects};
+use swath_storage::object_store::{self, Objects};
 
 /// The paths that begin with `typed`, within its directory. `close` is appended to file names.
 pub(super) fn list_paths(

@@ -3,8 +3,7 @@
 use std::collections::HashSet;
 
 use rustyline::completion::Pair;
-
-use crate::sql::parser::is_plain_name;
+use swath_sql::parser::is_plain_name;
 
 pub(super) fn to_pairs(strings: Vec<String>) -> Vec<Pair> {
     strings.into_iter().map(|text| Pair { display: text.clone(), replacement: text }).collect()

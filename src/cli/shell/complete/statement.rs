@@ -4,6 +4,10 @@
 //! supplies all candidates.
 
 use rustyline::completion::Pair;
+use swath_common::units::quote_literal;
+use swath_functions::registry::{Property, has_property};
+use swath_sql::locations::sources::TABLE_FUNCTIONS;
+use swath_sql::parser::{Following, following};
 
 use super::Completion;
 use super::context::{
@@ -13,11 +17,7 @@ use super::context::{
 use super::paths::{escape_path, list_paths};
 use super::ranking::{match_case, matching, matching_names, rank, to_pairs};
 use super::words::{PARTS, TYPES, VALUES, keyword_continuations, valid_keywords};
-use crate::common::units::quote_literal;
-use crate::functions::registry::{Property, has_property};
 use crate::shell::lexer::{Kind, Lexeme, tokenize};
-use crate::sql::locations::sources::TABLE_FUNCTIONS;
-use crate::sql::parser::{Following, following};
 
 /// The keywords that a table name follows.
 const BEFORE_TABLE: [&str; 7] = ["from", "join", "into", "table", "view", "describe", "summarize"];

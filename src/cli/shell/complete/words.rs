@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
+use swath_sql::parser::{Following, following};
+
 use crate::shell::lexer::tokenize;
-use crate::sql::parser::{Following, following};
 
 /// Keywords and phrases. Tab completes a phrase of several words at once.
 pub const KEYWORDS: [&str; 104] = [

@@ -4,7 +4,7 @@
 //! here, so an expression removes only the characters that this value has, and fails on others.
 
 use super::Error;
-use crate::common::units::is_usual_null_word;
+use crate::units::is_usual_null_word;
 
 const UNITS: [&str; 6] = ["$", "€", "£", "¥", "%", " "];
 const INTEGER_TYPES: [&str; 5] = ["BIGINT", "INTEGER", "SMALLINT", "TINYINT", "HUGEINT"];

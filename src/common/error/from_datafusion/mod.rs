@@ -14,7 +14,7 @@ use datafusion::common::{Column, SchemaError, TableReference};
 use datafusion::error::DataFusionError;
 
 use super::{Detail, Error, ErrorCode, ErrorKind, Place, nearest};
-use crate::common::units::HIDDEN;
+use crate::units::HIDDEN;
 
 /// Recognizes one DataFusion message.
 type Translation = fn(&str) -> Option<Error>;
@@ -68,10 +68,10 @@ impl From<DataFusionError> for Error {
     }
 }
 
-#[cfg(feature = "cluster")]
 impl Error {
     /// The swath error among the causes of a DataFusion error, if there is one.
-    pub(crate) fn found_in(error: &DataFusionError) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn found_in(error: &DataFusionError) -> Option<Self> {
         find_swath_error(error)
     }
 }

@@ -18,7 +18,7 @@ fn eight_digits(value: u64) -> u64 {
 
 /// Appends the first `len` of some bytes.
 #[inline]
-pub(crate) fn append_prefix<const N: usize>(bytes: [u8; N], len: usize, out: &mut Vec<u8>) {
+pub fn append_prefix<const N: usize>(bytes: [u8; N], len: usize, out: &mut Vec<u8>) {
     let end = out.len().wrapping_add(len);
     out.extend_from_slice(&bytes);
     out.truncate(end);

@@ -13,13 +13,13 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use super::scalar_text::{Scalars, TimestampStyle};
 use super::{format_interval, interval_at};
-use crate::common::zone::{array_formatter, has_irregular_offsets};
+use crate::zone::{array_formatter, has_irregular_offsets};
 
 /// The only field of a struct that wraps raw JSON, which is written without quotes.
-pub(crate) const JSON_WITHIN: &str = "__swath_json";
+pub const JSON_WITHIN: &str = "__swath_json";
 
 /// Wraps string views that hold JSON, so that the writer copies them.
-pub(crate) fn mark_json(documents: ArrayRef) -> ArrayRef {
+pub fn mark_json(documents: ArrayRef) -> ArrayRef {
     let field = Arc::new(Field::new(JSON_WITHIN, documents.data_type().clone(), true));
     Arc::new(StructArray::from(vec![(field, documents)]))
 }
@@ -27,7 +27,7 @@ pub(crate) fn mark_json(documents: ArrayRef) -> ArrayRef {
 /// Writes intervals and dates as the other formats do, embeds JSON without quotes, and gives every
 /// map string keys.
 #[derive(Debug)]
-pub(crate) struct JsonEncoders;
+pub struct JsonEncoders;
 
 impl EncoderFactory for JsonEncoders {
     fn make_default_encoder<'a>(

@@ -1,8 +1,8 @@
 //! Value formatting: converts Arrow values to strings, identically in every text format.
 
-pub(crate) mod digits;
-pub(crate) mod json;
-pub(crate) mod scalar_text;
+pub mod digits;
+pub mod json;
+pub mod scalar_text;
 
 use std::io;
 use std::ops::Range;
@@ -15,8 +15,8 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::util::display::{ArrayFormatter, DurationFormat, FormatOptions};
 
-use crate::common::units::quote_literal;
-use crate::common::zone::array_formatter;
+use crate::units::quote_literal;
+use crate::zone::array_formatter;
 
 fn format_options() -> FormatOptions<'static> {
     FormatOptions::default()
@@ -29,7 +29,7 @@ fn format_options() -> FormatOptions<'static> {
 }
 
 /// Formats the values of one column of a batch.
-pub(crate) struct Values<'a> {
+pub struct Values<'a> {
     array: &'a dyn Array,
     shape: Shape<'a>,
 }
@@ -44,7 +44,7 @@ enum Shape<'a> {
 }
 
 impl<'a> Values<'a> {
-    pub(crate) fn new(array: &'a ArrayRef) -> io::Result<Self> {
+    pub fn new(array: &'a ArrayRef) -> io::Result<Self> {
         let list = |items| Values::new(items).map(|items| Shape::List(Box::new(items)));
         let shape = match array.data_type() {
             DataType::List(_) => list(array.as_list::<i32>().values())?,
@@ -71,12 +71,12 @@ impl<'a> Values<'a> {
     }
 
     /// Creates a formatter for each column of a batch.
-    pub(crate) fn for_columns(batch: &'a RecordBatch) -> io::Result<Vec<Self>> {
+    pub fn for_columns(batch: &'a RecordBatch) -> io::Result<Vec<Self>> {
         batch.columns().iter().map(Values::new).collect()
     }
 
     /// Formats the value of a row; `None` is NULL.
-    pub(crate) fn get(&self, row: usize) -> io::Result<Option<String>> {
+    pub fn get(&self, row: usize) -> io::Result<Option<String>> {
         if self.array.is_null(row) || *self.array.data_type() == DataType::Null {
             return Ok(None);
         }
@@ -254,7 +254,7 @@ fn trim_fraction(text: String) -> String {
 }
 
 /// Whether a batch has no NaN and no infinity in its floating-point columns.
-pub(crate) fn is_finite(batch: &RecordBatch) -> bool {
+pub fn is_finite(batch: &RecordBatch) -> bool {
     batch.columns().iter().all(|column| match column.data_type() {
         DataType::Float64 => {
             column.as_primitive::<Float64Type>().iter().flatten().all(f64::is_finite)
@@ -267,7 +267,7 @@ pub(crate) fn is_finite(batch: &RecordBatch) -> bool {
 }
 
 /// Whether a column of strings contains an empty one.
-pub(crate) fn has_empty_string(column: &ArrayRef) -> bool {
+pub fn has_empty_string(column: &ArrayRef) -> bool {
     match column.data_type() {
         DataType::Utf8 => column.as_string::<i32>().iter().flatten().any(str::is_empty),
         DataType::LargeUtf8 => column.as_string::<i64>().iter().flatten().any(str::is_empty),
@@ -277,12 +277,12 @@ pub(crate) fn has_empty_string(column: &ArrayRef) -> bool {
 }
 
 /// Whether a type is numeric, so that its values are right-aligned.
-pub(crate) fn is_number(data_type: &DataType) -> bool {
+pub fn is_number(data_type: &DataType) -> bool {
     data_type.is_numeric()
 }
 
 /// The names of the columns.
-pub(crate) fn names(schema: &SchemaRef) -> Vec<&str> {
+pub fn names(schema: &SchemaRef) -> Vec<&str> {
     schema.fields().iter().map(|field| field.name().as_str()).collect()
 }
 

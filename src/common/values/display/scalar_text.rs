@@ -12,14 +12,14 @@ use datafusion::arrow::datatypes::{
 };
 
 use super::digits::{append_prefix, fraction_digits, write_short_decimal, write_unsigned};
-use crate::common::calendar::SECONDS_PER_DAY;
+use crate::calendar::SECONDS_PER_DAY;
 
 /// The days from 0001-01-01, which is day 1, to 1970-01-01.
 const EPOCH_DAYS_FROM_CE: i64 = 719_163;
 
 /// How timestamps are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TimestampStyle {
+pub enum TimestampStyle {
     /// `2024-01-31 10:00:00.5+00:00`
     Sql,
     /// `2024-01-31T10:00:00.500Z`
@@ -27,7 +27,7 @@ pub(crate) enum TimestampStyle {
 }
 
 /// The values of a column whose type has a fast formatter.
-pub(crate) enum Scalars {
+pub enum Scalars {
     Boolean(BooleanBuffer),
     Integer(ScalarBuffer<i64>),
     Double(ScalarBuffer<f64>),
@@ -37,7 +37,7 @@ pub(crate) enum Scalars {
 }
 
 impl Scalars {
-    pub(crate) fn new(array: &dyn Array, style: TimestampStyle) -> Option<Self> {
+    pub fn new(array: &dyn Array, style: TimestampStyle) -> Option<Self> {
         let integers = || {
             Some(cast(array, &DataType::Int64).ok()?.as_primitive::<Int64Type>().values().clone())
         };
@@ -71,7 +71,7 @@ impl Scalars {
     /// Appends a value that is not NULL. Returns false, without writing, if its year does not have
     /// four digits.
     #[inline]
-    pub(crate) fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
+    pub fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
         match self {
             Scalars::Boolean(values) => {
                 out.extend_from_slice(if values.value(row) { b"true" } else { b"false" });

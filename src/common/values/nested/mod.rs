@@ -15,20 +15,20 @@ use datafusion::common::{Result, internal_err};
 
 use super::nested::split::Element;
 use super::postgres::{array_dimensions, split_array};
-use crate::common::error::Error;
-use crate::common::nested_values::build_maps;
-use crate::common::sql_type::sql_type_name;
+use crate::error::Error;
+use crate::nested_values::build_maps;
+use crate::sql_type::sql_type_name;
 
 /// Converts strings to values of any type.
-pub(crate) struct NestedParser<'a> {
+pub struct NestedParser<'a> {
     /// Whether a string that is not a value of its type becomes NULL instead of an error.
-    pub(crate) is_try: bool,
+    pub is_try: bool,
     /// Converts strings to a type that is not nested.
-    pub(crate) parse_scalars: &'a dyn Fn(StringViewArray, &DataType) -> Result<ArrayRef>,
+    pub parse_scalars: &'a dyn Fn(StringViewArray, &DataType) -> Result<ArrayRef>,
 }
 
 impl NestedParser<'_> {
-    pub(crate) fn parse(&self, strings: StringViewArray, target: &DataType) -> Result<ArrayRef> {
+    pub fn parse(&self, strings: StringViewArray, target: &DataType) -> Result<ArrayRef> {
         match target {
             DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
                 let options = CastOptions { safe: self.is_try, ..CastOptions::default() };
@@ -140,13 +140,13 @@ fn field_values<'t>(text: &'t str, fields: &Fields) -> Option<Vec<Element<'t>>> 
 }
 
 /// The position of the field with this name, or else with this name in another case.
-pub(crate) fn find_field(fields: &Fields, name: &str) -> Option<usize> {
+pub fn find_field(fields: &Fields, name: &str) -> Option<usize> {
     let exact = fields.iter().position(|field| field.name() == name);
     exact.or_else(|| fields.iter().position(|field| field.name().eq_ignore_ascii_case(name)))
 }
 
 /// The types of the keys and the values of a map type.
-pub(crate) fn entry_types(map: &DataType) -> Result<(&DataType, &DataType)> {
+pub fn entry_types(map: &DataType) -> Result<(&DataType, &DataType)> {
     if let DataType::Map(entry, _) = map
         && let DataType::Struct(fields) = entry.data_type()
         && let [key, value] = &fields[..]

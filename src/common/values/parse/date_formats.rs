@@ -14,7 +14,7 @@ const TIMES: [&str; 8] = [
 ];
 
 /// The option that reads a date or a timestamp whose date has this format.
-pub(crate) fn format_option(date_format: &str, example: &str) -> Option<String> {
+pub fn format_option(date_format: &str, example: &str) -> Option<String> {
     let formats = ["", "%#z"].map(|zone| TIMES.map(|time| format!("{date_format}{time}{zone}")));
     let fits = |format: &&String| formatted_moment(example.trim().as_bytes(), format).is_some();
     let format = formats.iter().flatten().find(fits)?;
@@ -23,7 +23,7 @@ pub(crate) fn format_option(date_format: &str, example: &str) -> Option<String> 
 }
 
 /// The usual formats that read a value, as alternative options.
-pub(crate) fn format_options(example: &str) -> Option<String> {
+pub fn format_options(example: &str) -> Option<String> {
     const DATES: [&str; 8] = [
         "%d/%m/%Y", "%m/%d/%Y", "%Y/%m/%d", "%d/%m/%y", "%m/%d/%y", "%y/%m/%d", "%d/%b/%Y",
         "%d/%b/%y",

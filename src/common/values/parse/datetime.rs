@@ -36,7 +36,7 @@ pub enum DateOrder {
 
 impl DateOrder {
     /// The name of the first field, if the order had to be inferred.
-    pub(crate) fn first(self) -> Option<&'static str> {
+    pub fn first(self) -> Option<&'static str> {
         match self {
             DateOrder::DayFirst | DateOrder::DayFirstShort => Some("day"),
             DateOrder::MonthFirst | DateOrder::MonthFirstShort => Some("month"),
@@ -56,12 +56,12 @@ impl DateOrder {
         DateOrder::MonthNameShort,
     ];
 
-    pub(crate) fn has_month_names(self) -> bool {
+    pub fn has_month_names(self) -> bool {
         matches!(self, DateOrder::MonthName | DateOrder::MonthNameShort)
     }
 
     /// Whether years have two digits, so that their century is a guess.
-    pub(crate) fn has_two_digit_year(self) -> bool {
+    pub fn has_two_digit_year(self) -> bool {
         matches!(
             self,
             DateOrder::DayFirstShort | DateOrder::MonthFirstShort | DateOrder::MonthNameShort
@@ -71,7 +71,7 @@ impl DateOrder {
 
 /// A date as days since 1970-01-01.
 #[inline]
-pub(crate) fn parse_date(text: &[u8], order: DateOrder) -> Option<i32> {
+pub fn parse_date(text: &[u8], order: DateOrder) -> Option<i32> {
     match date_prefix(text, order) {
         Some((days, rest)) => rest.is_empty().then_some(days),
         None => named_date(text, order).filter(|date| !date.has_time()).map(|date| date.days),
@@ -114,7 +114,7 @@ fn any_date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
 }
 
 /// Whether a value starts with a date such as `24/12/31`.
-pub(crate) fn fits_short_year_first(text: &[u8]) -> bool {
+pub fn fits_short_year_first(text: &[u8]) -> bool {
     match three_numbers(text) {
         Some(((year, 2), _, (month, _), (day, ..=2), _)) => {
             days_of(2000 + year, month, day).is_some()
@@ -175,11 +175,11 @@ pub(super) fn number_prefix(text: &[u8], len_max: usize) -> Option<(Counted, &[u
 
 /// A point in time, in nanoseconds; see [`Moment::in_unit`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Moment {
+pub struct Moment {
     nanos: i128,
-    pub(crate) fraction_digits: u32,
+    pub fraction_digits: u32,
     /// Whether the string had a zone or an offset. The value is then in UTC.
-    pub(crate) zoned: bool,
+    pub zoned: bool,
 }
 
 impl Moment {
@@ -195,12 +195,14 @@ impl Moment {
         Moment { nanos, fraction_digits, zoned: offset_seconds.is_some() }
     }
 
-    pub(crate) fn truncate_to_micros(self) -> Self {
+    #[inline]
+    pub fn truncate_to_micros(self) -> Self {
         Moment { nanos: self.nanos - self.nanos.rem_euclid(1000), ..self }
     }
 
     /// The time since 1970 in a unit, if it is exact in that unit and fits in 64 bits.
-    pub(crate) fn in_unit(self, unit: TimeUnit) -> Option<i64> {
+    #[inline]
+    pub fn in_unit(self, unit: TimeUnit) -> Option<i64> {
         let divisor = match unit {
             TimeUnit::Second => 1_000_000_000,
             TimeUnit::Millisecond => 1_000_000,
@@ -228,7 +230,7 @@ pub(super) fn parse_timestamp(text: &[u8], order: DateOrder) -> Option<Moment> {
 
 /// Normalizes `2024/1/5 9:30+02` to its local time `2024-01-05 09:30:00`. `None` if the string is
 /// not a date or a timestamp.
-pub(crate) fn normalize_local_time(text: &str) -> Option<String> {
+pub fn normalize_local_time(text: &str) -> Option<String> {
     let (days, rest) = date_prefix(text.as_bytes(), DateOrder::Iso)?;
     let (time_of_day, rest) = match rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" ")) {
         Some(rest) => time_prefix(rest).map(|(time_of_day, _, rest)| (time_of_day, rest))?,
@@ -243,7 +245,7 @@ pub(crate) fn normalize_local_time(text: &str) -> Option<String> {
 }
 
 /// A time of day in nanoseconds: `9:30`, `23:59:59.999`, `3:04 PM`.
-pub(crate) fn parse_time(text: &[u8]) -> Option<i64> {
+pub fn parse_time(text: &[u8]) -> Option<i64> {
     let (time_of_day, _, rest) = time_prefix(text)?;
     rest.is_empty().then_some(time_of_day)
 }
@@ -334,7 +336,7 @@ pub(super) fn formatted_date(text: &[u8], format: &str) -> Option<i32> {
 }
 
 /// Parses the fields of a date or time in a format. Two-digit years are 1969 to 2068, as in POSIX.
-pub(crate) fn parse_fields(text: &str, format: &str) -> Option<Parsed> {
+pub fn parse_fields(text: &str, format: &str) -> Option<Parsed> {
     let mut parts = Parsed::new();
     chrono::format::parse(&mut parts, text, StrftimeItems::new(format)).ok()?;
     if let (None, None, Some(69)) = (parts.year(), parts.year_div_100(), parts.year_mod_100()) {
@@ -352,7 +354,7 @@ fn parts_with_full_year(text: &str, format: &str) -> Option<Parsed> {
 }
 
 /// Whether a format has a UTC offset.
-pub(crate) fn format_has_offset(format: &str) -> bool {
+pub fn format_has_offset(format: &str) -> bool {
     ["%z", "%:z", "%::z", "%#z", "%+"].iter().any(|code| format.contains(code))
 }
 

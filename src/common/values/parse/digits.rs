@@ -10,35 +10,35 @@
 //! multiplications: Lemire, "Quickly parsing eight digits", 2018.)
 
 /// The longest number that is parsed, not counting its sign.
-pub(crate) const LEN_MAX: usize = 16;
+pub const LEN_MAX: usize = 16;
 /// The number of characters in one word.
 const HALF: usize = LEN_MAX / 2;
 
 /// 0x30 in each byte. XOR with it turns an ASCII digit into its value.
-pub(crate) const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
+pub const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
 /// Adding this sets the highest bit of each byte that is above 9.
-pub(crate) const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
-pub(crate) const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
+pub const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
+pub const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
 
 /// The digits and the notation of a parsed number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Digits {
+pub struct Digits {
     /// All digits as one integer, without the decimal separator.
-    pub(crate) number: u64,
+    pub number: u64,
     /// The number of digits after the decimal separator.
-    pub(crate) fraction_len: u32,
+    pub fraction_len: u32,
     /// Whether there is a decimal separator.
-    pub(crate) has_mark: bool,
-    pub(crate) negative: bool,
+    pub has_mark: bool,
+    pub negative: bool,
     /// Whether it has a leading zero before another digit, as identifiers do.
-    pub(crate) zero_first: bool,
+    pub zero_first: bool,
 }
 
 impl Digits {
     /// Parses `text[start..end]`: digits with an optional minus sign and decimal separator. Returns
     /// `None` for anything else, even if it is a valid number.
     #[inline(always)]
-    pub(crate) fn read(text: &[u8], start: usize, end: usize, mark: u8) -> Option<Self> {
+    pub fn read(text: &[u8], start: usize, end: usize, mark: u8) -> Option<Self> {
         let field = text.get(start..end)?;
         let negative = *field.first()? == b'-';
         let len = field.len().wrapping_sub(usize::from(negative));

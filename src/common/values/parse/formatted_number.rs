@@ -22,52 +22,52 @@ const LEN_MAX_BYTES: usize = 96;
 
 /// A set of facts about how numbers are written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Features(u32);
+pub struct Features(u32);
 
 impl Features {
-    pub(crate) const NONE: Self = Self(0);
+    pub const NONE: Self = Self(0);
     /// Digits after the decimal separator.
-    pub(crate) const FRACTION: Self = Self(1);
+    pub const FRACTION: Self = Self(1);
     /// A fraction that does not look like the second item of a list, as that of `1,2` does.
-    pub(crate) const CLEAR_FRACTION: Self = Self(1 << 1);
+    pub const CLEAR_FRACTION: Self = Self(1 << 1);
     /// A thousands separator that could be a decimal separator: `1,234`.
-    pub(crate) const LONE_GROUP: Self = Self(1 << 2);
+    pub const LONE_GROUP: Self = Self(1 << 2);
     /// Commas or periods that can only be thousands separators: `1,234.5`, `1.234.567`.
-    pub(crate) const CLEAR_GROUPS: Self = Self(1 << 3);
+    pub const CLEAR_GROUPS: Self = Self(1 << 3);
     /// Spaces or apostrophes as thousands separators.
-    pub(crate) const SPACED_GROUPS: Self = Self(1 << 4);
+    pub const SPACED_GROUPS: Self = Self(1 << 4);
     /// A value that is not just groups of three digits, as phone numbers and lists of codes are.
-    pub(crate) const QUANTITY: Self = Self(1 << 5);
+    pub const QUANTITY: Self = Self(1 << 5);
     /// A value that could be an IPv4 address.
-    pub(crate) const ADDRESS: Self = Self(1 << 6);
-    pub(crate) const UNSIGNED: Self = Self(1 << 7);
-    pub(crate) const LEADING_MINUS: Self = Self(1 << 8);
-    pub(crate) const PLUS: Self = Self(1 << 9);
-    pub(crate) const PARENTHESES: Self = Self(1 << 10);
-    pub(crate) const TRAILING_MINUS: Self = Self(1 << 11);
+    pub const ADDRESS: Self = Self(1 << 6);
+    pub const UNSIGNED: Self = Self(1 << 7);
+    pub const LEADING_MINUS: Self = Self(1 << 8);
+    pub const PLUS: Self = Self(1 << 9);
+    pub const PARENTHESES: Self = Self(1 << 10);
+    pub const TRAILING_MINUS: Self = Self(1 << 11);
     /// Parentheses or a trailing minus on more than a bare integer: `(2.25)`, `$5-`.
-    pub(crate) const NEGATIVE_AMOUNT: Self = Self(1 << 12);
+    pub const NEGATIVE_AMOUNT: Self = Self(1 << 12);
     /// The same on a bare integer: `(25)`, `12-`.
-    pub(crate) const NEGATIVE_INTEGER: Self = Self(1 << 13);
+    pub const NEGATIVE_INTEGER: Self = Self(1 << 13);
     /// The same on what is more likely a footnote, a grade or a year: `(1)`, `2-`, `2010-`.
-    pub(crate) const FOOTNOTE: Self = Self(1 << 14);
+    pub const FOOTNOTE: Self = Self(1 << 14);
     /// A currency sign or another unit.
-    pub(crate) const UNIT: Self = Self(1 << 15);
+    pub const UNIT: Self = Self(1 << 15);
     /// A currency whose amounts are not written with a decimal comma.
-    pub(crate) const POINT_CURRENCY: Self = Self(1 << 16);
+    pub const POINT_CURRENCY: Self = Self(1 << 16);
     /// Exactly two digits after the decimal separator.
-    pub(crate) const CENTS: Self = Self(1 << 17);
+    pub const CENTS: Self = Self(1 << 17);
     /// A currency of letters before the digits, which is also how codes look: `CAD 101`.
-    pub(crate) const LETTER_PREFIX: Self = Self(1 << 18);
+    pub const LETTER_PREFIX: Self = Self(1 << 18);
     /// Thousands separators of any kind.
-    pub(crate) const GROUPS: Self =
+    pub const GROUPS: Self =
         Self(Self::LONE_GROUP.0 | Self::CLEAR_GROUPS.0 | Self::SPACED_GROUPS.0);
 
-    pub(crate) fn has_any(self, others: Self) -> bool {
+    pub fn has_any(self, others: Self) -> bool {
         self.0 & others.0 != 0
     }
 
-    pub(crate) fn when(self, condition: bool) -> Self {
+    pub fn when(self, condition: bool) -> Self {
         if condition { self } else { Self::NONE }
     }
 }
@@ -88,19 +88,19 @@ impl BitOrAssign for Features {
 
 /// How the numbers of one column are written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NumberFormat {
+pub struct NumberFormat {
     /// The decimal separator.
-    pub(crate) decimal: u8,
+    pub decimal: u8,
     /// The one currency that values may carry.
-    pub(crate) currency: Option<String>,
+    pub currency: Option<String>,
     /// Ambiguous forms that the sample gave no reason to accept. A later value in such a form is a
     /// type mismatch, so that the column is inferred again.
-    pub(crate) rejected: Features,
+    pub rejected: Features,
 }
 
 impl NumberFormat {
     /// The value with only a leading minus, digits, the decimal separator and an exponent.
-    pub(crate) fn to_plain(&self, text: &[u8], notation: &Notation) -> Option<Vec<u8>> {
+    pub fn to_plain(&self, text: &[u8], notation: &Notation) -> Option<Vec<u8>> {
         let number = FormattedNumber::parse(std::str::from_utf8(text).ok()?, notation)?;
         if number.unit.is_some() && number.unit != self.currency.as_deref() {
             return None;
@@ -112,9 +112,9 @@ impl NumberFormat {
 
 /// A value split into its sign, its unit and its digits.
 #[derive(Debug)]
-pub(crate) struct FormattedNumber<'a> {
+pub struct FormattedNumber<'a> {
     /// A currency or `%`, unless the user listed it in `units`.
-    pub(crate) unit: Option<&'a str>,
+    pub unit: Option<&'a str>,
     /// From the first digit to the last, in ASCII.
     body: Cow<'a, str>,
     features: Features,
@@ -122,7 +122,7 @@ pub(crate) struct FormattedNumber<'a> {
 
 impl<'a> FormattedNumber<'a> {
     /// Splits a value; `None` if anything but a sign and a known unit surrounds its digits.
-    pub(crate) fn parse(text: &'a str, notation: &Notation) -> Option<Self> {
+    pub fn parse(text: &'a str, notation: &Notation) -> Option<Self> {
         if text.len() > LEN_MAX_BYTES {
             return None;
         }
@@ -176,7 +176,7 @@ impl<'a> FormattedNumber<'a> {
     }
 
     /// The plain number and its features, if `decimal` is the decimal separator.
-    pub(crate) fn read(&self, decimal: u8, notation: &Notation) -> Option<(Vec<u8>, Features)> {
+    pub fn read(&self, decimal: u8, notation: &Notation) -> Option<(Vec<u8>, Features)> {
         let body = self.body.as_bytes();
         let exponent_start = body.iter().position(|byte| matches!(byte, b'e' | b'E'));
         let (mantissa, exponent) = body.split_at(exponent_start.unwrap_or(body.len()));

@@ -16,7 +16,7 @@ const ONE: i128 = 10_i128.pow(FRACTION_DIGITS as u32);
 
 /// Parses amounts with units, optionally followed by a time and by `ago`. A last amount without a
 /// unit is in seconds.
-pub(crate) fn parse_interval(text: &str) -> Option<IntervalMonthDayNano> {
+pub fn parse_interval(text: &str) -> Option<IntervalMonthDayNano> {
     let text = text.trim().to_ascii_lowercase();
     let text = text.strip_prefix('@').unwrap_or(&text).trim_start();
     let (mut rest, sign) = text.strip_suffix(" ago").map_or((text, 1), |text| (text, -1));

@@ -9,7 +9,7 @@
 mod currency;
 mod date_formats;
 mod datetime;
-pub(crate) mod digits;
+pub mod digits;
 mod formatted_number;
 mod interval;
 mod month_names;
@@ -23,51 +23,51 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::date_formats::{format_option, format_options};
-pub(crate) use self::datetime::{
+pub use self::date_formats::{format_option, format_options};
+pub use self::datetime::{
     DateOrder, Moment, fits_short_year_first, format_has_offset, normalize_local_time, parse_date,
     parse_fields, parse_time,
 };
 use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
-pub(crate) use self::formatted_number::{Features, FormattedNumber, NumberFormat};
-pub(crate) use self::interval::parse_interval;
-pub(crate) use self::month_names::NamedDate;
-pub(crate) use self::null_words::{DUMP_NULL, is_null_word};
+pub use self::formatted_number::{Features, FormattedNumber, NumberFormat};
+pub use self::interval::parse_interval;
+pub use self::month_names::NamedDate;
+pub use self::null_words::{DUMP_NULL, is_null_word};
 use self::number::ungroup;
-pub(crate) use self::number::{
+pub use self::number::{
     DecimalShape, decimal_within, double_within, has_leading_zero, loses_digits, number_shape,
     parse_decimal, parse_double, parse_integer,
 };
-pub(crate) use self::spelling::{Spelling, SpellingRule};
-use crate::common::logical_type::LogicalType;
+pub use self::spelling::{Spelling, SpellingRule};
+use crate::logical_type::LogicalType;
 
 /// A DOUBLE never preserves more significant digits than this.
-pub(crate) const DOUBLE_DIGITS_MAX: u32 = 17;
+pub const DOUBLE_DIGITS_MAX: u32 = 17;
 
 /// The largest number of fifteen digits. A DOUBLE preserves any fifteen digits.
-pub(crate) const EXACT_MAX: u64 = 999_999_999_999_999;
+pub const EXACT_MAX: u64 = 999_999_999_999_999;
 
 /// The notation of one column as type inference detected it, beyond the user's [`Notation`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conversion {
     /// The format of numbers with separators, a currency or an unusual sign.
-    pub(crate) number: Option<Box<NumberFormat>>,
+    pub number: Option<Box<NumberFormat>>,
     /// Booleans may be written as `t` and `f`.
-    pub(crate) boolean_letters: bool,
+    pub boolean_letters: bool,
     /// Timestamps without a zone, among others that have one, are in UTC.
-    pub(crate) assumes_utc: bool,
+    pub assumes_utc: bool,
     /// Timestamps lose their digits beyond microseconds, because nanoseconds cannot hold them all.
-    pub(crate) truncates_nanos: bool,
+    pub truncates_nanos: bool,
     /// How the quoted numbers of the sample are spelled.
-    pub(crate) spelling: Option<SpellingRule>,
+    pub spelling: Option<SpellingRule>,
     /// The logical type that the user has declared.
-    pub(crate) logical_type: Option<Box<LogicalType>>,
-    pub(crate) leading_zeros: LeadingZeros,
+    pub logical_type: Option<Box<LogicalType>>,
+    pub leading_zeros: LeadingZeros,
 }
 
 /// How `01234` is read in a column whose numeric type is not inferred from its file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum LeadingZeros {
+pub enum LeadingZeros {
     #[default]
     Accept,
     /// As a number, with a note.
@@ -116,7 +116,7 @@ impl Notation {
     }
 
     /// A date as days since 1970-01-01.
-    pub(crate) fn date(&self, text: &[u8], order: DateOrder) -> Option<i32> {
+    pub fn date(&self, text: &[u8], order: DateOrder) -> Option<i32> {
         match order {
             DateOrder::Given => formatted_date(text, self.date_format.as_deref()?),
             _ => parse_date(text, order),
@@ -124,7 +124,7 @@ impl Notation {
     }
 
     /// A date, or a date with a time.
-    pub(crate) fn moment(&self, text: &[u8], order: DateOrder) -> Option<Moment> {
+    pub fn moment(&self, text: &[u8], order: DateOrder) -> Option<Moment> {
         if order != DateOrder::Given {
             return parse_timestamp(text, order);
         }
@@ -133,7 +133,7 @@ impl Notation {
     }
 
     /// The decimal separator, if the user's options determine it.
-    pub(crate) fn given_decimal(&self) -> Option<u8> {
+    pub fn given_decimal(&self) -> Option<u8> {
         match (self.decimal, self.thousands) {
             (b',', _) | (_, Some(b'.')) => Some(b','),
             (_, Some(b',')) => Some(b'.'),
@@ -142,12 +142,12 @@ impl Notation {
     }
 
     /// Whether numbers may have thousands separators or units.
-    pub(crate) fn has_number_formatting(&self) -> bool {
+    pub fn has_number_formatting(&self) -> bool {
         self.thousands.is_some() || !self.units.is_empty()
     }
 
     /// Removes the unit and the thousands separators: `-$1,200` becomes -1200, and `5 %` becomes 5.
-    pub(crate) fn strip_formatting<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+    pub fn strip_formatting<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
         let (sign, rest) = text.split_at(usize::from(text.starts_with(b"-")));
         let mut units = self.units.iter().map(String::as_bytes);
         match units.find_map(|unit| rest.strip_prefix(unit).or_else(|| rest.strip_suffix(unit))) {
@@ -173,7 +173,7 @@ impl Notation {
 
 /// Whether a value starts with a word that no number, date or boolean starts with. This rules out
 /// most strings without trying each parser.
-pub(crate) fn starts_with_plain_word(text: &str) -> bool {
+pub fn starts_with_plain_word(text: &str) -> bool {
     let Some(start) = text.as_bytes().first_chunk::<3>() else { return false };
     if !start.iter().all(u8::is_ascii_alphabetic) {
         return false;
@@ -186,7 +186,8 @@ pub(crate) fn starts_with_plain_word(text: &str) -> bool {
 
 /// Parses `true` or `false` in lower, title or upper case. If the user specified the type, it
 /// accepts every word that CAST does.
-pub(crate) fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
+#[inline]
+pub fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
     match text {
         b"true" | b"True" | b"TRUE" => Some(true),
         b"false" | b"False" | b"FALSE" => Some(false),
@@ -200,7 +201,7 @@ pub(crate) fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
 }
 
 /// `t` and `f`, as PostgreSQL writes booleans, or `T` and `F`, as R does.
-pub(crate) fn parse_boolean_letter(text: &[u8]) -> Option<bool> {
+pub fn parse_boolean_letter(text: &[u8]) -> Option<bool> {
     match text {
         b"t" | b"T" => Some(true),
         b"f" | b"F" => Some(false),

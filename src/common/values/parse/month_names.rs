@@ -62,10 +62,10 @@ pub(super) fn may_start_date([first, second, third]: [u8; 3]) -> bool {
 
 /// A parsed date with its optional time of day.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct NamedDate {
+pub struct NamedDate {
     /// Days since 1970-01-01, before any conversion to UTC.
     pub(crate) days: i32,
-    pub(crate) has_short_year: bool,
+    pub has_short_year: bool,
     time: Option<Time>,
 }
 
@@ -78,7 +78,7 @@ struct Time {
 
 impl NamedDate {
     /// Parses a whole value. A weekday that contradicts the date makes it invalid.
-    pub(crate) fn parse(text: &[u8]) -> Option<Self> {
+    pub fn parse(text: &[u8]) -> Option<Self> {
         if text.len() > LEN_MAX_BYTES || !text.iter().any(u8::is_ascii_digit) {
             return None;
         }
@@ -97,11 +97,11 @@ impl NamedDate {
         })
     }
 
-    pub(crate) fn has_time(&self) -> bool {
+    pub fn has_time(&self) -> bool {
         self.time.is_some()
     }
 
-    pub(crate) fn moment(&self) -> Moment {
+    pub fn moment(&self) -> Moment {
         match self.time {
             Some(time) => {
                 Moment::new(self.days, time.nanos, time.fraction_digits, time.offset_seconds)

@@ -1,9 +1,9 @@
 //! Values that mean NULL in a column that is not VARCHAR.
 
-use crate::common::units::is_usual_null_word;
+use crate::units::is_usual_null_word;
 
 /// What database dumps write for NULL. Unquoted, it is NULL in VARCHAR columns too.
-pub(crate) const DUMP_NULL: &str = "\\N";
+pub const DUMP_NULL: &str = "\\N";
 
 /// Error cells that do not have the usual form `#NAME!` or `#NAME?`: mostly translations of `#N/A`.
 const OTHER_ERROR_CELLS: [&str; 10] =
@@ -11,7 +11,7 @@ const OTHER_ERROR_CELLS: [&str; 10] =
 
 /// Whether a value is a word such as `NA` or a spreadsheet error cell, with any padding, or only
 /// padding.
-pub(crate) fn is_null_word(text: &str) -> bool {
+pub fn is_null_word(text: &str) -> bool {
     let is_padded = matches!(text.as_bytes(), [b' ', ..] | [.., b' ']);
     let text = if is_padded { text.trim_matches(' ') } else { text };
     text.is_empty() || is_usual_null_word(text) || is_error_cell(text)

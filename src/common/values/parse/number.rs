@@ -12,19 +12,19 @@ use super::digits::Digits;
 
 /// The digit counts and the notation of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct NumberShape {
-    pub(crate) significant: u32,
-    pub(crate) integer_digits: u32,
-    pub(crate) scale: u32,
-    pub(crate) exponent: bool,
+pub struct NumberShape {
+    pub significant: u32,
+    pub integer_digits: u32,
+    pub scale: u32,
+    pub exponent: bool,
     /// NaN or an infinity.
-    pub(crate) special: bool,
+    pub special: bool,
 }
 
 /// Parses a BIGINT. If the type was inferred (`guessed`), a `+` or a leading zero is rejected,
 /// because they indicate identifiers and telephone numbers.
 #[inline]
-pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
+pub fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
     let (negative, digits) = match text {
         [b'-', rest @ ..] => (true, rest),
         [b'+', rest @ ..] if !guessed => (false, rest),
@@ -59,7 +59,7 @@ pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
 /// and the power of ten are exact in a DOUBLE, so one division rounds correctly (Clinger, "How to
 /// Read Floating Point Numbers Accurately", PLDI 1990).
 #[inline(always)]
-pub(crate) fn double_within(
+pub fn double_within(
     text: &[u8],
     start: usize,
     end: usize,
@@ -79,16 +79,16 @@ pub(crate) fn double_within(
 
 /// The range and the scale of a DECIMAL type.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct DecimalShape {
+pub struct DecimalShape {
     /// Unscaled numbers are less than this.
-    pub(crate) limit: i128,
+    pub limit: i128,
     /// The number of digits after the decimal separator.
-    pub(crate) scale: u32,
+    pub scale: u32,
 }
 
 /// The fast path of [`parse_decimal`] for `text[start..end]`; `None` unless that is short.
 #[inline(always)]
-pub(crate) fn decimal_within(
+pub fn decimal_within(
     text: &[u8],
     start: usize,
     end: usize,
@@ -116,7 +116,7 @@ pub(crate) fn decimal_within(
 }
 
 /// Counts the digits of a number without computing its value; `None` if it is not a number.
-pub(crate) fn number_shape(text: &[u8], decimal: u8) -> Option<NumberShape> {
+pub fn number_shape(text: &[u8], decimal: u8) -> Option<NumberShape> {
     let mut shape = NumberShape::default();
     let unsigned = text.strip_prefix(b"-").unwrap_or(text);
     if matches!(unsigned, b"NaN" | b"nan" | b"inf" | b"Inf" | b"Infinity" | b"infinity") {
@@ -167,7 +167,7 @@ fn significant_digits(mantissa: &[u8], decimal: u8) -> u32 {
 
 /// Parses a DOUBLE. Also returns whether it has more digits than a DOUBLE holds.
 #[inline]
-pub(crate) fn parse_double(text: &[u8], decimal: u8, guessed: bool) -> Option<(f64, bool)> {
+pub fn parse_double(text: &[u8], decimal: u8, guessed: bool) -> Option<(f64, bool)> {
     let first = *text.first()?;
     if guessed && (first == b'+' || has_leading_zero(text)) {
         return None;
@@ -206,7 +206,7 @@ fn is_not_zero(text: &[u8]) -> bool {
 
 /// Whether a number loses digits as a DOUBLE: 0.8414709848078965 round-trips, but
 /// 9007199254740993.5 does not.
-pub(crate) fn loses_digits(text: &[u8], decimal: u8) -> bool {
+pub fn loses_digits(text: &[u8], decimal: u8) -> bool {
     /// A DOUBLE always preserves this many digits.
     const SAFE: usize = f64::DIGITS as usize;
     if text.len() <= SAFE {
@@ -263,7 +263,7 @@ fn round_trips(number: f64, text: &[u8]) -> bool {
 
 /// Whether a number has a leading zero before another digit, as identifiers do.
 #[inline]
-pub(crate) fn has_leading_zero(text: &[u8]) -> bool {
+pub fn has_leading_zero(text: &[u8]) -> bool {
     match text {
         [b'0', next, ..] | [b'-', b'0', next, ..] => next.is_ascii_digit(),
         _ => false,
@@ -271,7 +271,7 @@ pub(crate) fn has_leading_zero(text: &[u8]) -> bool {
 }
 
 /// Parses a DECIMAL as its unscaled value. Digits beyond `scale` must be zeros.
-pub(crate) fn parse_decimal(
+pub fn parse_decimal(
     text: &[u8],
     precision: u8,
     scale: i8,

@@ -6,20 +6,20 @@ use serde::{Deserialize, Serialize};
 
 /// How a value such as `1.10`, `+1` or `1e3` is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Spelling {
+pub struct Spelling {
     /// The number of digits after the point.
-    pub(crate) scale: usize,
+    pub scale: usize,
     /// The last of those digits is a zero.
-    pub(crate) is_padded: bool,
+    pub is_padded: bool,
     /// It has a plus sign or an exponent.
-    pub(crate) is_unusual: bool,
+    pub is_unusual: bool,
     /// `0` and `0.00` are the same amount in nearly all files that have both.
-    pub(crate) is_zero: bool,
+    pub is_zero: bool,
 }
 
 impl Spelling {
     /// `None` for a value that codes do not look like, such as `-1.5`, `.5`, `1e-7` or `$1`.
-    pub(crate) fn parse(text: &[u8]) -> Option<Self> {
+    pub fn parse(text: &[u8]) -> Option<Self> {
         let unsigned = text.strip_prefix(b"+").unwrap_or(text);
         let (integer, rest) = split_digits(unsigned)?;
         let (fraction, rest) = match rest {
@@ -48,14 +48,14 @@ fn split_digits(text: &[u8]) -> Option<(&[u8], &[u8])> {
 
 /// Fractions are filled with zeros up to a number of digits, and have no other trailing zeros.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SpellingRule {
-    pub(crate) scale_min: usize,
+pub struct SpellingRule {
+    pub scale_min: usize,
     /// Whether a quoted value that breaks the rule is a type mismatch. Otherwise it gives a note.
-    pub(crate) is_enforced: bool,
+    pub is_enforced: bool,
 }
 
 impl SpellingRule {
-    pub(crate) fn allows(self, text: &[u8]) -> bool {
+    pub fn allows(self, text: &[u8]) -> bool {
         Spelling::parse(text).is_none_or(|spelling| {
             let has_scale = match spelling.is_padded {
                 true => spelling.scale == self.scale_min,

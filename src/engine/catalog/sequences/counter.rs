@@ -1,10 +1,9 @@
 //! The options and the position of a sequence, and the text of its file in a catalog.
 
 use datafusion::common::TableReference;
-
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::statement::create::SequenceOptions;
-use crate::sql::statement::table_names::quote_name;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::statement::create::SequenceOptions;
+use swath_sql::statement::table_names::quote_name;
 
 /// Begins the last line of the file once the sequence has been used.
 const LAST_VALUE_LINE: &str = "-- last value: ";
@@ -13,20 +12,20 @@ const LAST_VALUE_LINE: &str = "-- last value: ";
 const OWNED_LINE: &str = "-- owned by a column";
 
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Sequence {
-    pub(in crate::engine) name: TableReference,
-    pub(in crate::engine) start: i64,
-    pub(in crate::engine) min: i64,
-    pub(in crate::engine) max: i64,
-    pub(in crate::engine) increment: i64,
-    pub(in crate::engine) cycles: bool,
-    pub(in crate::engine) last: Option<i64>,
+pub(crate) struct Sequence {
+    pub(crate) name: TableReference,
+    pub(crate) start: i64,
+    pub(crate) min: i64,
+    pub(crate) max: i64,
+    pub(crate) increment: i64,
+    pub(crate) cycles: bool,
+    pub(crate) last: Option<i64>,
     /// Whether it is dropped with the default that uses it.
-    pub(in crate::engine) is_owned: bool,
+    pub(crate) is_owned: bool,
 }
 
 impl Sequence {
-    pub(in crate::engine) fn new(name: TableReference, options: &SequenceOptions) -> Result<Self> {
+    pub(crate) fn new(name: TableReference, options: &SequenceOptions) -> Result<Self> {
         let number = |text: &Option<String>| text.as_deref().map(parse_value).transpose();
         let (start, min, max) =
             (number(&options.start)?, number(&options.min)?, number(&options.max)?);
@@ -56,7 +55,7 @@ impl Sequence {
     }
 
     /// Continues at the position that its file records.
-    pub(in crate::engine) fn resume(self, text: &str) -> Result<Self> {
+    pub(crate) fn resume(self, text: &str) -> Result<Self> {
         let last =
             text.lines().rev().find_map(|line| line.trim_start().strip_prefix(LAST_VALUE_LINE));
         let is_owned = text.lines().any(|line| line.trim() == OWNED_LINE);
@@ -85,7 +84,7 @@ impl Sequence {
         Ok(values)
     }
 
-    pub(in crate::engine) fn to_sql(&self) -> String {
+    pub(crate) fn to_sql(&self) -> String {
         let Sequence { start, min, max, increment, .. } = self;
         let parts: Vec<String> = self.name.to_vec().iter().map(|part| quote_name(part)).collect();
         let (name, cycle) = (parts.join("."), if self.cycles { "CYCLE" } else { "NO CYCLE" });
@@ -94,7 +93,7 @@ impl Sequence {
         )
     }
 
-    pub(in crate::engine) fn file_text(&self) -> String {
+    pub(crate) fn file_text(&self) -> String {
         let position = self.last.map(|last| format!("{LAST_VALUE_LINE}{last}\n"));
         let owned = if self.is_owned { format!("{OWNED_LINE}\n") } else { String::new() };
         format!("{};\n{owned}{}", self.to_sql(), position.unwrap_or_default())

@@ -13,23 +13,23 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr as LogicalExpr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::inspect::{args_of_call, set_arguments, text_in, unparenthesized};
+use swath_sql::ast::visit::{flow, result, visit_expressions_mut};
+use swath_sql::ast::{Expr, ObjectName, build};
+use swath_sql::statement::declarations::Declarations;
 
 use super::undefined_sequence;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::catalog::names::relation_key;
-use crate::engine::catalog::schema::SessionSchema;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::sql::ast::inspect::{args_of_call, set_arguments, text_in, unparenthesized};
-use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
-use crate::sql::ast::{Expr, ObjectName, build};
-use crate::sql::statement::declarations::Declarations;
+use crate::catalog::names::relation_key;
+use crate::catalog::schema::SessionSchema;
+use crate::catalog::session_catalog::SessionCatalog;
 
 const NEXTVAL: &str = "nextval";
 const CURRVAL: &str = "currval";
 
 impl SessionCatalog {
     /// The function and the sequence, if an expression calls one of the two.
-    pub(in crate::engine) fn sequence_call(
+    pub(crate) fn sequence_call(
         &self,
         expr: &Expr,
     ) -> Result<Option<(&'static str, TableReference)>> {
@@ -51,11 +51,7 @@ impl SessionCatalog {
     }
 
     /// Resolves the sequence of a call, and makes its function available.
-    pub(in crate::engine) fn bind_sequence_call(
-        &self,
-        expr: &mut Expr,
-        is_read_only: bool,
-    ) -> Result<()> {
+    pub(crate) fn bind_sequence_call(&self, expr: &mut Expr, is_read_only: bool) -> Result<()> {
         let Some((name, sequence)) = self.sequence_call(expr)? else { return Ok(()) };
         qualify_call(expr, &sequence);
         let signature = Signature::any(1, Volatility::Volatile);
@@ -66,7 +62,7 @@ impl SessionCatalog {
     }
 
     /// Qualifies the sequences in defaults, which must not depend on the search path of a writer.
-    pub(in crate::engine) fn pin_sequences(&self, declared: &mut Declarations) -> Result<()> {
+    pub(crate) fn pin_sequences(&self, declared: &mut Declarations) -> Result<()> {
         let pin = |expr: &mut Expr| -> Result<()> {
             let Some((_, sequence)) = self.sequence_call(expr)? else { return Ok(()) };
             qualify_call(expr, &sequence);

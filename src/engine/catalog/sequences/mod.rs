@@ -9,21 +9,21 @@ mod functions;
 use std::collections::{BTreeMap, HashMap};
 
 use datafusion::common::TableReference;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::{name_parts, normalize};
+use swath_storage::catalog::Change;
 
-pub(in crate::engine) use self::counter::Sequence;
+pub(crate) use self::counter::Sequence;
 use super::definitions::Object;
 use super::names::{DEFAULT_SCHEMA, relation_key, undefined_schema};
 use super::schema::SessionSchema;
 use super::session_catalog::SessionCatalog;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::ObjectName;
-use crate::sql::binder::identifiers::{name_parts, normalize};
-use crate::storage::catalog::Change;
 
 /// By lower-case name.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct SessionSequences {
-    pub(in crate::engine) temporary: BTreeMap<String, Sequence>,
+pub(crate) struct SessionSequences {
+    pub(crate) temporary: BTreeMap<String, Sequence>,
     /// What `nextval` last returned in this session.
     current: HashMap<String, i64>,
 }
@@ -64,7 +64,7 @@ impl SessionSchema {
 
 impl SessionCatalog {
     /// All valid sequences, and whether each ends with the session.
-    pub(in crate::engine) fn sequences(&self) -> Vec<(Sequence, bool)> {
+    pub(crate) fn sequences(&self) -> Vec<(Sequence, bool)> {
         let session_sequences = self.default_schema().sequences.lock().temporary.clone();
         let mut found: Vec<_> =
             session_sequences.into_values().map(|sequence| (sequence, true)).collect();
@@ -76,23 +76,23 @@ impl SessionCatalog {
         found
     }
 
-    pub(in crate::engine) fn has_temporary_sequence(&self, key: &str) -> bool {
+    pub(crate) fn has_temporary_sequence(&self, key: &str) -> bool {
         self.default_schema().sequences.lock().temporary.contains_key(key)
     }
 
-    pub(in crate::engine) fn has_sequence(&self, key: &str) -> bool {
+    pub(crate) fn has_sequence(&self, key: &str) -> bool {
         self.has_temporary_sequence(key)
             || self.snapshot().is_some_and(|now| now.definitions.sequences.contains_key(key))
     }
 
-    pub(in crate::engine) fn forget_sequence(&self, key: &str) {
+    pub(crate) fn forget_sequence(&self, key: &str) {
         let mut sequences = self.default_schema().sequences.lock();
         sequences.temporary.remove(key);
         sequences.current.remove(key);
     }
 
     /// The name with its schema, which is the current one unless it is written.
-    pub(in crate::engine) fn qualify_sequence(&self, name: &ObjectName) -> Result<TableReference> {
+    pub(crate) fn qualify_sequence(&self, name: &ObjectName) -> Result<TableReference> {
         let parts = name_parts(name);
         let Some((last, qualifier)) = parts.split_last().filter(|(it, _)| !it.value.contains('.'))
         else {
@@ -108,7 +108,7 @@ impl SessionCatalog {
     }
 
     /// Looks for a sequence in the search path. The result may not exist.
-    pub(in crate::engine) fn resolve_sequence(&self, name: &ObjectName) -> Result<TableReference> {
+    pub(crate) fn resolve_sequence(&self, name: &ObjectName) -> Result<TableReference> {
         let qualified = self.qualify_sequence(name)?;
         let path = self.search_path().into_iter().chain([DEFAULT_SCHEMA.to_string()]);
         let found = path
@@ -118,7 +118,7 @@ impl SessionCatalog {
     }
 }
 
-pub(in crate::engine) fn undefined_sequence(key: &str) -> Error {
+pub(crate) fn undefined_sequence(key: &str) -> Error {
     Error::sql(format!("sequence `{key}` does not exist"))
         .with_code(ErrorCode::UndefinedObject)
         .hint("FROM duckdb_sequences() lists the sequences, and CREATE SEQUENCE adds one")

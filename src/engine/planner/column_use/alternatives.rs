@@ -2,12 +2,12 @@
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::Expr;
+use swath_sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, TypeChange, explain};
-use crate::engine::planner::lineage::{Tracing, trace_value};
-use crate::engine::planner::rebind::{Need, Unplanned};
-use crate::sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
+use crate::planner::lineage::{Tracing, trace_value};
+use crate::planner::rebind::{Need, Unplanned};
 
 impl InferredColumn {
     /// The most likely first. Some only serve to explain an error.
@@ -102,10 +102,7 @@ impl InferredColumns for Inputs {
 impl Inputs {
     /// The need for the requested types, or the binder's error if no column can change its type.
     /// `None` if there are no requests.
-    pub(in crate::engine) fn resolve_requests(
-        &self,
-        requests: &[TypeRequest],
-    ) -> Option<Unplanned> {
+    pub(crate) fn resolve_requests(&self, requests: &[TypeRequest]) -> Option<Unplanned> {
         let first = requests.first()?;
         let change =
             |request: &TypeRequest| self.columns[request.column].read_as(&request.data_type);

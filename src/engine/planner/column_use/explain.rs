@@ -1,15 +1,15 @@
 //! The notes and errors that say why a column has the type that it has in a statement.
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::sql_type::sql_type_name;
+use swath_dataset::stray_value::StrayValue;
+use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use swath_sql::binder::identifiers;
 
 use super::{Inference, InferredColumn, Inputs, OpenSource};
-use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
-use crate::common::notes::{NoteKind, NoteTag};
-use crate::common::sql_type::sql_type_name;
-use crate::dataset::stray_value::StrayValue;
-use crate::engine::planner::lineage::{Usage, Use};
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::sql::binder::identifiers;
+use crate::planner::lineage::{Usage, Use};
 
 impl InferredColumn {
     /// Reads files the first time.
@@ -172,7 +172,7 @@ fn is_parse_error(error: &Error) -> bool {
 
 impl Inputs {
     /// Notes become hints of an error, where those about other columns would mislead.
-    pub(in crate::engine) fn hide_notes_of_unmentioned_columns(&self, error: &Error) {
+    pub(crate) fn hide_notes_of_unmentioned_columns(&self, error: &Error) {
         // Any note may explain a missing column or a bad file.
         if error.code() == ErrorCode::UndefinedColumn
             || matches!(error.place(), Some(Place::File { .. })) && error.kind() != ErrorKind::Sql
@@ -186,7 +186,7 @@ impl Inputs {
     }
 
     /// Whether [`Inputs::explain_cast_error`] may have something to add.
-    pub(in crate::engine) fn may_explain(&self, error: &Error) -> bool {
+    pub(crate) fn may_explain(&self, error: &Error) -> bool {
         (is_parse_error(error)
             || error.code() == ErrorCode::NumericOutOfRange
             || error.invalid_value().is_some())
@@ -195,7 +195,7 @@ impl Inputs {
     }
 
     /// Adds to a failed cast where its value is, and why a column is VARCHAR. Blocks on I/O.
-    pub(in crate::engine) fn explain_cast_error(&self, error: Error) -> Error {
+    pub(crate) fn explain_cast_error(&self, error: Error) -> Error {
         let error = if is_parse_error(&error) { self.explain_string_column(error) } else { error };
         if matches!(error.place(), Some(Place::File { .. })) {
             return error;

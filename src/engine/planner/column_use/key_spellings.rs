@@ -9,11 +9,11 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Case, Expr, LogicalPlan, cast, lit, try_cast};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_dataset::hive_partitions::keys_in;
 
 use super::InferredColumn;
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::dataset::hive_partitions::keys_in;
-use crate::engine::planner::lineage::{Origin, StringOperand, Usage};
+use crate::planner::lineage::{Origin, StringOperand, Usage};
 
 /// The plan in which string operations read keys as they are written. None if there are no
 /// such operations, or if any of them cannot be rewritten.

@@ -3,9 +3,8 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
-
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::functions::datetime;
+use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use swath_functions::datetime;
 
 /// Whether SQL reads a literal as a value of this type, and the file would not mean another by it.
 pub(super) fn is_standard(text: &str, data_type: &DataType, spec: Option<&ColumnSpec>) -> bool {

@@ -23,30 +23,30 @@ use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::error::Error;
+use swath_common::values::parse::DateOrder;
+use swath_dataset::Dataset;
+use swath_dataset::options::ReadOptions;
+use swath_dataset::stray_value::StrayValue;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::dialect::CsvOptions;
+use swath_formats::excel::ExcelOptions;
+use swath_formats::parquet::viewed;
+use swath_sql::binder::inferred_types::TypeRequest;
+use swath_sql::locations::scan_hints::may_compare_columns;
+use swath_sql::statement::Statement as SqlStatement;
 
 use self::overrides::Override;
-pub(in crate::engine) use self::overrides::{TypeChange, TypeOverrides};
+pub(crate) use self::overrides::{TypeChange, TypeOverrides};
 use super::Planner;
 use super::assignment::{AssignedQuery, Writes};
 use super::lineage::{Origin, Tracing, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
-use crate::common::error::Error;
-use crate::dataset::Dataset;
-use crate::dataset::options::ReadOptions;
-use crate::dataset::stray_value::StrayValue;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::excel::ExcelOptions;
-use crate::formats::parquet::viewed;
-use crate::sql::binder::inferred_types::TypeRequest;
-use crate::sql::locations::scan_hints::may_compare_columns;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::values::parse::DateOrder;
 
 /// The open tables of one attempt, and those of their columns whose use matters.
 #[derive(Debug)]
-pub(in crate::engine) struct Inputs {
+pub(crate) struct Inputs {
     /// The statement before desugaring.
     statement: SqlStatement,
     is_summary: bool,
@@ -108,7 +108,7 @@ enum Inference {
 }
 
 /// The error for fractional numbers that are added to a column with decimal commas.
-pub(in crate::engine) fn decimal_comma_error(column: &str) -> Error {
+pub(crate) fn decimal_comma_error(column: &str) -> Error {
     Error::sql(format!(
         "cannot add numbers to `{column}`: its files have decimal commas, but numbers are written \
          with periods"
@@ -381,7 +381,7 @@ impl Inputs {
 }
 
 /// Whether a source has options that decide which rows and values it has.
-pub(in crate::engine) fn has_options(options: &ReadOptions) -> bool {
+pub(crate) fn has_options(options: &ReadOptions) -> bool {
     options.format.csv != CsvOptions::default()
         || options.format.excel != ExcelOptions::default()
         || !options.types.is_empty()

@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
-
-use crate::dataset::options::{Counterpart, ReadOptions};
+use swath_dataset::options::{Counterpart, ReadOptions};
 
 /// How a column is read because of the statement.
 #[derive(Debug, Clone)]
@@ -28,7 +27,7 @@ pub(super) enum Override {
 
 /// The overrides of one statement. All clones share them.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct TypeOverrides(Arc<Mutex<State>>);
+pub(crate) struct TypeOverrides(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -39,7 +38,7 @@ struct State {
 }
 
 /// A new override for one column.
-pub(in crate::engine) struct TypeChange {
+pub(crate) struct TypeChange {
     pub(super) source: usize,
     pub(super) column: String,
     pub(super) how: Override,
@@ -51,7 +50,7 @@ impl TypeOverrides {
     }
 
     /// Of several changes to one column, the last applies.
-    pub(in crate::engine) fn change(&self, changes: &[TypeChange]) {
+    pub(crate) fn change(&self, changes: &[TypeChange]) {
         let mut state = self.0.lock();
         for TypeChange { source, column, how } in changes {
             let name = column.to_lowercase();
@@ -64,18 +63,18 @@ impl TypeOverrides {
     }
 
     /// Whether some field is read with the type of a column of a table, other than VARCHAR.
-    pub(in crate::engine) fn has_declared_types(&self) -> bool {
+    pub(crate) fn has_declared_types(&self) -> bool {
         let state = self.0.lock();
         let mut all = state.columns.values().flat_map(BTreeMap::values);
         all.any(|how| matches!(how, Override::Declared(data_type) if !data_type.is_string()))
     }
 
-    pub(in crate::engine) fn clear(&self) {
+    pub(crate) fn clear(&self) {
         *self.0.lock() = State::default();
     }
 
     /// Adds the types of one source to its options.
-    pub(in crate::engine) fn apply(&self, source: usize, options: &mut ReadOptions) {
+    pub(crate) fn apply(&self, source: usize, options: &mut ReadOptions) {
         let state = self.0.lock();
         options.counterparts = state.counterparts.get(&source).cloned().unwrap_or_default();
         for (name, how) in state.columns.get(&source).into_iter().flatten() {

@@ -11,17 +11,17 @@ use std::collections::BTreeSet;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::error::Result;
+use swath_common::values::parse::DateOrder;
+use swath_common::values::rounding::{exceeds_double, may_round};
+use swath_dataset::Dataset;
+use swath_dataset::options::Counterpart;
+use swath_formats::InputFormat;
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, OpenSource, TypeChange, explain};
-use crate::common::error::Result;
-use crate::dataset::Dataset;
-use crate::dataset::options::Counterpart;
-use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target};
-use crate::engine::planner::lineage::{Basis, Meeting, Origin, Partner, Usage, Use};
-use crate::formats::InputFormat;
-use crate::values::parse::DateOrder;
-use crate::values::rounding::{exceeds_double, may_round};
+use crate::planner::assignment::{AssignedQuery, Conversion, Target};
+use crate::planner::lineage::{Basis, Meeting, Origin, Partner, Usage, Use};
 
 /// The positions of the columns of a dataset that are parsed from text.
 pub(super) fn find_fields(dataset: &Dataset) -> std::ops::Range<usize> {

@@ -13,17 +13,17 @@ use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_
 use datafusion::logical_expr::{
     Case, Expr, ExprSchemable, Operator, Subquery, WindowFunctionDefinition, lit,
 };
+use swath_common::traverse::Traverse;
+use swath_functions::cast::implicit::{self, as_written};
+use swath_functions::registry::{Property, has_property};
+use swath_sql::binder::inferred_types::item_type;
 
 use super::template::prints_as_string;
 use super::{Flow, Origin, Partner, Scope, StringOperand, Tracer, Use, value_type};
-use crate::common::traverse::Traverse;
-use crate::functions::cast::implicit::{self, as_written};
-use crate::functions::registry::{Property, has_property};
-use crate::sql::binder::inferred_types::item_type;
 
 /// How several operands come to need one type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine::planner) enum Meeting {
+pub(in crate::planner) enum Meeting {
     /// The first is tested for equality with the others.
     Equality,
     /// The first is tested with `<>` or IS DISTINCT FROM.
@@ -37,7 +37,7 @@ pub(in crate::engine::planner) enum Meeting {
 }
 
 impl Meeting {
-    pub(in crate::engine::planner) fn is_comparison(self) -> bool {
+    pub(in crate::planner) fn is_comparison(self) -> bool {
         !matches!(self, Meeting::Choice | Meeting::Merge)
     }
 }
@@ -476,7 +476,7 @@ fn comparison_of(op: Operator) -> Option<Meeting> {
     match op {
         Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq => Some(Meeting::Range),
         Operator::NotEq | Operator::IsDistinctFrom => Some(Meeting::Difference),
-        op => crate::plan::inspect::compares(op).then_some(Meeting::Equality),
+        op => swath_plan::inspect::compares(op).then_some(Meeting::Equality),
     }
 }
 

@@ -15,19 +15,19 @@ use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::{grouping_set_to_exprlist, merge_schema};
 use datafusion::logical_expr::{DdlStatement, Distinct, Expr, LogicalPlan, SortExpr, TableScan};
+use swath_dataset::Dataset;
+use swath_dataset::provider::DatasetTable;
+use swath_formats::csv::decode::ColumnSpec;
+use swath_functions::cast::table::decoded;
+use swath_sql::binder::inferred_types::{Context, item_type};
 
 pub(super) use self::expr::Meeting;
 use self::expr::Operand;
 use super::assignment::{AssignedQuery, Target};
-use crate::dataset::Dataset;
-use crate::dataset::provider::DatasetTable;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::functions::cast::table::decoded;
-use crate::sql::binder::inferred_types::{Context, item_type};
 
 /// A column of a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) struct Origin {
+pub(crate) struct Origin {
     pub(super) dataset: u64,
     /// The position in the schema of the dataset.
     pub(super) column: usize,
@@ -94,7 +94,7 @@ pub(super) struct Partner {
 
 /// The values of a column are written to a column of a table.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Assignment {
+pub(crate) struct Assignment {
     pub(super) target: Target,
     /// The type of the expression that holds them.
     pub(super) given: DataType,

@@ -16,18 +16,18 @@ use datafusion::functions_table::generate_series::GenerateSeriesTable;
 use datafusion::logical_expr::{Expr, LogicalPlan, ScalarUDF, Volatility};
 use datafusion::physical_plan::empty::EmptyExec;
 use regex::bytes::{Captures, Regex};
+use swath_common::error::Result;
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_dataset::Dataset;
+use swath_dataset::provider::DatasetTable;
+use swath_exec::aggregate_cache::{Digest, digest, environment_key, hash_memory_scan};
+use swath_functions::registry::{Property, has_property, is_cacheable};
+use swath_plan::work_table::WorkTable;
+use swath_sql::ast::inspect::called_functions;
+use swath_sql::locations::sources::Source;
+use swath_sql::statement::Statement as SqlStatement;
 
-use crate::common::error::Result;
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::dataset::Dataset;
-use crate::dataset::provider::DatasetTable;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::exec::aggregate_cache::{Digest, digest, environment_key, hash_memory_scan};
-use crate::functions::registry::{Property, has_property, is_cacheable};
-use crate::plan::work_table::WorkTable;
-use crate::sql::ast::inspect::called_functions;
-use crate::sql::locations::sources::Source;
-use crate::sql::statement::Statement as SqlStatement;
+use crate::catalog::session_catalog::SessionCatalog;
 
 /// The names that stand for locations. Their numbers differ between statements.
 static TABLE_NAME: LazyLock<Regex> =
@@ -83,7 +83,7 @@ pub(super) async fn compute_fingerprint(
         };
         versions.push((table.schema(), version));
     }
-    let mut hasher = PlanHasher { digest: Digest::new(), locations };
+    let mut hasher = PlanHasher { digest: Digest::default(), locations };
     // The hash of a plan lacks the types of constants, which the text has.
     (query, statement.as_query().map(ToString::to_string)).hash(&mut hasher);
     let (environment, plan) = (environment_key(state.config_options()), hasher.digest.to_hex());
@@ -128,7 +128,7 @@ impl Hasher for PlanHasher<'_> {
 /// What the rows of a table depend on besides its schema; `None` if that is not known.
 async fn table_version(table: &dyn TableProvider, state: &SessionState) -> Result<Option<String>> {
     #[cfg(any(feature = "delta", feature = "iceberg"))]
-    if let Some(table) = crate::dataset::table_log::as_versioned(table) {
+    if let Some(table) = swath_dataset::table_log::as_versioned(table) {
         return Ok(Some(table.fingerprint()));
     }
     if let Some(table) = table.downcast_ref::<DatasetTable>() {

@@ -21,27 +21,27 @@ use datafusion::datasource::{ViewTable, provider_as_source};
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ident};
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+use swath_common::units::unique_names;
+use swath_exec::aggregate_cache::{AggregateCache, is_reused};
+use swath_exec::shared_subplan::SharedTable;
+use swath_optimizer::logical::tie_break;
+use swath_sql::ast::Query;
+use swath_sql::params::Params;
+use swath_sql::types::logical::LogicalTypes;
 
 use self::fingerprint::{compute_fingerprint, find_volatility};
 use self::small_inputs::read_small_inputs;
-pub(in crate::engine) use self::store::Rows;
+pub(crate) use self::store::Rows;
 use self::store::{ResultWriter, StoredResult, ViewStore};
 use super::rebind::Planning;
 use super::resolve::Resolver;
 use super::statement::Statement;
 use super::{Bound, Planned, Planner, Request};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::common::units::unique_names;
-use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::engine::runtime::remote::Remote;
-use crate::engine::runtime::session_runtime::SessionRuntime;
-use crate::exec::aggregate_cache::{AggregateCache, is_reused};
-use crate::exec::shared_subplan::SharedTable;
-use crate::optimizer::logical::tie_break;
-use crate::sql::ast::Query;
-use crate::sql::params::Params;
-use crate::sql::types::logical::LogicalTypes;
+use crate::catalog::session_catalog::SessionCatalog;
+use crate::runtime::remote::Remote;
+use crate::runtime::session_runtime::SessionRuntime;
 
 /// One refresh of a view: what its nested statement needs, and what that finds out.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ type ViewSummaries = Arc<Mutex<Vec<String>>>;
 
 /// The planner's interface to materialized views.
 #[derive(Clone, Default)]
-pub(in crate::engine) struct MaterializedViews {
+pub(crate) struct MaterializedViews {
     /// Set if the statement is the query of a view.
     refresh: Option<Arc<Refresh>>,
     /// Set if views are explained instead of refreshed.
@@ -90,10 +90,7 @@ pub(in crate::engine) struct MaterializedViews {
 
 impl MaterializedViews {
     /// The current rows of the view with this lower-case name.
-    pub(in crate::engine) async fn rows(
-        planner: &Planner<'_>,
-        name: &str,
-    ) -> Result<(Rows, LogicalTypes)> {
+    pub(crate) async fn rows(planner: &Planner<'_>, name: &str) -> Result<(Rows, LogicalTypes)> {
         let query = materialized_query(planner.resolver(), name)?;
         if let Some(summaries) = &planner.views.summaries {
             return explain_view(planner, name, query, summaries).await;
@@ -103,50 +100,46 @@ impl MaterializedViews {
     }
 
     /// Prepares the optimized query of a view for incremental maintenance. Others stay as they are.
-    pub(in crate::engine) async fn prepare_plan(
+    pub(crate) async fn prepare_plan(
         planner: &Planner<'_>,
         plan: LogicalPlan,
     ) -> Planning<LogicalPlan> {
         if planner.views.is_refresh() { read_small_inputs(planner, plan).await } else { Ok(plan) }
     }
 
-    pub(in crate::engine) fn is_refresh(&self) -> bool {
+    pub(crate) fn is_refresh(&self) -> bool {
         self.refresh.is_some()
     }
 
     /// Makes the planner treat a part of a view's query as an ordinary query.
-    pub(in crate::engine) fn end_refresh(&mut self) {
+    pub(crate) fn end_refresh(&mut self) {
         self.refresh = None;
     }
 
     /// The aggregate cache of the view that is being refreshed.
-    pub(in crate::engine) fn aggregate_cache(&self) -> Option<AggregateCache> {
+    pub(crate) fn aggregate_cache(&self) -> Option<AggregateCache> {
         self.refresh.as_ref().map(|refresh| refresh.store.aggregate_cache())
     }
 
     /// Records why that cache does not cover all files.
-    pub(in crate::engine) fn record_obstacle(&self, obstacle: Option<String>) {
+    pub(crate) fn record_obstacle(&self, obstacle: Option<String>) {
         if let Some(refresh) = &self.refresh {
             refresh.findings.lock().obstacle = obstacle;
         }
     }
 
     /// From now on views are planned, but not refreshed.
-    pub(in crate::engine) fn explain_only(&mut self) {
+    pub(crate) fn explain_only(&mut self) {
         self.summaries = Some(ViewSummaries::default());
     }
 
-    pub(in crate::engine) fn take_summaries(&self) -> Vec<String> {
+    pub(crate) fn take_summaries(&self) -> Vec<String> {
         self.summaries.as_ref().map(|lines| std::mem::take(&mut *lines.lock())).unwrap_or_default()
     }
 }
 
 /// CREATE MATERIALIZED VIEW, up to the point where the view is defined: computes its rows.
-pub(in crate::engine) async fn populate_view(
-    planner: &Planner<'_>,
-    name: &str,
-    query: Query,
-) -> Result<()> {
+pub(crate) async fn populate_view(planner: &Planner<'_>, name: &str, query: Query) -> Result<()> {
     let (_, findings) = compute_rows(planner, name, query).await?;
     if let Some(recomputation) = findings.recomputation() {
         planner
@@ -158,21 +151,17 @@ pub(in crate::engine) async fn populate_view(
 }
 
 /// REFRESH MATERIALIZED VIEW.
-pub(in crate::engine) async fn refresh_view(planner: &Planner<'_>, name: &str) -> Result<Planned> {
+pub(crate) async fn refresh_view(planner: &Planner<'_>, name: &str) -> Result<Planned> {
     MaterializedViews::rows(planner, name).await.map(|_| Planned::done())
 }
 
 /// Deletes what is stored for a view.
-pub(in crate::engine) fn discard_view_store(
-    catalog: &SessionCatalog,
-    runtime: &SessionRuntime,
-    name: &str,
-) {
+pub(crate) fn discard_view_store(catalog: &SessionCatalog, runtime: &SessionRuntime, name: &str) {
     view_store(catalog, runtime, name).remove();
 }
 
 /// Deletes what is stored for all views.
-pub(in crate::engine) fn discard_view_stores(
+pub(crate) fn discard_view_stores(
     catalog: &SessionCatalog,
     runtime: &SessionRuntime,
 ) -> Result<()> {
@@ -277,7 +266,7 @@ async fn explain_view(
 }
 
 /// Plans the query of a view. The plan has no rows if a stored result is current.
-pub(in crate::engine) async fn plan_refresh(
+pub(crate) async fn plan_refresh(
     planner: &mut Planner<'_>,
     refresh: &Arc<Refresh>,
     request: Request<'_>,

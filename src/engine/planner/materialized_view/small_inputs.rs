@@ -9,19 +9,19 @@ use std::sync::Arc;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{JoinType, LogicalPlan};
+use swath_common::error::Result;
+use swath_common::traverse::TraverseSubqueries;
+use swath_dataset::provider::{file_bytes, file_count};
+use swath_exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
+use swath_exec::shared_subplan::numbered_schema;
+use swath_optimizer::logical::common_subplan::replace_with_table;
+use swath_optimizer::synthetic_scan::ScanId;
+use swath_plan::cte_marker::reads_work_table;
 
 use super::memory_table;
-use crate::common::error::Result;
-use crate::common::traverse::TraverseSubqueries;
-use crate::dataset::provider::{file_bytes, file_count};
-use crate::engine::planner::Planner;
-use crate::engine::planner::rebind::Planning;
-use crate::engine::runtime::batches::relabel;
-use crate::exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
-use crate::exec::shared_subplan::numbered_schema;
-use crate::optimizer::logical::common_subplan::replace_with_table;
-use crate::optimizer::synthetic_scan::ScanId;
-use crate::plan::cte_marker::reads_work_table;
+use crate::planner::Planner;
+use crate::planner::rebind::Planning;
+use crate::runtime::batches::relabel;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.
 pub(super) async fn read_small_inputs(

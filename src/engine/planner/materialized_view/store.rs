@@ -16,16 +16,16 @@ use datafusion::arrow::ipc::writer::{FileWriter, StreamWriter};
 use datafusion::catalog::TableProvider;
 use datafusion::error::DataFusionError;
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, Result};
+use swath_common::notes::{Note, NoteKind};
+use swath_common::platform::files::sync_file;
+use swath_common::string_view::release_unused_buffers;
+use swath_exec::aggregate_cache::AggregateCache;
+use swath_storage::disk_cache;
 use tempfile::NamedTempFile;
 
 use super::memory_table;
-use crate::common::error::{Error, Result};
-use crate::common::notes::{Note, NoteKind};
-use crate::common::platform::files::sync_file;
-use crate::common::string_view::release_unused_buffers;
-use crate::engine::runtime::batches::relabel;
-use crate::exec::aggregate_cache::AggregateCache;
-use crate::storage::disk_cache;
+use crate::runtime::batches::relabel;
 
 /// A longer result is written to a file.
 const INLINE_LEN_MAX_BYTES: usize = 4 << 20;
@@ -36,7 +36,7 @@ const FILES_KEPT: usize = 2;
 
 /// The rows of a materialized view.
 #[derive(Debug)]
-pub(in crate::engine) enum Rows {
+pub(crate) enum Rows {
     Table(Arc<dyn TableProvider>),
     ArrowFile(PathBuf),
 }
@@ -51,7 +51,7 @@ pub(super) struct StoredResult {
 struct Entry {
     notes: Vec<(NoteKind, String)>,
     /// The name of the file with the rows. Without one, they follow the entry as an Arrow stream.
-    pub(in crate::engine) file: Option<String>,
+    pub(crate) file: Option<String>,
 }
 
 #[derive(Debug)]

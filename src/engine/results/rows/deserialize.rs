@@ -8,9 +8,9 @@ use std::fmt;
 use datafusion::arrow::datatypes::{DataType, Fields};
 use serde::de::value::{BorrowedStrDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{self, Deserialize, Deserializer, IntoDeserializer, Unexpected, Visitor};
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::{Row, ValueRef, available_columns, equals_ignoring_case};
-use crate::common::error::{Error, ErrorCode, Result};
 
 impl<'a> Row<'a> {
     /// Converts the row with serde: to a struct or map by column name, to a tuple by position, or

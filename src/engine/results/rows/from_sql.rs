@@ -13,9 +13,9 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::temporal_conversions::{as_datetime, as_time};
 use datafusion::common::ScalarValue;
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::ValueRef;
-use crate::common::error::{Error, ErrorCode, Result};
 
 /// A Rust type that SQL values can be read as. A conversion keeps the value or fails.
 ///

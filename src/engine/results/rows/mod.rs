@@ -11,12 +11,12 @@ use std::fmt;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::units::format_counted;
 
 pub use self::from_sql::FromSql;
 pub use self::value::ValueRef;
 use super::answer::Answer;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::format_counted;
 
 /// One row of a result.
 #[derive(Clone, Copy)]

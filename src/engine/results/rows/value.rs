@@ -10,11 +10,11 @@ use datafusion::arrow::datatypes::{
     UInt32Type, UInt64Type,
 };
 use datafusion::common::ScalarValue;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::sql_type::sql_type_name;
+use swath_common::values::display::Values;
 
 use super::FromSql;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::sql_type::sql_type_name;
-use crate::values::display::Values;
 
 /// One value of a row, or one element of a nested value.
 #[derive(Clone, Copy)]

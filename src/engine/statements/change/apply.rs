@@ -12,22 +12,22 @@ use datafusion::arrow::datatypes::{SchemaRef, UInt32Type, UInt64Type};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlanBuilder, ident};
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::{Note, NoteTag};
+use swath_common::row_edits::{ColumnEdits, RowEdits, split_row_id};
+use swath_exec::spool::Spool;
+use swath_sql::statement::change::{Action, ChangeKind, Verb};
 
 use super::BoundChange;
 use super::collect::{Changes, Layout};
 use super::on_conflict::InsertedKeys;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{Note, NoteTag};
-use crate::common::row_edits::{ColumnEdits, RowEdits, split_row_id};
-use crate::engine::planner::{Planned, Planner};
-use crate::engine::runtime::batches::Batches;
-use crate::engine::runtime::shared::blocking;
-use crate::engine::statements::changed_table::{ReturnedRows, inserted_count, row_count};
-use crate::engine::table::change::{ChangeWriter, lossy_move_error};
-use crate::engine::table::unique::OldRows;
-use crate::engine::table::validator::{Validator, check_not_null, conform};
-use crate::exec::spool::Spool;
-use crate::sql::statement::change::{Action, ChangeKind, Verb};
+use crate::planner::{Planned, Planner};
+use crate::runtime::batches::Batches;
+use crate::runtime::shared::blocking;
+use crate::statements::changed_table::{ReturnedRows, inserted_count, row_count};
+use crate::table::change::{ChangeWriter, lossy_move_error};
+use crate::table::unique::OldRows;
+use crate::table::validator::{Validator, check_not_null, conform};
 
 /// Sorting up to this many edits directly takes less time than planning a sort.
 const UNPLANNED_SORT_ROWS_MAX: usize = 8192;

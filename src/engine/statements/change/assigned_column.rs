@@ -3,17 +3,18 @@
 //! `a.b` is the column `b` if `a` names the target table, and otherwise the field `b` of the column
 //! `a`. Assignments to fields become one assignment to their column.
 
-use super::BoundChange;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::planner::Planner;
-use crate::engine::statements::changed_table::alias_of;
-use crate::sql::ast::{Expr as SqlExpr, Ident, ObjectName, build};
-use crate::sql::binder::identifiers::{is_same_name, name_parts, written_name};
-use crate::sql::statement::assigned_fields::{FieldValue, assemble, find, is_field};
-use crate::sql::statement::change::{Action, Assignment, Clause};
-use crate::sql::statement::table_names::{
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::ast::{Expr as SqlExpr, Ident, ObjectName, build};
+use swath_sql::binder::identifiers::{is_same_name, name_parts, written_name};
+use swath_sql::statement::assigned_fields::{FieldValue, assemble, find, is_field};
+use swath_sql::statement::change::{Action, Assignment, Clause};
+use swath_sql::statement::table_names::{
     DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, other_schema,
 };
+
+use super::BoundChange;
+use crate::planner::Planner;
+use crate::statements::changed_table::alias_of;
 
 /// The columns that a clause assigns, each with its value. `None` stands for DEFAULT.
 ///

@@ -17,23 +17,23 @@ use datafusion::logical_expr::{
 };
 use datafusion::prelude::SessionConfig;
 use futures::TryStreamExt;
+use swath_common::error::{Error, Result};
+use swath_common::row_edits::ROW_ID;
+use swath_exec::spool::SpoolWriter;
+use swath_sql::ast::{Expr as SqlExpr, Query, build};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::change::{Action, Clause, Rows};
+use swath_sql::types::assignment::{TargetColumn, assignment_cast};
+use swath_sql::types::json_conversion::convert_json;
+use swath_sql::types::logical::LogicalTypes;
 
 use super::BoundChange;
 use super::assigned_column::resolve_assignments;
 use super::merge::Matches;
-use crate::common::error::{Error, Result};
-use crate::common::row_edits::ROW_ID;
-use crate::engine::catalog::logical_types::convert_rows;
-use crate::engine::planner::Planner;
-use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
-use crate::engine::table::validator::conform;
-use crate::exec::spool::SpoolWriter;
-use crate::sql::ast::{Expr as SqlExpr, Query, build};
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::change::{Action, Clause, Rows};
-use crate::sql::types::assignment::{TargetColumn, assignment_cast};
-use crate::sql::types::json_conversion::convert_json;
-use crate::sql::types::logical::LogicalTypes;
+use crate::catalog::logical_types::convert_rows;
+use crate::planner::Planner;
+use crate::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
+use crate::table::validator::conform;
 
 /// The column with the index of the clause that a row has chosen.
 const CHOICE: &str = "__swath_choice";

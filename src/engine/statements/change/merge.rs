@@ -8,26 +8,26 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Typ
 use datafusion::datasource::ViewTable;
 use datafusion::logical_expr::{LogicalPlan, Projection, col};
 use futures::TryStreamExt;
+use swath_common::error::Result;
+use swath_common::row_edits::{ROW_ID, split_row_id};
+use swath_common::units::unique_names;
+use swath_exec::spool::SpoolWriter;
+use swath_sql::ast::{Expr as SqlExpr, build};
+use swath_sql::binder::BoundPlan;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::change::{Rows, value_items};
+use swath_sql::statement::merge::{LoweredMerge, Merge, Side, select_unmatched};
+use swath_sql::types::logical::LogicalTypes;
 
 use super::BoundChange;
 use super::assigned_column::resolve_assignments;
 use super::collect::Changes;
-use crate::common::error::Result;
-use crate::common::row_edits::{ROW_ID, split_row_id};
-use crate::common::units::unique_names;
-use crate::engine::planner::Planner;
-use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
-use crate::engine::planner::rebind::Planning;
-use crate::engine::runtime::batches::Batches;
-use crate::engine::statements::changed_table::{alias_of, register};
-use crate::engine::table::definition::TableKind;
-use crate::exec::spool::SpoolWriter;
-use crate::sql::ast::{Expr as SqlExpr, build};
-use crate::sql::binder::BoundPlan;
-use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::change::{Rows, value_items};
-use crate::sql::statement::merge::{LoweredMerge, Merge, Side, select_unmatched};
-use crate::sql::types::logical::LogicalTypes;
+use crate::planner::Planner;
+use crate::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
+use crate::planner::rebind::Planning;
+use crate::runtime::batches::Batches;
+use crate::statements::changed_table::{alias_of, register};
+use crate::table::definition::TableKind;
 
 /// The source of a MERGE.
 pub(super) struct MergeSource {

@@ -17,20 +17,20 @@ mod on_conflict;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use swath_common::error::Result;
+use swath_dataset::row_ids::add_filename;
+use swath_sql::ast::TableFactor;
+use swath_sql::statement::change::{Change, ChangeKind, value_items};
+use swath_sql::statement::merge::Side;
 
 use self::collect::Changes;
 use super::changed_table::{register, target_side};
-use crate::common::error::Result;
-use crate::dataset::row_ids::add_filename;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::runtime::read_set::ReadSet;
-use crate::engine::runtime::remote::Remote;
-use crate::engine::table::change::ChangeTarget;
-use crate::engine::table::definition::Definition;
-use crate::engine::table::find_table;
-use crate::sql::ast::TableFactor;
-use crate::sql::statement::change::{Change, ChangeKind, value_items};
-use crate::sql::statement::merge::Side;
+use crate::planner::{Planned, Planner, Request};
+use crate::runtime::read_set::ReadSet;
+use crate::runtime::remote::Remote;
+use crate::table::change::ChangeTarget;
+use crate::table::definition::Definition;
+use crate::table::find_table;
 
 /// A statement and one version of its table.
 struct BoundChange<'a> {

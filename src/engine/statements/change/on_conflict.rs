@@ -9,22 +9,22 @@ use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use futures::StreamExt;
+use swath_common::comparison_key::{equality_key, equality_key_type};
+use swath_common::error::{Error, Result};
+use swath_sql::binder::identifiers::name_parts;
+use swath_sql::statement::change::Insert;
+use swath_sql::statement::declarations::UniqueKey;
+use swath_sql::statement::on_conflict::{
+    ConflictKey, Resolution, excluded_side, lower_conflict_clause,
+};
 
 use super::BoundChange;
 use super::assigned_column::names_target;
 use super::collect::Changes;
 use super::merge::{MergeSource, merge_source};
-use crate::common::comparison_key::{equality_key, equality_key_type};
-use crate::common::error::{Error, Result};
-use crate::engine::planner::Planner;
-use crate::engine::statements::insert::plan_rows;
-use crate::engine::table::validator::Validator;
-use crate::sql::binder::identifiers::name_parts;
-use crate::sql::statement::change::Insert;
-use crate::sql::statement::declarations::UniqueKey;
-use crate::sql::statement::on_conflict::{
-    ConflictKey, Resolution, excluded_side, lower_conflict_clause,
-};
+use crate::planner::Planner;
+use crate::statements::insert::plan_rows;
+use crate::table::validator::Validator;
 
 pub(super) async fn collect_insert(
     planner: &mut Planner<'_>,

@@ -6,24 +6,24 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
 use futures::{StreamExt, stream};
+use swath_common::error::{Error, ErrorKind, Place, Result};
+use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::units::format_counted;
+use swath_dataset::earlier_loads::EarlierLoads;
+use swath_dataset::listing::{LoadableFile, list_loadable};
+use swath_sql::ast::ObjectName;
+use swath_sql::locations::sources::Source;
+use swath_storage::load_record::{Load, LoadRecord};
 
 use super::new_files::NewFiles;
 use super::options::LoadOptions;
 use super::rejects::{remove_stale_rejects, save_rejects};
-use crate::common::error::{Error, ErrorKind, Place, Result};
-use crate::common::notes::{NoteKind, NoteTag};
-use crate::common::units::format_counted;
-use crate::dataset::earlier_loads::EarlierLoads;
-use crate::dataset::listing::{LoadableFile, list_loadable};
-use crate::engine::planner::Planner;
-use crate::engine::planner::load_columns::Widening;
-use crate::engine::planner::load_source::{LoadSource, Selection};
-use crate::engine::runtime::shared::blocking;
-use crate::engine::table::find_table;
-use crate::engine::write::load::path_of;
-use crate::sql::ast::ObjectName;
-use crate::sql::locations::sources::Source;
-use crate::storage::load_record::{Load, LoadRecord};
+use crate::planner::Planner;
+use crate::planner::load_columns::Widening;
+use crate::planner::load_source::{LoadSource, Selection};
+use crate::runtime::shared::blocking;
+use crate::table::find_table;
+use crate::write::load::path_of;
 
 /// The most files that a hint names when an error does not identify its file.
 const NAMED_FILES_MAX: usize = 3;

@@ -11,32 +11,32 @@ mod rejects;
 use std::path::Path;
 
 use datafusion::arrow::datatypes::Field;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::listing::{StorageContext, canonical_address};
+use swath_sql::ast::{ObjectName, Query};
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::locations::sources::{Purpose, Source};
+use swath_sql::locations::view_location::only_table;
+use swath_sql::statement::copy::{CopyInto, WrittenOptions};
+use swath_sql::statement::table_names::as_location;
 
 use self::loader::{LoadTarget, Loader};
 use self::options::LoadOptions;
 use super::copy::PlannedWrite;
 use super::insert::{append, assign};
 use super::outcome::shown_table;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::listing::{StorageContext, canonical_address};
-use crate::engine::catalog::temporary_tables::shown_name;
-use crate::engine::planner::assignment::Conversion;
-use crate::engine::planner::load_columns::Widening;
-use crate::engine::planner::load_source::Selection;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::runtime::shared::blocking;
-use crate::engine::table::create::plan_new_rows;
-use crate::engine::table::definition::Definition;
-use crate::engine::table::{find_table, names_files};
-use crate::engine::write::Target;
-use crate::engine::write::load::{LoadedColumns, path_of};
-use crate::engine::write::writer::counted;
-use crate::sql::ast::{ObjectName, Query};
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::locations::sources::{Purpose, Source};
-use crate::sql::locations::view_location::only_table;
-use crate::sql::statement::copy::{CopyInto, WrittenOptions};
-use crate::sql::statement::table_names::as_location;
+use crate::catalog::temporary_tables::shown_name;
+use crate::planner::assignment::Conversion;
+use crate::planner::load_columns::Widening;
+use crate::planner::load_source::Selection;
+use crate::planner::{Planned, Planner, Request};
+use crate::runtime::shared::blocking;
+use crate::table::create::plan_new_rows;
+use crate::table::definition::Definition;
+use crate::table::{find_table, names_files};
+use crate::write::Target;
+use crate::write::load::{LoadedColumns, path_of};
+use crate::write::writer::counted;
 
 pub(super) async fn run_load(
     planner: &mut Planner<'_>,

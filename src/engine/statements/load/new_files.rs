@@ -15,19 +15,20 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use swath_common::error::{Error, Place, Result};
+use swath_common::notes::{NoteKind, NoteTag, Notes};
+use swath_common::parallel::in_parallel;
+use swath_common::units::format_counted;
+use swath_dataset::REQUESTS_MAX;
+use swath_dataset::fingerprint::{Fingerprint, has_no_values};
+use swath_dataset::listing::LoadableFile;
+use swath_formats::FormatOptions;
+use swath_formats::source_file::SourceFile;
+use swath_output::commit::{Origin, OriginFinder};
+use swath_storage::load_record::{FileEntry, LoadRecord};
+
 use super::options::{LoadOptions, OnChanged, OnDuplicate};
-use crate::common::error::{Error, Place, Result};
-use crate::common::notes::{NoteKind, NoteTag, Notes};
-use crate::common::parallel::in_parallel;
-use crate::common::units::format_counted;
-use crate::dataset::REQUESTS_MAX;
-use crate::dataset::fingerprint::{Fingerprint, has_no_values};
-use crate::dataset::listing::LoadableFile;
-use crate::engine::runtime::executor::Executor;
-use crate::formats::FormatOptions;
-use crate::formats::source_file::SourceFile;
-use crate::output::commit::{Origin, OriginFinder};
-use crate::storage::load_record::{FileEntry, LoadRecord};
+use crate::runtime::executor::Executor;
 
 /// A file that gets a new time before every load would otherwise grow the record without end.
 const ENTRIES_PER_FILE_MAX: usize = 4;

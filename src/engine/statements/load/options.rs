@@ -1,9 +1,10 @@
 //! The options that COPY INTO has and COPY ... TO does not.
 
-use crate::common::error::{Error, Result};
-use crate::engine::write::options::OptionValue;
-use crate::formats::csv::reject::OnError;
-use crate::sql::statement::copy::WrittenOptions;
+use swath_common::error::{Error, Result};
+use swath_formats::csv::reject::OnError;
+use swath_sql::statement::copy::WrittenOptions;
+
+use crate::write::options::OptionValue;
 
 #[derive(Default, Clone, Copy, PartialEq)]
 pub(super) enum OnChanged {

@@ -8,21 +8,21 @@ use std::fs;
 use std::path::Path;
 
 use datafusion::error::DataFusionError;
+use swath_common::error::{Error, Result};
+use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::platform::paths::portable_path;
+use swath_common::units::quote_literal;
+use swath_dataset::Dataset;
+use swath_dataset::listing::LoadableFile;
+use swath_dataset::table_functions::check::{pass, rejects_table};
+use swath_formats::csv::dialect::Ragged;
+use swath_formats::csv::reject::OnError;
+use swath_output::{FileOptions, OutputFile, OutputFormat};
+use swath_sql::locations::sources::Source;
+use swath_storage::load_record::FileEntry;
+use swath_storage::object_store::shown;
 
-use crate::common::error::{Error, Result};
-use crate::common::notes::{NoteKind, NoteTag};
-use crate::common::platform::paths::portable_path;
-use crate::common::units::quote_literal;
-use crate::dataset::Dataset;
-use crate::dataset::listing::LoadableFile;
-use crate::dataset::table_functions::check::{pass, rejects_table};
-use crate::engine::planner::Planner;
-use crate::formats::csv::dialect::Ragged;
-use crate::formats::csv::reject::OnError;
-use crate::output::{FileOptions, OutputFile, OutputFormat};
-use crate::sql::locations::sources::Source;
-use crate::storage::load_record::FileEntry;
-use crate::storage::object_store::shown;
+use crate::planner::Planner;
 
 /// The start of the name of a file of rejects. Its first part is the same for all versions.
 fn stem_for(entry: &FileEntry) -> (String, String) {

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use datafusion::arrow::array::{Int64Array, StringArray};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::table_log::parse_timestamp_ms;
+use swath_sql::statement::maintain::Command;
+use swath_storage::delta::write::DeltaTable;
 
 use super::{blocking, count_row, evaluate, result_rows};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::table_log::parse_timestamp_ms;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::runtime::executor::Executor;
-use crate::sql::statement::maintain::Command;
-use crate::storage::delta::write::DeltaTable;
+use crate::planner::{Planned, Planner, Request};
+use crate::runtime::executor::Executor;
 
 const HOUR_SECONDS: f64 = 3600.0;
 

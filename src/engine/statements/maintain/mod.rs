@@ -9,24 +9,24 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::error::DataFusionError;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+use swath_dataset::listing;
+use swath_output::commit::Replacement;
+use swath_sql::ast::inspect::text_in;
+use swath_sql::ast::{Expr as SqlExpr, ObjectName, build};
+use swath_sql::locations::view_location::find_location;
+use swath_sql::statement::maintain::{Command, MaintainedTable, Maintenance};
+use swath_storage::catalog::Kind;
+use swath_storage::object_store::{self, Objects};
+use swath_storage::table_format::check_outside_table;
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::dataset::listing;
-use crate::engine::compact::optimize;
-use crate::engine::planner::materialized_view::discard_view_stores;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::runtime::allocations::spawn_blocking;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::shared::done;
-use crate::output::commit::Replacement;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::ast::{Expr as SqlExpr, ObjectName, build};
-use crate::sql::locations::view_location::find_location;
-use crate::sql::statement::maintain::{Command, MaintainedTable, Maintenance};
-use crate::storage::catalog::Kind;
-use crate::storage::object_store::{self, Objects};
-use crate::storage::table_format::check_outside_table;
+use crate::compact::optimize;
+use crate::planner::materialized_view::discard_view_stores;
+use crate::planner::{Planned, Planner, Request};
+use crate::runtime::allocations::spawn_blocking;
+use crate::runtime::executor::Executor;
+use crate::runtime::shared::done;
 
 pub(super) async fn plan_maintenance(
     planner: &Planner<'_>,

@@ -10,27 +10,27 @@ use datafusion::arrow::array::{RecordBatch, new_null_array};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use futures::StreamExt;
+use swath_common::error::{ErrorCode, Result};
+use swath_output::commit::IfExists;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::locations::sources::Source;
 
 use super::directory::define_directory;
 use super::open_whole;
-use crate::common::error::{ErrorCode, Result};
-use crate::engine::planner::Planner;
-use crate::engine::table::NewRows;
-use crate::engine::table::definition::Definition;
-use crate::engine::table::unique::OldRows;
-use crate::engine::table::validator::{Validator, conform};
-use crate::engine::write::type_guard::widen_without_strings;
-use crate::engine::write::writer::StagedWrite;
-use crate::engine::write::{Target, partition_positions};
-use crate::output::commit::IfExists;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::locations::sources::Source;
+use crate::planner::Planner;
+use crate::table::NewRows;
+use crate::table::definition::Definition;
+use crate::table::unique::OldRows;
+use crate::table::validator::{Validator, conform};
+use crate::write::type_guard::widen_without_strings;
+use crate::write::writer::StagedWrite;
+use crate::write::{Target, partition_positions};
 
 /// Converts the rows of the query to the columns of the table.
 type Convert = Box<dyn Fn(&RecordBatch) -> Result<RecordBatch>>;
 
 /// The existing table, if it has declarations and the write adds to it. Its defaults are bound.
-pub(in crate::engine) async fn open_existing(
+pub(crate) async fn open_existing(
     planner: &Planner<'_>,
     target: &Target,
 ) -> Result<Option<Definition>> {
@@ -55,7 +55,7 @@ pub(in crate::engine) async fn open_existing(
 }
 
 /// Stages a write whose rows have the columns `schema`, unless they violate a constraint.
-pub(in crate::engine) async fn stage_checked(
+pub(crate) async fn stage_checked(
     planner: &Planner<'_>,
     mut target: Target,
     existing: Option<&Definition>,
@@ -114,7 +114,7 @@ fn define_written(
         if target.declarations().is_none() && write.table.constraints().is_empty() {
             return Ok(None);
         }
-        let stored = crate::output::delta::StoredRows::new(write, given, keys()?)?;
+        let stored = swath_output::delta::StoredRows::new(write, given, keys()?)?;
         let definition = super::delta::define_with_checks(
             &target.shown(),
             &write.table,

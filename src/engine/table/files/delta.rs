@@ -11,31 +11,31 @@ use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{FieldRef, Schema};
 use datafusion::catalog::TableProvider;
 use datafusion::error::DataFusionError;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::row_edits::ColumnEdits;
+use swath_common::time_zone::schema_in_time_zone;
+use swath_dataset::DatasetFile;
+use swath_dataset::delta::DeltaTable as TableReader;
+use swath_dataset::row_ids::add_row_ids;
+use swath_output::commit::CreateFile;
+use swath_output::delta::{DeltaChange, storable_schema};
+use swath_output::{PartitionedWriter, WrittenFile};
+use swath_sql::statement::alter::AlterOperation;
+use swath_sql::statement::change::Verb;
+use swath_sql::statement::spark_conditions::parse_checks;
+use swath_storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
 
 use super::writer::{FileTable, FileWriter, Removed, count_rows};
 use super::{
     FileAppender, IsReopened, Location, cannot_modify, open_whole, parse_declarations, watch_reads,
     write_options,
 };
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::row_edits::ColumnEdits;
-use crate::common::time_zone::schema_in_time_zone;
-use crate::dataset::DatasetFile;
-use crate::dataset::delta::DeltaTable as TableReader;
-use crate::dataset::row_ids::add_row_ids;
-use crate::engine::planner::Planner;
-use crate::engine::runtime::shared::blocking;
-use crate::engine::table::change::{ChangeTarget, ChangeWriter};
-use crate::engine::table::definition::{Definition, TableKind};
-use crate::engine::table::{AppendTarget, Staged, Table};
-use crate::engine::write::Target;
-use crate::output::commit::CreateFile;
-use crate::output::delta::{DeltaChange, storable_schema};
-use crate::output::{PartitionedWriter, WrittenFile};
-use crate::sql::statement::alter::AlterOperation;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::spark_conditions::parse_checks;
-use crate::storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
+use crate::planner::Planner;
+use crate::runtime::shared::blocking;
+use crate::table::change::{ChangeTarget, ChangeWriter};
+use crate::table::definition::{Definition, TableKind};
+use crate::table::{AppendTarget, Staged, Table};
+use crate::write::Target;
 
 pub(super) struct DeltaLocation(pub(super) Location);
 

@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{Field, Schema};
 use datafusion::catalog::TableProvider;
+use swath_common::error::Result;
+use swath_output::delta::storable_schema;
+use swath_sql::ast::Ident;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::statement::alter::{AlterOperation, ColumnChange};
+use swath_sql::statement::alteration::Alteration;
+use swath_sql::statement::spark_conditions::{parse_checks, to_portable};
+use swath_storage::delta::write::{Alteration as LogAlteration, DeltaTable};
 
 use super::delta::{DeltaLocation, define, layout_of, open_writer};
 use super::{check_not_generated, rewrite};
-use crate::common::error::Result;
-use crate::engine::planner::Planner;
-use crate::engine::table::Staged;
-use crate::engine::table::create::NewTable;
-use crate::engine::table::definition::Definition;
-use crate::output::delta::storable_schema;
-use crate::sql::ast::Ident;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::statement::alter::{AlterOperation, ColumnChange};
-use crate::sql::statement::alteration::Alteration;
-use crate::sql::statement::spark_conditions::{parse_checks, to_portable};
-use crate::storage::delta::write::{Alteration as LogAlteration, DeltaTable};
+use crate::planner::Planner;
+use crate::table::Staged;
+use crate::table::create::NewTable;
+use crate::table::definition::Definition;
 
 pub(super) async fn alter(
     planner: &Planner<'_>,

@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
+use swath_common::error::Result;
+use swath_common::notes::NoteKind;
+use swath_dataset::hive_partitions;
+use swath_dataset::provider::DatasetTable;
+use swath_sql::binder::identifiers::is_same_name;
+use swath_sql::statement::alter::{AlterOperation, ColumnChange};
+
 use super::directory_checks::{find_lossy_column, is_geometry};
 use super::directory_writer::ChangedDirectory;
 use super::writer::{FileTable, FileWriter};
 use super::{Location, cannot_modify, check_not_generated, rewrite};
-use crate::common::error::Result;
-use crate::common::notes::NoteKind;
-use crate::dataset::hive_partitions;
-use crate::dataset::provider::DatasetTable;
-use crate::engine::planner::Planner;
-use crate::engine::table::Staged;
-use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::statement::alter::{AlterOperation, ColumnChange};
+use crate::planner::Planner;
+use crate::table::Staged;
 
 pub(super) async fn alter(
     planner: &Planner<'_>,

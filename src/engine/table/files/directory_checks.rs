@@ -8,14 +8,13 @@ use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use datafusion::common::ScalarValue;
 use parquet::arrow::arrow_reader::statistics::StatisticsConverter;
 use parquet::basic::ConvertedType;
-
-use crate::common::error::{Error, Result};
-use crate::common::sql_type::sql_type_name;
-use crate::dataset::Dataset;
-use crate::formats::Found;
-use crate::formats::parquet::{ParquetLayout, raw_types, uuid, variant};
-use crate::output::commit::{find_foreign_directory, has_declarations};
-use crate::sql::binder::identifiers::is_same_name;
+use swath_common::error::{Error, Result};
+use swath_common::sql_type::sql_type_name;
+use swath_dataset::Dataset;
+use swath_formats::Found;
+use swath_formats::parquet::{ParquetLayout, raw_types, uuid, variant};
+use swath_output::commit::{find_foreign_directory, has_declarations};
+use swath_sql::binder::identifiers::is_same_name;
 
 /// The logs in which other tools record the names of data files.
 const FILE_INDEXES: [&str; 2] = ["_metadata", "_spark_metadata"];

@@ -12,6 +12,24 @@ use datafusion::arrow::array::{RecordBatch, new_null_array};
 use datafusion::arrow::compute::kernels::cmp::distinct;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::ScalarValue;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::platform::paths::{canonicalize, path_text};
+use swath_dataset::row_ids::with_row_ids;
+use swath_dataset::{Dataset, DatasetFile, hive_partitions, listing};
+use swath_formats::parquet::viewed;
+use swath_formats::source_file::Identity;
+use swath_output::commit::{
+    CreateFile, DeclarationsChange, DirectoryChange, DirectoryVersion, NewFiles, RowChangeLock,
+    check_outside_declared,
+};
+use swath_output::partition::names;
+use swath_output::{ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds};
+use swath_sql::locations::sources::Source;
+use swath_sql::statement::change::Verb;
+use swath_sql::statement::table_names::quote_name;
+use swath_storage::catalog::check_no_catalog_below;
+use swath_storage::object_store;
+use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
 use super::directory::define_directory;
 use super::directory_checks::{
@@ -23,29 +41,11 @@ use super::{
     IsReopened, Location, cannot_modify, open_whole, unsupported_location, watch_reads,
     write_options,
 };
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::platform::paths::{canonicalize, path_text};
-use crate::dataset::row_ids::with_row_ids;
-use crate::dataset::{Dataset, DatasetFile, hive_partitions, listing};
-use crate::engine::planner::Planner;
-use crate::engine::runtime::shared::blocking;
-use crate::engine::table::change::lossy_move_error;
-use crate::engine::table::definition::Definition;
-use crate::engine::table::validator::cast_exactly;
-use crate::formats::parquet::viewed;
-use crate::formats::source_file::Identity;
-use crate::output::commit::{
-    CreateFile, DeclarationsChange, DirectoryChange, DirectoryVersion, NewFiles, RowChangeLock,
-    check_outside_declared,
-};
-use crate::output::partition::names;
-use crate::output::{ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds};
-use crate::sql::locations::sources::Source;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::table_names::quote_name;
-use crate::storage::catalog::check_no_catalog_below;
-use crate::storage::object_store;
-use crate::storage::table_format::{check_no_table_below, check_outside_table};
+use crate::planner::Planner;
+use crate::runtime::shared::blocking;
+use crate::table::change::lossy_move_error;
+use crate::table::definition::Definition;
+use crate::table::validator::cast_exactly;
 
 impl ChangedDirectory {
     /// Waits for other changes of a directory, and opens it. ALTER TABLE has no `verb`.

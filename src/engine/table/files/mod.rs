@@ -3,7 +3,7 @@
 //! Any directory can be appended to. Only Delta tables and local directories of Parquet files can
 //! be changed atomically, and without reinterpreting values.
 
-pub(in crate::engine) mod copy_constraints;
+pub(crate) mod copy_constraints;
 #[cfg(feature = "delta")]
 mod delta;
 #[cfg(feature = "delta")]
@@ -21,35 +21,35 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use futures::{StreamExt, TryStreamExt};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteTag;
+use swath_common::units::quote_literal;
+use swath_dataset::file_selection::FileSelection;
+use swath_dataset::listing;
+use swath_exec::external_sort::BlockingSortFactory;
+use swath_output::commit::IfExists;
+use swath_output::{FileOptions, PartitionedWriteOptions};
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::identifiers::view_key;
+use swath_sql::locations::sources::{Purpose, Source};
+use swath_sql::locations::view_location::only_table;
+use swath_sql::statement::declarations::Declarations;
+use swath_sql::statement::table_names::as_location;
+use swath_sql::types::logical::LogicalTypes;
+use swath_storage::load_record::Load;
+use swath_storage::object_store::{self, Objects};
+use swath_storage::table_format::TableFormat;
 
 use super::change::ChangeWriter;
 use super::create::NewTable;
 use super::definition::Definition;
 use super::validator::conform;
 use super::{AppendTarget, Appender, NewRows, Staged, Table, not_a_table};
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteTag;
-use crate::common::units::quote_literal;
-use crate::dataset::file_selection::FileSelection;
-use crate::dataset::listing;
-use crate::engine::planner::Planner;
-use crate::engine::planner::open::OpenTable;
-use crate::engine::runtime::batches::relabel;
-use crate::engine::runtime::shared::blocking;
-use crate::engine::write::{Target, rewrite_options};
-use crate::exec::external_sort::BlockingSortFactory;
-use crate::output::commit::IfExists;
-use crate::output::{FileOptions, PartitionedWriteOptions};
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::identifiers::view_key;
-use crate::sql::locations::sources::{Purpose, Source};
-use crate::sql::locations::view_location::only_table;
-use crate::sql::statement::declarations::Declarations;
-use crate::sql::statement::table_names::as_location;
-use crate::sql::types::logical::LogicalTypes;
-use crate::storage::load_record::Load;
-use crate::storage::object_store::{self, Objects};
-use crate::storage::table_format::TableFormat;
+use crate::planner::Planner;
+use crate::planner::open::OpenTable;
+use crate::runtime::batches::relabel;
+use crate::runtime::shared::blocking;
+use crate::write::{Target, rewrite_options};
 
 /// A location, or a view that is nothing but one.
 #[derive(Clone)]
@@ -103,7 +103,7 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
 }
 
 /// `table` is a name or a quoted location.
-pub(in crate::engine) fn read_only_iceberg(table: &str) -> Error {
+pub(crate) fn read_only_iceberg(table: &str) -> Error {
     cannot_modify(table, "Iceberg tables and catalogs are read-only")
 }
 
@@ -215,7 +215,7 @@ async fn rewrite(
     }
 }
 
-pub(in crate::engine) fn check_not_generated(declared: &Declarations) -> Result<()> {
+pub(crate) fn check_not_generated(declared: &Declarations) -> Result<()> {
     if declared.columns.iter().all(|column| column.generated.is_none()) {
         return Ok(());
     }

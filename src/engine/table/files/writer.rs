@@ -10,17 +10,17 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::datatypes::FieldRef;
 use parquet::file::metadata::ParquetMetaData;
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, Result};
+use swath_common::row_edits::{ColumnEdits, RowEdits};
+use swath_dataset::DatasetFile;
+use swath_output::commit::CreateFile;
+use swath_output::patch::{OpenOutput, PatchOptions, Patcher};
+use swath_output::{OutputFile, OutputFormat, PartitionedWriter, WrittenFile};
 
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, Result};
-use crate::common::row_edits::{ColumnEdits, RowEdits};
-use crate::dataset::DatasetFile;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::table::Staged;
-use crate::engine::table::change::ChangeWriter;
-use crate::output::commit::CreateFile;
-use crate::output::patch::{OpenOutput, PatchOptions, Patcher};
-use crate::output::{OutputFile, OutputFormat, PartitionedWriter, WrittenFile};
+use crate::runtime::executor::Executor;
+use crate::table::Staged;
+use crate::table::change::ChangeWriter;
 
 /// The index of a removed file, with the size and the footer of its replacement if rows remain.
 pub(super) type Removed = (usize, Option<(u64, ParquetMetaData)>);

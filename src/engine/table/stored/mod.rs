@@ -14,29 +14,29 @@ use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::common::TableReference;
 use futures::{StreamExt, TryStreamExt, stream};
+use swath_common::error::Result;
+use swath_common::platform::files::sync_file;
+use swath_common::time_zone::schema_in_time_zone;
+use swath_output::{FileOptions, OutputFormat};
+use swath_sql::ast::{ObjectName, build};
+use swath_sql::binder::identifiers::table_reference;
+use swath_sql::statement::alter::AlterOperation;
+use swath_sql::statement::change::Verb;
+use swath_sql::statement::create::IfExists;
+use swath_storage::catalog::{Change, Kind, StagedFile, with_data_files};
+use swath_storage::load_record::Load;
 
 use super::change::ChangeTarget;
 use super::create::NewTable;
 use super::definition::{Definition, TableKind};
 use super::validator::conform;
 use super::{AppendTarget, Appender, NewRows, Staged, Table};
-use crate::common::error::Result;
-use crate::common::platform::files::sync_file;
-use crate::common::time_zone::schema_in_time_zone;
-use crate::engine::catalog::ddl::{redeclare_stored, stored_name, table_text};
-use crate::engine::catalog::definitions::Object;
-use crate::engine::catalog::stored::Catalog;
-use crate::engine::catalog::table::{StoredTable, stored_schema, with_load_record};
-use crate::engine::planner::Planner;
-use crate::engine::runtime::executor::Executor;
-use crate::output::{FileOptions, OutputFormat};
-use crate::sql::ast::{ObjectName, build};
-use crate::sql::binder::identifiers::table_reference;
-use crate::sql::statement::alter::AlterOperation;
-use crate::sql::statement::change::Verb;
-use crate::sql::statement::create::IfExists;
-use crate::storage::catalog::{Change, Kind, StagedFile, with_data_files};
-use crate::storage::load_record::Load;
+use crate::catalog::ddl::{redeclare_stored, stored_name, table_text};
+use crate::catalog::definitions::Object;
+use crate::catalog::stored::Catalog;
+use crate::catalog::table::{StoredTable, stored_schema, with_load_record};
+use crate::planner::Planner;
+use crate::runtime::executor::Executor;
 
 /// An INSERT merges the last files of a table into its own if there are this many small ones.
 const MERGED_FILES_MIN: usize = 8;
@@ -173,10 +173,7 @@ impl Appender for CatalogTable {
 }
 
 /// Merges the small files at the end of a table, as an INSERT does. Requires the lock of the table.
-pub(in crate::engine) async fn merge_small_files(
-    planner: &mut Planner<'_>,
-    key: &str,
-) -> Result<()> {
+pub(crate) async fn merge_small_files(planner: &mut Planner<'_>, key: &str) -> Result<()> {
     planner.executor.catalog_lease = planner.catalog.refresh_catalog()?.map(Arc::new);
     let snapshot = planner.catalog.open_snapshot()?;
     let object = snapshot.definitions.relations.get(key).map(|entry| &entry.object);
@@ -190,7 +187,7 @@ pub(in crate::engine) async fn merge_small_files(
 }
 
 /// Stages a new table with these parts of a load record.
-pub(in crate::engine) async fn create_stored(
+pub(crate) async fn create_stored(
     planner: &Planner<'_>,
     name: &TableReference,
     table: NewTable,

@@ -6,26 +6,26 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::concat_batches;
+use swath_common::error::Result;
+use swath_common::platform::files::sync_file;
+use swath_common::row_edits::RowEdits;
+use swath_dataset::Dataset;
+use swath_dataset::row_ids::with_row_ids;
+use swath_exec::spool::Spool;
+use swath_output::patch::{PatchOptions, Patcher};
+use swath_output::{OutputFormat, RowWriter};
+use swath_storage::catalog::{Change, StagedFile, with_data_files};
 
 use super::{data_file_options, kept_file_count, read_data_files};
-use crate::common::error::Result;
-use crate::common::platform::files::sync_file;
-use crate::common::row_edits::RowEdits;
-use crate::dataset::Dataset;
-use crate::dataset::row_ids::with_row_ids;
-use crate::engine::catalog::stored::Catalog;
-use crate::engine::catalog::table::StoredTable;
-use crate::engine::planner::Planner;
-use crate::engine::runtime::executor::Executor;
-use crate::engine::table::Staged;
-use crate::engine::table::change::{ChangeTarget, ChangeWriter};
-use crate::engine::table::definition::Definition;
-use crate::engine::table::memory_writer::EditedBatches;
-use crate::engine::table::validator::conform;
-use crate::exec::spool::Spool;
-use crate::output::patch::{PatchOptions, Patcher};
-use crate::output::{OutputFormat, RowWriter};
-use crate::storage::catalog::{Change, StagedFile, with_data_files};
+use crate::catalog::stored::Catalog;
+use crate::catalog::table::StoredTable;
+use crate::planner::Planner;
+use crate::runtime::executor::Executor;
+use crate::table::Staged;
+use crate::table::change::{ChangeTarget, ChangeWriter};
+use crate::table::definition::Definition;
+use crate::table::memory_writer::EditedBatches;
+use crate::table::validator::conform;
 
 struct StoredWriter {
     catalog: Arc<Catalog>,

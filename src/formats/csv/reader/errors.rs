@@ -3,12 +3,13 @@
 //! A line number requires counting the newlines before this reader's byte range, so it is computed
 //! only when an error or a note needs it.
 
+use swath_common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
+use swath_common::units::{format_bytes, format_count, format_counted, quote_literal};
+
 use super::CsvReader;
 use super::table_end::TrailingLines;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
-use crate::common::units::{format_bytes, format_count, format_counted, quote_literal};
-use crate::formats::csv::decode::{ColumnSpec, ValueIssue};
-use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
+use crate::csv::decode::{ColumnSpec, ValueIssue};
+use crate::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
 
 impl CsvReader {
     /// The 1-based line number of a position in the buffer.

@@ -30,6 +30,8 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{concat, filter_record_batch};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
+use swath_common::error::{Error, Place, Result};
+use swath_common::notes::Counts;
 
 pub(crate) use self::errors::{shorten, too_long, too_wide};
 use self::runs::ScanResult;
@@ -43,9 +45,7 @@ use super::shape::row_filter::QuickFilter;
 use super::simd::Scanner;
 use super::tokenizer::{Field, Tokenizer};
 use super::zone_map::{ZoneCollector, ZoneMapBuilder};
-use crate::common::error::{Error, Place, Result};
-use crate::common::notes::Counts;
-use crate::formats::{ReadRequest, Wanted};
+use crate::{ReadRequest, Wanted};
 
 const BUFFER_LEN_BYTES: usize = 256 * 1024;
 /// The default maximum record length. A longer record most likely has an unclosed quote.

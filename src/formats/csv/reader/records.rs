@@ -3,10 +3,11 @@
 //! It handles whatever the scanner does not, such as comments, blank lines, ragged rows, malformed
 //! quotes and records that extend past the buffer.
 
+use swath_common::error::Result;
+
 use super::{Column, CsvReader};
-use crate::common::error::Result;
-use crate::formats::csv::decode::ValueIssue;
-use crate::formats::csv::tokenizer::is_blank_line;
+use crate::csv::decode::ValueIssue;
+use crate::csv::tokenizer::is_blank_line;
 
 impl CsvReader {
     /// Tokenizes the record at `position` into `self.fields` and returns its length.

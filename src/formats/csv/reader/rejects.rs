@@ -4,15 +4,16 @@
 //! Invariant: whatever is skipped, padded, truncated, rounded or replaced by NULL is counted in a
 //! note.
 
+use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
+use swath_common::units::quote_literal;
+
 use super::errors::shorten;
 use super::{Column, CsvReader};
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::common::units::quote_literal;
-use crate::formats::csv::decode::ValueIssue;
-use crate::formats::csv::dialect::Ragged;
-use crate::formats::csv::reject::{OnError, Reject};
-use crate::formats::csv::tokenizer::Field;
+use crate::csv::decode::ValueIssue;
+use crate::csv::dialect::Ragged;
+use crate::csv::reject::{OnError, Reject};
+use crate::csv::tokenizer::Field;
 
 impl CsvReader {
     /// Applies `on_error` to an invalid value in the record at `position`, or reports a rounded

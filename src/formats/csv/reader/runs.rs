@@ -6,16 +6,16 @@
 use std::ops::Range;
 
 use datafusion::arrow::array::new_null_array;
+use swath_common::error::Result;
 
 use super::{BUFFER_LEN_BYTES, Column, CsvReader, internal_error};
-use crate::common::error::Result;
-use crate::formats::csv::decode::ValueIssue;
-use crate::formats::csv::filter_pushdown::{self, Prefilter};
-use crate::formats::csv::reject::OnError;
-use crate::formats::csv::simd::Structure;
-use crate::formats::csv::simd::fields::ColumnFields;
-use crate::formats::csv::tokenizer::Field;
-use crate::formats::csv::zone_map::ZoneCollector;
+use crate::csv::decode::ValueIssue;
+use crate::csv::filter_pushdown::{self, Prefilter};
+use crate::csv::reject::OnError;
+use crate::csv::simd::Structure;
+use crate::csv::simd::fields::ColumnFields;
+use crate::csv::tokenizer::Field;
+use crate::csv::zone_map::ZoneCollector;
 
 /// The scanner's output for the buffer, and how much of it has been consumed.
 #[derive(Default)]

@@ -3,14 +3,15 @@
 //! Invariant: a zone in which the reader skips a line is not recorded in the zone map, so a later
 //! `count(*)` reads it again and repeats the note.
 
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::NoteKind;
+
 use super::CsvReader;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
-use crate::formats::csv::shape::Excerpt;
-use crate::formats::csv::shape::tail::Tail;
-use crate::formats::csv::sniff::comments::count_delimiters;
-use crate::formats::csv::sniff::directives::field_list;
-use crate::formats::csv::whole_file::Replay;
+use crate::csv::shape::Excerpt;
+use crate::csv::shape::tail::Tail;
+use crate::csv::sniff::comments::count_delimiters;
+use crate::csv::sniff::directives::field_list;
+use crate::csv::whole_file::Replay;
 
 /// A footer that the reader finds when it reaches the end of the file.
 pub(crate) struct PendingFooter {

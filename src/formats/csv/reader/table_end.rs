@@ -4,9 +4,9 @@
 //! Invariant: a hint never skips later rows without saying that they belong to another table.
 
 use super::CsvReader;
-use crate::formats::csv::shape::trim_line_ending;
-use crate::formats::csv::sniff::sample::{Record, read_records};
-use crate::formats::csv::sniff::votes::has_typed_value;
+use crate::csv::shape::trim_line_ending;
+use crate::csv::sniff::sample::{Record, read_records};
+use crate::csv::sniff::votes::has_typed_value;
 
 /// The number of records that are searched for the header of another table.
 const TITLE_RECORDS_MAX: usize = 5;

@@ -1,8 +1,8 @@
 //! Differential tests: buffering, the scanner and the prefilter never change what is read.
 
-use crate::formats::csv::dialect::Ragged;
-use crate::formats::csv::reject::OnError;
-use crate::formats::csv::test_support::{ReadMode, read};
+use crate::csv::dialect::Ragged;
+use crate::csv::reject::OnError;
+use crate::csv::test_support::{ReadMode, read};
 
 /// Generates inputs with more and more irregular lines, each with an end offset and options.
 fn for_random_inputs(mut check: impl FnMut(&str, u64, ReadMode)) {

@@ -1,5 +1,9 @@
 //! Body detection: separates the data rows of a sample from the other lines below the header.
 
+use swath_common::notes::{FileNote, NoteTag, RowsNote};
+use swath_common::table_words::{is_dashes, is_sentence};
+use swath_common::units::quote_literal;
+
 use super::footer::{self, Ending, Footer, Table};
 use super::kept::Kept;
 use super::quoting::Quoting;
@@ -7,12 +11,9 @@ use super::row_filter::{EmptyRows, RowFilter};
 use super::sum_search::{SumSearch, may_be_sum};
 use super::totals::{TotalScan, Totals, find_label, may_be_total};
 use super::{Excerpt, Shape, Verdict, columns, details, quote_name, subheader, trim_line_ending};
-use crate::common::notes::{FileNote, NoteTag, RowsNote};
-use crate::common::table_words::{is_dashes, is_sentence};
-use crate::common::units::quote_literal;
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
-use crate::formats::csv::sniff::sample::Record;
-use crate::formats::csv::sniff::votes::has_typed_value;
+use crate::csv::dialect::{CsvOptions, Dialect};
+use crate::csv::sniff::sample::Record;
+use crate::csv::sniff::votes::has_typed_value;
 
 /// Up to this many empty rows between the data rows are spacing, however small the table is.
 const SPACER_ROWS_MAX: usize = 3;
@@ -23,37 +24,37 @@ const SEARCHED_CELLS_MAX: usize = 2000;
 const SEARCHED_ROWS_MIN: usize = 30;
 
 /// The start of a file, split into records whose offsets refer to the excerpt.
-pub(in crate::formats::csv) struct Sample<'a> {
-    pub(in crate::formats::csv) excerpt: &'a Excerpt<'a>,
+pub(in crate::csv) struct Sample<'a> {
+    pub(in crate::csv) excerpt: &'a Excerpt<'a>,
     /// Whether the file continues after the excerpt.
-    pub(in crate::formats::csv) truncated: bool,
-    pub(in crate::formats::csv) dialect: &'a Dialect,
+    pub(in crate::csv) truncated: bool,
+    pub(in crate::csv) dialect: &'a Dialect,
     /// The records that name the columns.
-    pub(in crate::formats::csv) header: &'a [Record<'a>],
-    pub(in crate::formats::csv) names: &'a [String],
+    pub(in crate::csv) header: &'a [Record<'a>],
+    pub(in crate::csv) names: &'a [String],
     /// Whether only quotes distinguish the header from the rows, so that a row may equal it.
-    pub(in crate::formats::csv) is_header_like_rows: bool,
+    pub(in crate::csv) is_header_like_rows: bool,
     /// Whether a comment was detected above the header.
-    pub(in crate::formats::csv) has_comments: bool,
+    pub(in crate::csv) has_comments: bool,
     /// The offset of a later line that may be the real header.
-    pub(in crate::formats::csv) later_header: Option<usize>,
+    pub(in crate::csv) later_header: Option<usize>,
     /// The totals of the whole file, if it is longer than the sample and they have been checked.
-    pub(in crate::formats::csv) totals: Option<&'a Totals>,
+    pub(in crate::csv) totals: Option<&'a Totals>,
 }
 
 /// The data of a sample.
-pub(in crate::formats::csv) struct Body<'a> {
-    pub(in crate::formats::csv) rows: Vec<Record<'a>>,
+pub(in crate::csv) struct Body<'a> {
+    pub(in crate::csv) rows: Vec<Record<'a>>,
     /// The offset in the excerpt at which the reader starts.
-    pub(in crate::formats::csv) start: usize,
-    pub(in crate::formats::csv) shape: Shape,
+    pub(in crate::csv) start: usize,
+    pub(in crate::csv) shape: Shape,
     /// Whether the sample has totals, so that the rest of the file must be checked too.
-    pub(in crate::formats::csv) needs_totals: bool,
+    pub(in crate::csv) needs_totals: bool,
 }
 
 impl Sample<'_> {
     /// Finds the data among the records below the header.
-    pub(in crate::formats::csv) fn find_body<'r>(
+    pub(in crate::csv) fn find_body<'r>(
         &self,
         mut records: Vec<Record<'r>>,
         options: &CsvOptions,

@@ -1,14 +1,15 @@
 //! Column profiles: what the sampled rows have in common, so that a row that differs stands out.
 
-use crate::formats::csv::sniff::sample::Record;
-use crate::formats::text::type_inference::ValueKind;
-use crate::values::parse;
+use swath_common::values::parse;
+
+use crate::csv::sniff::sample::Record;
+use crate::text::type_inference::ValueKind;
 
 /// The number of values that decide whether a column is typed.
 const VALUES_MAX: usize = 20;
 
 /// Whether a cell is a number, a date, a time or a boolean.
-pub(in crate::formats::csv) fn is_typed_value(cell: &str) -> bool {
+pub(in crate::csv) fn is_typed_value(cell: &str) -> bool {
     match cell.as_bytes() {
         [b'0'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => true,
         _ if parse::starts_with_plain_word(cell) => false,
@@ -34,7 +35,7 @@ pub(super) fn is_typed(rows: &[&Record<'_>], idx: usize) -> bool {
 }
 
 /// Like [`is_typed`], for rows that may still include units and footers.
-pub(in crate::formats::csv) fn is_mostly_typed(rows: &[Record<'_>], idx: usize) -> bool {
+pub(in crate::csv) fn is_mostly_typed(rows: &[Record<'_>], idx: usize) -> bool {
     let (typed, strings) = count_kinds(rows.iter(), idx);
     typed > 0 && typed >= strings
 }

@@ -2,7 +2,7 @@
 
 use super::columns::is_vacant;
 use super::sums::is_amount;
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::sniff::sample::Record;
 
 const DETAIL_ROWS_MAX: usize = 10;
 /// Fewer rows do not show that the first ones are different.

@@ -6,6 +6,11 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use swath_common::notes::{FileNote, RowsNote};
+use swath_common::table_words::{
+    Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
+};
+use swath_common::units::format_counted;
 
 use super::columns::{has_gap, is_typed, is_typed_value};
 use super::quoting::Quoting;
@@ -13,14 +18,9 @@ use super::row_filter::RowFilter;
 use super::subheader::{is_dash_row, is_rule};
 use super::totals::find_label;
 use super::{Excerpt, Shape, Verdict, trim_line_ending};
-use crate::common::notes::{FileNote, RowsNote};
-use crate::common::table_words::{
-    Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
-};
-use crate::common::units::format_counted;
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::reader::RECORD_LEN_MAX_BYTES;
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::dialect::Dialect;
+use crate::csv::reader::RECORD_LEN_MAX_BYTES;
+use crate::csv::sniff::sample::Record;
 
 /// The end of a file in which a footer is looked for.
 const TAIL_LEN_BYTES: usize = 16 * 1024;
@@ -31,7 +31,7 @@ const LINES_MAX: usize = 100;
 
 /// What is known about the footer of a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Footer {
+pub enum Footer {
     #[default]
     None,
     /// It starts at this offset of the decoded file.
@@ -53,7 +53,7 @@ impl Footer {
     }
 
     /// The offset at which the data ends, if a footer is known to follow.
-    pub(crate) fn offset(self) -> Option<u64> {
+    pub fn offset(self) -> Option<u64> {
         match self {
             Footer::At { offset, .. } => Some(offset),
             Footer::None | Footer::Pending { .. } => None,
@@ -61,7 +61,7 @@ impl Footer {
     }
 
     /// The number of lines, if it is known.
-    pub(crate) fn line_count(self) -> Option<usize> {
+    pub fn line_count(self) -> Option<usize> {
         match self {
             Footer::None => Some(0),
             Footer::At { line_count, .. } => Some(line_count),
@@ -72,17 +72,17 @@ impl Footer {
 
 /// How a text ends, as offsets in it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::formats::csv) struct Ending {
+pub(in crate::csv) struct Ending {
     /// The start of the footer.
-    pub(in crate::formats::csv) footer: Option<usize>,
-    pub(in crate::formats::csv) doubtful: Option<Doubt>,
+    pub(in crate::csv) footer: Option<usize>,
+    pub(in crate::csv) doubtful: Option<Doubt>,
     /// If the user specified the footer: the end of the last row that is not a total.
     specified_data_end: Option<usize>,
 }
 
 /// Last lines that may be a footer, but are not all skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::formats::csv) struct Doubt {
+pub(in crate::csv) struct Doubt {
     /// The first of the lines, which may be a total that is skipped.
     pub(super) start: usize,
     /// The first that is read as data.
@@ -101,11 +101,7 @@ impl Doubt {
 
 impl Ending {
     /// The offset of the last `count` lines; `None` if the text has no more lines than that.
-    pub(in crate::formats::csv) fn find_last_lines(
-        text: &[u8],
-        newline: u8,
-        count: usize,
-    ) -> Option<usize> {
+    pub(in crate::csv) fn find_last_lines(text: &[u8], newline: u8, count: usize) -> Option<usize> {
         let mut newlines = memchr::memrchr_iter(newline, trim_line_ending(text));
         Some(newlines.nth(count.checked_sub(1)?)? + 1)
     }
@@ -122,12 +118,12 @@ impl Ending {
         Ending { footer: Some(footer), doubtful: None, specified_data_end }
     }
 
-    pub(in crate::formats::csv) fn has_notes(&self) -> bool {
+    pub(in crate::csv) fn has_notes(&self) -> bool {
         self.specified_data_end.is_none() && (self.footer.is_some() || self.doubtful.is_some())
     }
 
     /// Makes this the ending of the file.
-    pub(in crate::formats::csv) fn apply(self, excerpt: &Excerpt<'_>, shape: &mut Shape) {
+    pub(in crate::csv) fn apply(self, excerpt: &Excerpt<'_>, shape: &mut Shape) {
         shape.footer = self.footer.map_or(Footer::None, |at| Footer::At {
             offset: excerpt.offset + at as u64,
             line_count: excerpt.count_lines_from(at),
@@ -137,7 +133,7 @@ impl Ending {
         }
     }
 
-    pub(in crate::formats::csv) fn notes(&self, excerpt: &Excerpt<'_>) -> Vec<FileNote> {
+    pub(in crate::csv) fn notes(&self, excerpt: &Excerpt<'_>) -> Vec<FileNote> {
         let skipped = self.footer.filter(|_| self.specified_data_end.is_none()).map(|at| {
             let line = excerpt.describe_line(at);
             let lines = match excerpt.count_lines_from(at) {
@@ -167,7 +163,7 @@ fn is_total(row: &Record<'_>, excerpt: &Excerpt<'_>, filter: &RowFilter) -> bool
 
 /// A whole file without the last lines that read like a footer, which would distort the scores of
 /// dialects. What is skipped is decided later, once the fields are known.
-pub(in crate::formats::csv) fn strip_likely_footer(
+pub(in crate::csv) fn strip_likely_footer(
     text: &[u8],
     newline: u8,
     line_count: Option<usize>,

@@ -5,14 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use swath_common::notes::{FileNote, RowsNote};
+use swath_common::table_words::total_label;
+use swath_common::units::{format_counted, quote_literal};
+
 use super::columns::is_typed_value;
 use super::footer::Ending;
 use super::{Excerpt, quote_name, quote_record};
-use crate::common::notes::{FileNote, RowsNote};
-use crate::common::table_words::total_label;
-use crate::common::units::{format_counted, quote_literal};
-use crate::formats::csv::sniff::sample::Record;
-use crate::formats::text::type_inference::ValueKind;
+use crate::csv::sniff::sample::Record;
+use crate::text::type_inference::ValueKind;
 
 /// Further doubtful rows of a file are not recorded.
 pub(super) const TOTALS_MAX: usize = 100_000;

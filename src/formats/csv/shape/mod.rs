@@ -18,7 +18,7 @@ mod details;
 pub(super) mod footer;
 mod hierarchy;
 mod kept;
-pub(crate) mod quoting;
+pub mod quoting;
 pub(crate) mod row_filter;
 mod subheader;
 mod sum_search;
@@ -27,6 +27,8 @@ pub(super) mod tail;
 pub(super) mod totals;
 
 use serde::{Deserialize, Serialize};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use swath_common::units::quote_literal;
 
 pub(super) use self::columns::{is_mostly_typed, is_typed_value};
 use self::footer::Footer;
@@ -35,14 +37,12 @@ use self::row_filter::RowFilter;
 pub(super) use self::subheader::{is_dash_row, is_units_row};
 pub(super) use self::sums::is_amount;
 use super::reader::shorten;
-use crate::common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
-use crate::common::units::quote_literal;
 
 /// Which lines of one file, from the start of its data on, are not rows.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Shape {
+pub struct Shape {
     pub(crate) filter: RowFilter,
-    pub(crate) footer: Footer,
+    pub footer: Footer,
     pub(crate) quoting: Quoting,
     /// Whether all rows were compared with their totals, and not only those of the sample.
     pub(crate) has_checked_totals: bool,

@@ -3,12 +3,12 @@
 //! They mean nothing in a file that quotes all of its strings.
 
 use serde::{Deserialize, Serialize};
+use swath_common::table_words::total_label;
 
 use super::columns::is_typed_value;
 use super::totals::find_label;
-use crate::common::table_words::total_label;
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::dialect::Dialect;
+use crate::csv::sniff::sample::Record;
 
 /// The writer marks the first and the last row, however few there are.
 const MARKED_ROWS_MIN: usize = 2;
@@ -79,12 +79,12 @@ fn has_marked_number(row: &Record<'_>, delimiter: u8) -> bool {
 }
 
 /// Whether a value is the label of a total whose quotes are no mark, because it needs them.
-pub(crate) fn is_unmarkable_label(value: &str, delimiter: u8) -> bool {
+pub fn is_unmarkable_label(value: &str, delimiter: u8) -> bool {
     needs_quotes(value, delimiter) && total_label(value.trim()).is_some()
 }
 
 /// Whether a value is a string that needs no quotes.
-pub(crate) fn is_plain_word(value: &str, delimiter: u8) -> bool {
+pub fn is_plain_word(value: &str, delimiter: u8) -> bool {
     !needs_quotes(value, delimiter) && !is_typed_value(value)
 }
 
@@ -96,6 +96,6 @@ fn needs_quotes(value: &str, delimiter: u8) -> bool {
 /// Whether a field without quotes would be read as NULL or as a comment, or lose its spaces or its
 /// byte order mark.
 #[inline]
-pub(crate) fn is_lost_without_quotes(value: &[u8]) -> bool {
+pub fn is_lost_without_quotes(value: &[u8]) -> bool {
     matches!(value, [] | [b' ' | b'#', ..] | [0xef, 0xbb, 0xbf, ..] | [.., b' '])
 }

@@ -6,8 +6,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{quote_record, trim_line_ending};
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::dialect::Dialect;
+use crate::csv::sniff::sample::Record;
 
 const BOM: &[u8] = b"\xef\xbb\xbf";
 
@@ -105,7 +105,7 @@ impl RowFilter {
     }
 
     /// The records of an excerpt that are rows, or else totals.
-    pub(in crate::formats::csv) fn select<'r, 't>(
+    pub(in crate::csv) fn select<'r, 't>(
         &self,
         records: &'r [Record<'t>],
         text: &[u8],

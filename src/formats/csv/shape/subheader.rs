@@ -1,16 +1,17 @@
 //! Subheaders: rows of dashes, units or further labels between the header and the data.
 
+use swath_common::table_words::{is_dashes, is_description, is_missing, is_unit, is_units_label};
+
 use super::Verdict;
 use super::columns::{has_gap, is_typed, is_typed_value, is_vacant};
-use crate::common::table_words::{is_dashes, is_description, is_missing, is_unit, is_units_label};
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::sniff::sample::Record;
 
 const ROWS_MAX: usize = 3;
 /// Words that are not units are a header only above this many columns of numbers or dates.
 const LABELED_COLUMNS_MIN: usize = 3;
 
 /// Whether every value of a record is made of dashes.
-pub(in crate::formats::csv) fn is_dash_row(row: &Record<'_>) -> bool {
+pub(in crate::csv) fn is_dash_row(row: &Record<'_>) -> bool {
     !row.is_empty() && row.filled().all(|(_, cell)| is_dashes(cell))
 }
 
@@ -27,7 +28,7 @@ pub(super) fn is_rule(row: &Record<'_>, data: &[&Record<'_>]) -> bool {
 }
 
 /// Whether most values of a record are units.
-pub(in crate::formats::csv) fn is_units_row(row: &Record<'_>) -> bool {
+pub(in crate::csv) fn is_units_row(row: &Record<'_>) -> bool {
     row.filled().filter(|(_, cell)| is_unit(cell) || is_dashes(cell)).count() * 2
         > row.filled().count()
 }

@@ -6,6 +6,8 @@
 //! The rows are seen once. The sum of any run of them is the difference of two running sums, and
 //! only runs that start at a boundary are tried, because some other run nearly always matches.
 
+use swath_common::table_words::{Label, is_missing, total_label};
+
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::hierarchy::{self, Cell};
@@ -14,8 +16,7 @@ use super::sums::{
     Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, parse_readings,
 };
 use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
-use crate::common::table_words::{Label, is_missing, total_label};
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::sniff::sample::Record;
 
 /// This many digits match so rarely that an empty line after the row is evidence enough.
 const SET_APART_DIGITS_MIN: usize = 4;

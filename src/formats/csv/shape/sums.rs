@@ -1,7 +1,8 @@
 //! Running sums of the columns of a group of rows, to check whether another row is their total.
 
+use swath_common::table_words::is_missing;
+
 use super::columns::is_vacant;
-use crate::common::table_words::is_missing;
 
 /// The notation is not known yet, so `1.200` is tried as 1.2 and as 1200.
 const DECIMAL_MARKS: [char; 2] = ['.', ','];
@@ -220,7 +221,7 @@ pub(super) struct Amount {
 }
 
 /// Whether a cell is a number in any common notation.
-pub(in crate::formats::csv) fn is_amount(cell: &str) -> bool {
+pub(in crate::csv) fn is_amount(cell: &str) -> bool {
     parse_readings(cell).is_some()
 }
 

@@ -4,28 +4,29 @@
 //! until it reaches the end. Both look at the same bytes, and read the file once more if these may
 //! include a total, so the rows do not depend on compression or on how a file is split.
 
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::FileNote;
+use swath_common::table_words::is_row_count;
+use swath_common::units::{format_bytes, format_counted};
+
 use super::footer::{Ending, Table, count_candidates, is_candidate};
 use super::kept::Kept;
 use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
 use super::totals::{Totals, find_label, may_be_total};
 use super::{Excerpt, Shape};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::FileNote;
-use crate::common::table_words::is_row_count;
-use crate::common::units::{format_bytes, format_counted};
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::sniff::sample::{Record, read_records};
+use crate::csv::dialect::Dialect;
+use crate::csv::sniff::sample::{Record, read_records};
 
 /// How many lines of a tail are tried as the start of a record.
 const ALIGNMENT_TRIES: usize = 8;
 
 /// The last bytes of a file, and how its records are read.
-pub(in crate::formats::csv) struct Tail<'a> {
-    pub(in crate::formats::csv) excerpt: Excerpt<'a>,
+pub(in crate::csv) struct Tail<'a> {
+    pub(in crate::csv) excerpt: Excerpt<'a>,
     /// Whether the text is all data of the file. Otherwise it may start inside a record.
-    pub(in crate::formats::csv) is_complete: bool,
-    pub(in crate::formats::csv) dialect: &'a Dialect,
-    pub(in crate::formats::csv) names: &'a [String],
+    pub(in crate::csv) is_complete: bool,
+    pub(in crate::csv) dialect: &'a Dialect,
+    pub(in crate::csv) names: &'a [String],
 }
 
 impl<'a> Tail<'a> {
@@ -36,7 +37,7 @@ impl<'a> Tail<'a> {
     ///
     /// # Errors
     /// When `skip_footer` has more lines than the tail holds, or the file cannot be read.
-    pub(in crate::formats::csv) fn resolve(
+    pub(in crate::csv) fn resolve(
         mut self,
         shape: &mut Shape,
         check_totals: impl FnOnce(&Shape) -> Result<Option<Totals>>,

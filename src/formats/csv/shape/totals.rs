@@ -4,14 +4,15 @@
 //! read in chunks. Small sums also match by chance, and count only in a table whose other labeled
 //! rows are totals too.
 
+use swath_common::table_words::{Label, is_row_count, total_label};
+
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::kept::{Locator, TOTALS_MAX, Total};
 use super::quoting::Quoting;
 use super::sum_search::SumSearch;
 use super::sums::{Sums, count_significant_digits, is_amount};
-use crate::common::table_words::{Label, is_row_count, total_label};
-use crate::formats::csv::sniff::sample::Record;
+use crate::csv::sniff::sample::Record;
 
 /// A label is in one of the first cells that have a value.
 const LABEL_CELLS_MAX: usize = 3;
@@ -57,13 +58,13 @@ fn is_beside(idx: usize, label_idx: usize, cell: &str) -> bool {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Totals {
     /// In the order of the file.
-    pub(in crate::formats::csv) rows: Vec<Total>,
+    pub(in crate::csv) rows: Vec<Total>,
     /// The rows that may be totals but are not proven to be, in the order of the file.
-    pub(in crate::formats::csv) doubtful: Vec<Total>,
+    pub(in crate::csv) doubtful: Vec<Total>,
     /// Whether a labeled row matched a sum, even if that did not prove it a total.
-    pub(in crate::formats::csv) has_matches: bool,
+    pub(in crate::csv) has_matches: bool,
     /// Whether any row did.
-    pub(in crate::formats::csv) has_sums: bool,
+    pub(in crate::csv) has_sums: bool,
     /// The offset of the last row that has a number and no label.
     last_data_offset: u64,
 }
@@ -121,7 +122,7 @@ struct Match {
 }
 
 /// Compares each labeled row with the rows above it, and else with those below it.
-pub(in crate::formats::csv) struct TotalScan {
+pub(in crate::csv) struct TotalScan {
     quoting: Quoting,
     /// The rows since the last labeled row.
     group: Sums,
@@ -148,7 +149,7 @@ pub(in crate::formats::csv) struct TotalScan {
 }
 
 impl TotalScan {
-    pub(in crate::formats::csv) fn new(quoting: Quoting, formula_totals: &[u64]) -> Self {
+    pub(in crate::csv) fn new(quoting: Quoting, formula_totals: &[u64]) -> Self {
         TotalScan {
             quoting,
             group: Sums::default(),
@@ -169,11 +170,7 @@ impl TotalScan {
     }
 
     /// Adds the next rows of the file, whose offsets refer to the excerpt.
-    pub(in crate::formats::csv) fn add_rows(
-        &mut self,
-        rows: &[&Record<'_>],
-        excerpt: &Excerpt<'_>,
-    ) {
+    pub(in crate::csv) fn add_rows(&mut self, rows: &[&Record<'_>], excerpt: &Excerpt<'_>) {
         self.search.add_rows(rows, excerpt);
         let mut locator = Locator::new(excerpt);
         for &row in rows {
@@ -289,7 +286,7 @@ impl TotalScan {
     }
 
     /// Decides which of the rows that match a sum are totals.
-    pub(in crate::formats::csv) fn finish(mut self) -> Totals {
+    pub(in crate::csv) fn finish(mut self) -> Totals {
         self.close_group(true);
         if let Some(row) = self.leading.take() {
             match prove(&row, &self.unlabeled).filter(|proof| *proof != Proof::Trivial) {

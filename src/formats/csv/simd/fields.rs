@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::Structure;
-use crate::formats::csv::tokenizer::{Field, Tokenizer};
+use crate::csv::tokenizer::{Field, Tokenizer};
 
 /// The number of fields that are decoded at once: one for each bit of a [`Lanes`].
 pub(crate) const STRIDE: usize = Lanes::BITS as usize;

@@ -15,11 +15,11 @@ pub(crate) mod fields;
 pub(crate) mod numbers;
 pub(crate) mod strings;
 
+use fields::Span;
+use swath_common::cpu::{BLOCK_LEN, equal_bytes, prefix_xor_by_steps};
 use wide::{u8x16, u32x8};
 
 use super::dialect::Dialect;
-use crate::common::cpu::{BLOCK_LEN, equal_bytes, prefix_xor_by_steps};
-use fields::Span;
 
 /// The number of blocks that are classified at once. Their masks fit in the L1 cache.
 const BLOCKS_MAX: usize = 32;
@@ -392,7 +392,7 @@ mod avx2 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::csv::tokenizer::Tokenizer;
+    use crate::csv::tokenizer::Tokenizer;
 
     /// The next of a fixed sequence of pseudo-random numbers (SplitMix64).
     fn next_random(state: &mut u64) -> u64 {

@@ -9,10 +9,11 @@
 //! accepts the same inputs as [`super::digits`], which is its test oracle, and leaves all others to
 //! the slower general parsers.
 
+use swath_common::cpu::with_best_instructions;
+use swath_common::values::parse::EXACT_MAX;
+use swath_common::values::parse::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
+
 use super::fields::{Lanes, STRIDE, Span};
-use crate::common::cpu::with_best_instructions;
-use crate::values::parse::EXACT_MAX;
-use crate::values::parse::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 
 const WORD_LEN: u64 = size_of::<u64>() as u64;
 /// A parsed number, which is valid if `invalid` is 0.
@@ -201,8 +202,9 @@ fn eight_digits(digits: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use swath_common::values::parse::digits::Digits;
+
     use super::*;
-    use crate::values::parse::digits::Digits;
 
     #[test]
     fn simd_parsing_agrees_with_scalar() {

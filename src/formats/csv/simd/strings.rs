@@ -8,13 +8,13 @@
 
 use datafusion::arrow::array::{MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray};
 use datafusion::arrow::buffer::Buffer;
+use swath_common::cpu::with_best_instructions;
+use swath_common::hash_index::HASH_FACTOR;
+use swath_common::values::parse::DUMP_NULL;
+use swath_common::values::parse::digits::HIGHEST_BITS;
 
 use super::fields::{Lanes, STRIDE, Span, each_lane};
-use crate::common::cpu::with_best_instructions;
-use crate::common::hash_index::HASH_FACTOR;
-use crate::formats::csv::tokenizer::Tokenizer;
-use crate::values::parse::DUMP_NULL;
-use crate::values::parse::digits::HIGHEST_BITS;
+use crate::csv::tokenizer::Tokenizer;
 
 const VIEW_LEN: usize = size_of::<u128>();
 const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;

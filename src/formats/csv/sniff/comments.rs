@@ -6,8 +6,8 @@
 use super::dialect::DELIMITERS;
 use super::header::begins_with_names;
 use super::sample::read_records;
-use crate::formats::csv::dialect::Dialect;
-use crate::formats::csv::shape::trim_line_ending;
+use crate::csv::dialect::Dialect;
+use crate::csv::shape::trim_line_ending;
 
 /// The number of records that show whether a header follows the comments.
 const RECORDS_MAX: usize = 10;
@@ -64,7 +64,7 @@ pub(super) fn sniff_comment(body: &[u8], newline: u8) -> (Option<u8>, usize) {
 }
 
 /// Counts a delimiter outside quotes.
-pub(in crate::formats::csv) fn count_delimiters(line: &[u8], delimiter: u8) -> usize {
+pub(in crate::csv) fn count_delimiters(line: &[u8], delimiter: u8) -> usize {
     let outside = line.split(|byte| *byte == b'"').step_by(2);
     outside.map(|part| memchr::memchr_iter(delimiter, part).count()).sum()
 }

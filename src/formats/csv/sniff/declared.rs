@@ -5,18 +5,18 @@
 use datafusion::arrow::datatypes::DataType;
 
 use super::sample::Record;
-use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::csv::decode::{ColumnBuilder, ColumnSpec};
 
 /// A column of the table that a file is read into.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DeclaredColumn {
-    pub(crate) name: String,
-    pub(crate) values: DeclaredValues,
+    pub name: String,
+    pub values: DeclaredValues,
 }
 
 /// The values that a column accepts.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum DeclaredValues {
+pub enum DeclaredValues {
     Type(DataType),
     Enum(Vec<String>),
     Json,

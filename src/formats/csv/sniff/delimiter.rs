@@ -3,14 +3,15 @@
 //! These also occur inside ordinary values, so they do not compete with the usual delimiters by
 //! score. One is chosen only if it splits the sample into something that is clearly a table.
 
+use swath_common::notes::{FileNote, NoteKind};
+use swath_common::units::quote_literal;
+
 use super::dialect::{DELIMITERS, Score, score};
 use super::header::{begins_with_names, is_never_a_name};
 use super::sample::{Record, is_text_value, read_records, walk_records};
-use crate::common::notes::{FileNote, NoteKind};
-use crate::common::units::quote_literal;
-use crate::formats::csv::dialect::{Dialect, Padding};
-use crate::formats::csv::shape::{is_dash_row, is_mostly_typed, is_typed_value};
-use crate::formats::csv::tokenizer::Field;
+use crate::csv::dialect::{Dialect, Padding};
+use crate::csv::shape::{is_dash_row, is_mostly_typed, is_typed_value};
+use crate::csv::tokenizer::Field;
 
 /// A candidate comes before those that it contains.
 const RARE_DELIMITERS: [&str; 17] = [

@@ -4,6 +4,9 @@
 //! of fields. Options that the user specified are fixed in every candidate. When two delimiters
 //! score about the same, a note says so.
 
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::units;
+
 use super::comments::sniff_comment;
 use super::delimiter::{Usual, detect_padding, report_aligned_rows};
 use super::directives::Directives;
@@ -11,11 +14,9 @@ use super::header::begins_with_names;
 use super::header_search::PREAMBLE_RECORDS_MAX;
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};
 use super::{lines, row_names};
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::common::units;
-use crate::formats::csv::dialect::{CsvOptions, Dialect, Padding};
-use crate::formats::csv::shape::footer::strip_likely_footer;
-use crate::formats::csv::tokenizer::Field;
+use crate::csv::dialect::{CsvOptions, Dialect, Padding};
+use crate::csv::shape::footer::strip_likely_footer;
+use crate::csv::tokenizer::Field;
 
 /// The last is what Hive writes.
 pub(super) const DELIMITERS: [u8; 6] = [b',', b'\t', b';', b'|', b'^', 1];

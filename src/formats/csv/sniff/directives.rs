@@ -4,8 +4,8 @@
 //! `#Fields:` comment, and Zeek in a `#fields` comment.
 
 use super::sample::{read_records, skip_lines};
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
-use crate::formats::csv::shape::trim_line_ending;
+use crate::csv::dialect::{CsvOptions, Dialect};
+use crate::csv::shape::trim_line_ending;
 
 const FIELDS: &[u8] = b"#fields";
 
@@ -59,7 +59,7 @@ fn parse_separator(line: &[u8]) -> Option<u8> {
 }
 
 /// The list of names in a line that names the columns of a log.
-pub(in crate::formats::csv) fn field_list(line: &[u8]) -> Option<&[u8]> {
+pub(in crate::csv) fn field_list(line: &[u8]) -> Option<&[u8]> {
     let (key, rest) = line.split_at_checked(FIELDS.len())?;
     let (_, list) = rest.split_first().filter(|(mark, _)| matches!(mark, b':' | b'\t'))?;
     key.eq_ignore_ascii_case(FIELDS).then(|| list.trim_ascii())

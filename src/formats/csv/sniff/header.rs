@@ -5,16 +5,16 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::units;
+use swath_common::values::parse::{DateOrder, parse_date};
 
 use super::sample::{Record, evidence_for, gather_evidence, is_text, is_text_value, values_of};
 use super::votes::Votes;
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::common::units;
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::reader::shorten;
-use crate::formats::csv::shape::{Excerpt, is_mostly_typed, is_typed_value};
-use crate::formats::text::type_inference::Evidence;
-use crate::values::parse::{DateOrder, parse_date};
+use crate::csv::dialect::CsvOptions;
+use crate::csv::reader::shorten;
+use crate::csv::shape::{Excerpt, is_mostly_typed, is_typed_value};
+use crate::text::type_inference::Evidence;
 
 /// Survey questions serve as names; longer text is prose.
 const NAME_LEN_MAX_BYTES: usize = 1000;
@@ -106,7 +106,7 @@ pub(super) fn report_mixed_votes(
 }
 
 /// Whether a name would make its line look like a row.
-pub(crate) fn may_be_value(name: &str) -> bool {
+pub fn may_be_value(name: &str) -> bool {
     is_typed_value(name) || is_never_a_name(name)
 }
 

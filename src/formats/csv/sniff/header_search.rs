@@ -7,13 +7,14 @@
 use std::cell::OnceCell;
 use std::ops::Range;
 
+use swath_common::table_words::{is_description, is_sentence};
+
 use super::header::{are_consecutive_years, has_header};
 use super::header_rows::{has_names_over_values, is_name, merge_header_rows};
 use super::sample::Record;
 use super::votes::{Votes, has_typed_value};
-use crate::common::table_words::{is_description, is_sentence};
-use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
+use crate::csv::dialect::CsvOptions;
+use crate::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
 
 /// Longer preambles are not looked for.
 pub(super) const PREAMBLE_RECORDS_MAX: usize = 50;

@@ -5,7 +5,7 @@
 
 use super::dialect::score;
 use super::sample::{skip_lines, walk_records};
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
+use crate::csv::dialect::{CsvOptions, Dialect};
 
 /// Completes `base` with the first line and the quote character.
 pub(super) fn find_dialect(

@@ -9,7 +9,7 @@
 //! Invariant: an option that the user specified is never overridden.
 
 pub(super) mod comments;
-pub(crate) mod declared;
+pub mod declared;
 mod delimiter;
 mod dialect;
 pub(super) mod directives;
@@ -26,11 +26,14 @@ pub(super) mod votes;
 use std::borrow::Borrow;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use swath_common::units::{format_counted, quote_literal};
 
 use self::declared::is_declared_row;
 use self::dialect::sniff_dialect;
 use self::directives::read_directives;
-pub(crate) use self::header::may_be_value;
+pub use self::header::may_be_value;
 use self::header::{
     begins_with_names, has_header, has_only_quoted_names, has_quoted_name, report_mixed_votes,
     report_unconfirmed_header, report_years, unique_names,
@@ -48,11 +51,8 @@ use super::shape::body::{Body, Sample};
 use super::shape::totals::Totals;
 use super::shape::{Excerpt, Shape};
 use super::tokenizer::Malformed;
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
-use crate::common::units::{format_counted, quote_literal};
-use crate::formats::text::encoding::{self, Detected};
-use crate::formats::text::type_inference::Evidence;
+use crate::text::encoding::{self, Detected};
+use crate::text::type_inference::Evidence;
 
 /// What was detected from the sample of one file.
 #[derive(Debug, Clone)]
@@ -66,7 +66,7 @@ pub struct Sniffed {
     /// The number of records in the sample, including the header.
     pub record_count: usize,
     /// The number of data rows among them.
-    pub(crate) row_count: usize,
+    pub row_count: usize,
     /// Where the first data record begins, in decoded bytes (a byte order mark counts).
     pub data_start: u64,
     /// Whether the names come from a `#Fields:` line or from two header rows.

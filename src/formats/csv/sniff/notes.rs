@@ -5,12 +5,12 @@
 //! which option changes that. Only [`share_number_hints`] affects the inferred types.
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::units;
+use swath_common::values::parse::{parse_fields, starts_with_plain_word};
 
 use super::sample::{Record, is_text, values_of};
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::common::units;
-use crate::formats::text::type_inference::{Evidence, NumberHints};
-use crate::values::parse::{parse_fields, starts_with_plain_word};
+use crate::text::type_inference::{Evidence, NumberHints};
 
 /// Shares the number notation between columns, so that `1.000` beside a column with `2,50` is a
 /// thousand.

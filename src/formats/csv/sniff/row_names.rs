@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::sample::{Record, is_text_value, read_records};
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
+use crate::csv::dialect::{CsvOptions, Dialect};
 
 const RECORDS_MAX: usize = 200;
 

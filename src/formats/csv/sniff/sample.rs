@@ -6,11 +6,12 @@
 
 use std::borrow::Cow;
 
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
-use crate::formats::csv::shape::row_filter::RowFilter;
-use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
-use crate::formats::text::type_inference::{Evidence, Quoting, ValueKind};
-use crate::values::parse::Notation;
+use swath_common::values::parse::Notation;
+
+use crate::csv::dialect::{CsvOptions, Dialect};
+use crate::csv::shape::row_filter::RowFilter;
+use crate::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
+use crate::text::type_inference::{Evidence, Quoting, ValueKind};
 
 /// Collects evidence from a sample in the middle or at the end of a file.
 ///

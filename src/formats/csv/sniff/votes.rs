@@ -6,10 +6,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use swath_common::table_words::is_missing;
+
 use super::header::is_never_a_name;
 use super::sample::Record;
-use crate::common::table_words::is_missing;
-use crate::formats::csv::shape::{is_amount, is_typed_value};
+use crate::csv::shape::{is_amount, is_typed_value};
 
 /// At most this many rows of units or labels lie between the names and the values.
 const LABEL_ROWS_MAX: usize = 5;
@@ -97,7 +98,7 @@ impl Votes {
     }
 }
 
-pub(in crate::formats::csv) fn has_typed_value(row: &Record<'_>) -> bool {
+pub(in crate::csv) fn has_typed_value(row: &Record<'_>) -> bool {
     row.filled().any(|(_, cell)| is_typed_value(cell))
 }
 

@@ -10,9 +10,9 @@ const NAMES: [&[u8]; 2] = [b"mergeCells", b"m\0e\0r\0g\0e\0C\0e\0l\0l\0s"];
 
 /// Searches the bytes that are written to it.
 #[derive(Default)]
-pub(in crate::formats::excel) struct ElementSearch {
-    pub(in crate::formats::excel) may_have_merged: bool,
-    pub(in crate::formats::excel) may_have_formulas: bool,
+pub(in crate::excel) struct ElementSearch {
+    pub(in crate::excel) may_have_merged: bool,
+    pub(in crate::excel) may_have_formulas: bool,
     /// The last bytes, in which a name may have begun.
     window: Vec<u8>,
 }

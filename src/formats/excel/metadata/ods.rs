@@ -7,8 +7,8 @@ use bytes::Bytes;
 
 use super::xml::{Tag, tags};
 use super::{Metadata, read_member};
-use crate::formats::excel::number_format::NumberFormat;
-use crate::formats::excel::range::CellRange;
+use crate::excel::number_format::NumberFormat;
+use crate::excel::range::CellRange;
 
 /// Repeated rows and columns end at the size of a sheet.
 const ROWS_MAX: u32 = 1 << 20;
@@ -18,7 +18,7 @@ const COLUMNS_MAX: u32 = 1 << 14;
 type Styles<'a> = HashMap<&'a str, NumberFormat>;
 
 /// The metadata of the sheet at an index among all sheets.
-pub(in crate::formats::excel) fn read(workbook: &Bytes, sheet_idx: usize) -> Option<Metadata> {
+pub(in crate::excel) fn read(workbook: &Bytes, sheet_idx: usize) -> Option<Metadata> {
     let named = read_member(workbook, "styles.xml").unwrap_or_default();
     let content = read_member(workbook, "content.xml")?;
     let styles =

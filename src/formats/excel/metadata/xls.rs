@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::compound_file::read_stream;
 use super::{Metadata, decode_utf16, u16_at, u32_at};
-use crate::formats::excel::number_format::NumberFormat;
+use crate::excel::number_format::NumberFormat;
 
 const FORMULA: u16 = 0x0006;
 const EOF: u16 = 0x000A;
@@ -19,7 +19,7 @@ const BOF: u16 = 0x0809;
 const BIFF5: u16 = 0x0500;
 
 /// The metadata of the sheet at an index among all sheets.
-pub(in crate::formats::excel) fn read(file: &[u8], sheet_idx: usize) -> Option<Metadata> {
+pub(in crate::excel) fn read(file: &[u8], sheet_idx: usize) -> Option<Metadata> {
     let stream = read_stream(file, "Workbook").or_else(|| read_stream(file, "Book"))?;
     let is_biff5 = u16_at(&stream, 4)? == BIFF5;
     let (mut custom, mut format_ids, mut offsets) = (HashMap::new(), Vec::new(), Vec::new());

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use bytes::Bytes;
 
 use super::{Metadata, decode_utf16, read_member, u16_at, u32_at, xml};
-use crate::formats::excel::number_format::NumberFormat;
+use crate::excel::number_format::NumberFormat;
 
 const ROW: usize = 0x00;
 /// Cells that start with their column, followed by their style.
@@ -20,7 +20,7 @@ const SHEET: usize = 0x9C;
 const BEGIN_CELL_XFS: usize = 0x269;
 
 /// The metadata of the sheet with this name.
-pub(in crate::formats::excel) fn read(workbook: &Bytes, name: &str) -> Option<Metadata> {
+pub(in crate::excel) fn read(workbook: &Bytes, name: &str) -> Option<Metadata> {
     const STYLE_MASK: u32 = 0x00FF_FFFF;
     let styles = parse_styles(&read_member(workbook, "xl/styles.bin")?)?;
     let mut metadata = Metadata::default();

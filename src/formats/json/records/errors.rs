@@ -2,10 +2,11 @@
 //!
 //! Each function describes the record that begins at the first unread byte.
 
+use swath_common::error::{Error, ErrorCode, ErrorKind};
+use swath_common::units::{format_bytes, format_count, quote_literal};
+
 use super::Records;
-use crate::common::error::{Error, ErrorCode, ErrorKind};
-use crate::common::units::{format_bytes, format_count, quote_literal};
-use crate::formats::json::tokenizer::{DEPTH_MAX, Problem, SyntaxError};
+use crate::json::tokenizer::{DEPTH_MAX, Problem, SyntaxError};
 
 const EXCERPT_CHARS_MAX: usize = 60;
 
@@ -123,7 +124,7 @@ impl Records {
 }
 
 /// The start of the first line of `text`, for messages.
-pub(in crate::formats::json) fn excerpt(text: &[u8]) -> String {
+pub(in crate::json) fn excerpt(text: &[u8]) -> String {
     let head = &text[..text.len().min(4 * (EXCERPT_CHARS_MAX + 1))];
     let line = &head[..memchr::memchr2(b'\n', b'\r', head).unwrap_or(head.len())];
     let line = String::from_utf8_lossy(line);

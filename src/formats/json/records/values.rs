@@ -3,9 +3,10 @@
 //! Log lines such as `[1] started` or `404` are valid JSON in part, so a file that has objects on
 //! later lines remains a file of objects.
 
+use swath_common::error::Result;
+
 use super::{BYTE_ORDER_MARK, Records, State};
-use crate::common::error::Result;
-use crate::formats::json::tokenizer::{Problem, Tape};
+use crate::json::tokenizer::{Problem, Tape};
 
 /// The start of a file that decides. A longer array is taken to be the whole file.
 const HEAD_LEN_BYTES: usize = 1024 * 1024;

@@ -5,10 +5,10 @@
 //!
 //! Invariant: every stored text is a valid key with its colon, so a collision costs only time.
 
+use swath_common::hash_index::HASH_FACTOR;
 use wide::u8x16;
 
 use super::Span;
-use crate::common::hash_index::HASH_FACTOR;
 
 const SLOT_COUNT: usize = 512;
 /// The longest text that is predicted, with the whitespace before the key and the colon after it.

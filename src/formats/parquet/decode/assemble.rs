@@ -12,22 +12,22 @@ use datafusion::arrow::array::{
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::arrow::error::ArrowError;
 use parquet::file::metadata::RowGroupMetaData;
+use swath_common::error::Result;
 
 use super::column::{ColumnReader, Decoded};
 use super::convert::convert;
 use super::levels::Levels;
 use super::shape::{Child, ColumnShape, Node};
 use super::{ByteSource, Decoding, Failure};
-use crate::common::error::Result;
 
 /// The reader of a [`ColumnShape`] in one row group.
-pub(crate) struct ShapeReader {
+pub struct ShapeReader {
     root: Node,
     leaves: Vec<ColumnReader>,
 }
 
 impl ShapeReader {
-    pub(crate) fn new(shape: &ColumnShape, group: &RowGroupMetaData) -> Self {
+    pub fn new(shape: &ColumnShape, group: &RowGroupMetaData) -> Self {
         let leaves = shape.leaves.iter().map(|leaf| ColumnReader::new(leaf, group)).collect();
         ShapeReader { root: shape.root.clone(), leaves }
     }
@@ -37,7 +37,7 @@ impl ShapeReader {
     ///
     /// # Errors
     /// When the file cannot be read or is malformed.
-    pub(crate) fn read(
+    pub fn read(
         &mut self,
         source: &mut dyn ByteSource,
         rows: Range<usize>,

@@ -14,6 +14,9 @@ use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer}
 use datafusion::arrow::compute::{concat, nullif, take};
 use datafusion::arrow::error::ArrowError;
 use parquet::file::metadata::RowGroupMetaData;
+use swath_common::cpu::with_best_instructions;
+use swath_common::error::Result;
+use swath_common::values::dictionary_codes::Codes;
 
 use super::convert::convert;
 use super::hybrid::{HybridDecoder, read_bits};
@@ -23,18 +26,15 @@ use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
-use crate::common::cpu::with_best_instructions;
-use crate::common::error::Result;
-use crate::values::dictionary_codes::Codes;
 
 /// If fewer than one in this many codes is selected, they are unpacked one by one.
 const SPARSE_RATIO: usize = 12;
 
 /// The distinct values of a column chunk. The last code represents NULL.
 #[derive(Debug)]
-pub(crate) struct Dictionary {
+pub struct Dictionary {
     /// The value of each code.
-    pub(crate) values: ArrayRef,
+    pub values: ArrayRef,
     /// The same with strings as views.
     views: ArrayRef,
     /// These with an arbitrary value in place of NULL, which is faster to gather from.
@@ -43,14 +43,14 @@ pub(crate) struct Dictionary {
 
 /// Some rows of a column.
 #[derive(Debug, Clone)]
-pub(crate) enum Decoded {
+pub enum Decoded {
     Values(ArrayRef),
     Codes { dictionary: Arc<Dictionary>, codes: ScalarBuffer<u32>, may_have_nulls: bool },
 }
 
 impl Decoded {
     /// The rows at these indices.
-    pub(crate) fn take(&self, indices: &UInt32Array) -> Result<Decoded, ArrowError> {
+    pub fn take(&self, indices: &UInt32Array) -> Result<Decoded, ArrowError> {
         Ok(match self {
             Decoded::Values(values) => Decoded::Values(take(values, indices, None)?),
             Decoded::Codes { dictionary, codes, may_have_nulls } => Decoded::Codes {
@@ -67,7 +67,7 @@ impl Decoded {
     }
 
     /// The values, and for strings their dictionary codes. `finish` must not change the values.
-    pub(crate) fn to_array_with_codes(
+    pub fn to_array_with_codes(
         &self,
         finish: fn(ArrayRef) -> ArrayRef,
     ) -> Result<ArrayRef, ArrowError> {
@@ -80,7 +80,7 @@ impl Decoded {
         })
     }
 
-    pub(crate) fn to_array(&self) -> Result<ArrayRef, ArrowError> {
+    pub fn to_array(&self) -> Result<ArrayRef, ArrowError> {
         let (dictionary, codes, may_have_nulls) = match self {
             Decoded::Values(values) => return Ok(Arc::clone(values)),
             Decoded::Codes { dictionary, codes, may_have_nulls } => {

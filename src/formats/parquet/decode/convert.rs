@@ -7,8 +7,7 @@ use datafusion::arrow::buffer::{Buffer, OffsetBuffer};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
-
-use crate::common::string_view::INLINE_LEN_MAX;
+use swath_common::string_view::INLINE_LEN_MAX;
 
 pub(super) fn convert(values: ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
     match to {

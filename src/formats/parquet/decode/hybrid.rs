@@ -2,10 +2,10 @@
 //! booleans.
 
 use datafusion::arrow::buffer::BooleanBuffer;
+use swath_common::cpu::with_best_instructions;
 
 use super::unpack::{unpack, value_at};
 use super::{Decoding, Failure, TRUNCATED, read_varint};
-use crate::common::cpu::with_best_instructions;
 
 /// A repeated value is written this many times at once, so that no branch depends on the length of
 /// a short run. The next runs overwrite the excess.
@@ -167,7 +167,7 @@ impl HybridDecoder {
 }
 
 /// Decodes `count` values; `None` if they are malformed.
-pub(crate) fn read_hybrid(bytes: &[u8], width: u8, count: usize) -> Option<Vec<u32>> {
+pub fn read_hybrid(bytes: &[u8], width: u8, count: usize) -> Option<Vec<u32>> {
     let mut values = vec![0; count];
     HybridDecoder::new(width, 0).ok()?.read(bytes, &mut values).ok().map(|()| values)
 }

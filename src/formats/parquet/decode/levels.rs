@@ -5,12 +5,12 @@
 use std::ops::Range;
 
 use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, OffsetBuffer};
+use swath_common::cpu::with_best_instructions;
 
 use super::hybrid::HybridDecoder;
 use super::page::{PageHeader, PageKind};
 use super::transcode::{BIT_PACKED, RLE};
 use super::{Decoding, Failure, TRUNCATED};
-use crate::common::cpu::with_best_instructions;
 
 /// The highest bit of a level is free, so that eight are compared in one word.
 pub(super) const LEVEL_MAX: u8 = 127;

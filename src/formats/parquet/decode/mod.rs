@@ -15,7 +15,7 @@ mod assemble;
 mod column;
 mod convert;
 #[cfg(any(test, fuzzing))]
-pub(crate) mod fuzzing;
+pub mod fuzzing;
 mod hybrid;
 mod levels;
 mod null_codes;
@@ -29,21 +29,21 @@ mod unpack;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use parquet::basic::{Compression, Type as PhysicalType};
 use parquet::file::metadata::ParquetMetaData;
+use swath_common::error::Error;
 
-pub(crate) use self::assemble::ShapeReader;
-pub(crate) use self::column::{Decoded, Dictionary};
-pub(crate) use self::hybrid::read_hybrid;
+pub use self::assemble::ShapeReader;
+pub use self::column::{Decoded, Dictionary};
+pub use self::hybrid::read_hybrid;
 use self::levels::Nesting;
 pub(crate) use self::page::ByteSource;
-pub(crate) use self::shape::{ColumnShape, Usage};
+pub use self::shape::{ColumnShape, Usage};
 use super::diagnose::undecodable;
-use crate::common::error::Error;
 
 /// A leaf column that this decoder can read.
 #[derive(Debug, Clone)]
-pub(crate) struct FlatColumn {
+pub struct FlatColumn {
     /// Its position among the leaf columns of the file.
-    pub(crate) leaf: usize,
+    pub leaf: usize,
     /// The type in which values are decoded, and the one in which they are returned.
     value_type: DataType,
     data_type: DataType,
@@ -67,11 +67,7 @@ enum Storage {
 
 impl FlatColumn {
     /// The leaf column that the `parquet` crate would read as `data_type`, if it is supported.
-    pub(crate) fn new(
-        metadata: &ParquetMetaData,
-        leaf: usize,
-        data_type: &DataType,
-    ) -> Option<Self> {
+    pub fn new(metadata: &ParquetMetaData, leaf: usize, data_type: &DataType) -> Option<Self> {
         use DataType::*;
         let column = metadata.file_metadata().schema_descr().columns().get(leaf)?;
         let value_type = match data_type {
@@ -120,7 +116,7 @@ impl FlatColumn {
     }
 
     /// The type of the decoded values.
-    pub(crate) fn data_type(&self) -> &DataType {
+    pub fn data_type(&self) -> &DataType {
         &self.data_type
     }
 
@@ -129,7 +125,7 @@ impl FlatColumn {
     }
 
     /// Whether all chunks of the column in a file have a supported compression codec.
-    pub(crate) fn has_supported_codecs(&self, metadata: &ParquetMetaData) -> bool {
+    pub fn has_supported_codecs(&self, metadata: &ParquetMetaData) -> bool {
         use Compression::{GZIP, LZ4_RAW, SNAPPY, UNCOMPRESSED, ZSTD};
         metadata.row_groups().iter().all(|group| {
             let codec = group.column(self.leaf).compression();

@@ -1,9 +1,9 @@
 //! Converts between validity bits and the dictionary code that represents NULL.
 
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
+use swath_common::cpu::with_best_instructions;
 
 use super::plain::insert_nulls;
-use crate::common::cpu::with_best_instructions;
 
 /// [`insert_nulls`] with vector instructions.
 pub(super) fn insert_null_codes(
@@ -12,7 +12,7 @@ pub(super) fn insert_null_codes(
     null_code: u32,
 ) -> Vec<u32> {
     #[cfg(target_arch = "x86_64")]
-    if let Some(nulls) = nulls.filter(|_| crate::common::cpu::has_avx2()) {
+    if let Some(nulls) = nulls.filter(|_| swath_common::cpu::has_avx2()) {
         #[expect(unsafe_code, reason = "the compiler does not know the processor")]
         // SAFETY: the processor has AVX2 and POPCNT.
         return unsafe { avx2::spread(&codes, nulls, null_code) };

@@ -8,12 +8,12 @@ use std::ops::Range;
 
 use parquet::basic::Compression;
 use parquet::file::metadata::ColumnChunkMetaData;
+use swath_common::error::{Place, Result};
 
 use super::super::buffer_pool::Buffer;
 use super::super::thrift::{FALSE, Thrift};
 use super::super::validate_metadata::check_dictionary_size;
 use super::{Decoding, Failure, snappy};
-use crate::common::error::{Place, Result};
 
 /// The length of a read that has to include a header, which is rarely longer than 100 bytes.
 const HEADER_READ_BYTES: usize = 4096;
@@ -21,7 +21,7 @@ const HEADER_READ_BYTES: usize = 4096;
 const DATA_READ_BYTES: usize = 128 * 1024;
 
 /// The bytes of a file.
-pub(crate) trait ByteSource {
+pub trait ByteSource {
     /// Fills `buffer` with the bytes at an offset.
     fn read_at(&mut self, buffer: &mut [u8], offset: u64) -> Result<()>;
     /// Fails if a page that needs this much memory must not be decoded.

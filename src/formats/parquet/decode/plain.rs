@@ -5,10 +5,10 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayData, ArrayRef, BooleanArray, make_array};
 use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use datafusion::arrow::datatypes::{ArrowNativeType, BinaryViewType, DataType, StringViewType};
+use swath_common::cpu::with_best_instructions;
+use swath_common::string_view::{INLINE_LEN_MAX, array_from_valid_views};
 
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
-use crate::common::cpu::with_best_instructions;
-use crate::common::string_view::{INLINE_LEN_MAX, array_from_valid_views};
 
 /// The values of a page that were not consumed yet.
 pub(super) struct PlainValues {

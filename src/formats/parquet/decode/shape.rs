@@ -9,14 +9,14 @@ use std::ops::Range;
 use datafusion::arrow::array::{ArrayRef, new_empty_array};
 use datafusion::arrow::datatypes::{DataType, Field, Fields};
 use parquet::file::metadata::ParquetMetaData;
+use swath_common::nested_types::list_item;
 
 use super::FlatColumn;
 use super::levels::{LEVEL_MAX, Nesting};
-use crate::common::nested_types::list_item;
 
 /// What is used of a value. For a list, it applies to the elements.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Usage {
+pub enum Usage {
     All,
     /// Only these fields of a struct. Any other value is used whole.
     Fields(BTreeMap<String, Usage>),
@@ -24,11 +24,11 @@ pub(crate) enum Usage {
 
 impl Usage {
     /// Only the NULLs and the lengths of lists are used.
-    pub(crate) fn no_fields() -> Self {
+    pub fn no_fields() -> Self {
         Usage::Fields(BTreeMap::new())
     }
 
-    pub(crate) fn add(&mut self, other: &Usage) {
+    pub fn add(&mut self, other: &Usage) {
         match (self, other) {
             (Usage::Fields(used), Usage::Fields(other)) => {
                 for (name, usage) in other {
@@ -42,8 +42,8 @@ impl Usage {
 
 /// A column of a file, or a field within its structs, that the decoder can read.
 #[derive(Debug, Clone)]
-pub(crate) struct ColumnShape {
-    pub(crate) leaves: Vec<FlatColumn>,
+pub struct ColumnShape {
+    pub leaves: Vec<FlatColumn>,
     pub(super) root: Node,
 }
 
@@ -67,7 +67,7 @@ pub(super) enum Child {
 impl ColumnShape {
     /// The shape of the field at `path` in the structs of `column`, which has these `leaves` of the
     /// file. A nested column keeps its type; a flat one gets that of [`FlatColumn::data_type`].
-    pub(crate) fn new(
+    pub fn new(
         metadata: &ParquetMetaData,
         column: &Field,
         leaves: Range<usize>,
@@ -89,7 +89,7 @@ impl ColumnShape {
     }
 
     /// The only leaf of a column that is not nested.
-    pub(crate) fn as_flat(&self) -> Option<&FlatColumn> {
+    pub fn as_flat(&self) -> Option<&FlatColumn> {
         self.leaves.first().filter(|leaf| !leaf.is_nested)
     }
 }

@@ -11,7 +11,7 @@
 
 use std::hint::select_unpredictable;
 
-use crate::common::cpu::with_best_instructions;
+use swath_common::cpu::with_best_instructions;
 
 /// The longest copy, and the most bytes that the fast loop moves for an element.
 const STEP: usize = 64;

@@ -36,7 +36,7 @@ fn unpack_scalar(bytes: &[u8], width: u32, first: usize, values: &mut [u32]) {
 /// Unpacks groups of eight values with vector instructions, and returns how many values it wrote.
 fn unpack_groups(bytes: &[u8], width: u32, values: &mut [u32]) -> usize {
     #[cfg(target_arch = "x86_64")]
-    if width <= VECTOR_WIDTH_MAX && crate::common::cpu::has_avx2() {
+    if width <= VECTOR_WIDTH_MAX && swath_common::cpu::has_avx2() {
         #[expect(unsafe_code, reason = "the compiler does not know the processor")]
         // SAFETY: the processor has AVX2.
         return unsafe { avx2::unpack_groups(bytes, width, values) };

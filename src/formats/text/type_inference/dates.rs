@@ -2,9 +2,8 @@
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
-
-use crate::values::parse;
-use crate::values::parse::{DateOrder, Moment, NamedDate, Notation};
+use swath_common::values::parse;
+use swath_common::values::parse::{DateOrder, Moment, NamedDate, Notation};
 
 const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 

@@ -5,18 +5,18 @@
 //! proves its own notation is always read in that.
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::values::parse::DateOrder;
+use swath_storage::load_record::hash;
 
 use super::{Evidence, NumberHints};
-use crate::formats::csv::decode::ColumnSpec;
-use crate::storage::load_record::hash;
-use crate::values::parse::DateOrder;
+use crate::csv::decode::ColumnSpec;
 
 /// What the files of some loads showed about a column. The bits are a stored format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SeenNotation {
-    pub(crate) flags: u32,
+    pub flags: u32,
     /// The hash of the currency of its numbers, or 0.
-    pub(crate) currency: u32,
+    pub currency: u32,
 }
 
 /// The flags come in pairs, for the decimal point and the decimal comma. Some value had no other
@@ -47,7 +47,7 @@ fn other_decimal(decimal: u8) -> u8 {
 
 /// Why new values cannot be read together with the loaded ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum NotationConflict {
+pub enum NotationConflict {
     /// The values need this decimal separator, and loaded ones may have been misread with the other.
     OtherDecimal(u8),
     /// The values have two readings, and earlier files do not decide between them.
@@ -56,14 +56,14 @@ pub(crate) enum NotationConflict {
 }
 
 impl SeenNotation {
-    pub(crate) const INFERRED_NUMBERS: SeenNotation = SeenNotation { flags: INFERRED, currency: 0 };
+    pub const INFERRED_NUMBERS: SeenNotation = SeenNotation { flags: INFERRED, currency: 0 };
 
-    pub(crate) fn merge(&mut self, other: SeenNotation) {
+    pub fn merge(&mut self, other: SeenNotation) {
         self.flags |= other.flags;
         self.currency = self.currency.max(other.currency);
     }
 
-    pub(crate) fn is_inferred(self) -> bool {
+    pub fn is_inferred(self) -> bool {
         self.has(INFERRED)
     }
 
@@ -93,7 +93,7 @@ impl SeenNotation {
 
 impl Evidence {
     /// What a later load must know about values that are read with `spec`.
-    pub(crate) fn seen_notation(&self, spec: &ColumnSpec) -> SeenNotation {
+    pub fn seen_notation(&self, spec: &ColumnSpec) -> SeenNotation {
         if spec.data_type.is_temporal() && spec.order.first().is_some() {
             let separators = u32::from(self.dates.separators) << DATE_SEPARATORS_SHIFT;
             let flags = separators | 1 << (DATE_ORDERS_SHIFT + spec.order as u32);
@@ -118,7 +118,7 @@ impl Evidence {
     }
 
     /// Adapts a column whose type is given to what earlier loads have seen of it.
-    pub(crate) fn follow_earlier(
+    pub fn follow_earlier(
         &self,
         earlier: SeenNotation,
         spec: &mut ColumnSpec,
@@ -196,7 +196,7 @@ impl Evidence {
     }
 
     /// Whether the values are dates that fit with the day first and with the month first.
-    pub(crate) fn has_ambiguous_dates(&self) -> bool {
+    pub fn has_ambiguous_dates(&self) -> bool {
         self.dates.reading().is_some_and(|reading| reading.order.is_none())
     }
 }

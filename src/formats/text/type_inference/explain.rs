@@ -1,54 +1,54 @@
 //! Explanations of type inference, for notes and for `sniff`.
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::units::{format_counted, quote_literal};
+use swath_common::values::parse::Features;
 
 use super::{Ambiguity, Decision, Evidence, SpellingRisk, VALUES_PER_EXCEPTION};
-use crate::common::units::{format_counted, quote_literal};
-use crate::values::parse::Features;
 
 impl Evidence {
     /// Why the column is VARCHAR although all but a few of its values look like numbers.
-    pub(crate) fn ambiguity(&self) -> Option<Ambiguity> {
+    pub fn ambiguity(&self) -> Option<Ambiguity> {
         self.numbers.reading().filter(|found| found.tally.count >= self.majority_count())?.ambiguity
     }
 
     /// A value that shows how the numbers are written, unless they are all plain.
-    pub(crate) fn number_example(&self) -> Option<&str> {
+    pub fn number_example(&self) -> Option<&str> {
         self.numbers.example()
     }
 
     /// Whether the periods that were read as decimal points could be thousands separators.
-    pub(crate) fn may_have_thousands_periods(&self) -> bool {
+    pub fn may_have_thousands_periods(&self) -> bool {
         self.numbers.may_have_thousands_periods()
     }
 
     /// Whether all values are numbers, but no decimal separator fits them all.
-    pub(crate) fn mixes_decimal_separators(&self) -> bool {
+    pub fn mixes_decimal_separators(&self) -> bool {
         self.numbers.count() == self.value_count && self.reading_of_all_numbers().is_none()
     }
 
     /// The separator of dates that do not start with the year, if they all have the same one.
-    pub(crate) fn date_separator(&self) -> Option<char> {
+    pub fn date_separator(&self) -> Option<char> {
         self.dates.separator()
     }
 
     /// Whether dates with two-digit years may also start with the year.
-    pub(crate) fn may_start_with_year(&self) -> bool {
+    pub fn may_start_with_year(&self) -> bool {
         self.dates.fits_year_first()
     }
 
     /// For dates in an ambiguous order: the options that select each order that fits.
-    pub(crate) fn date_format_options(&self) -> Vec<String> {
+    pub fn date_format_options(&self) -> Vec<String> {
         self.dates.format_options()
     }
 
     /// The first value such as `="007"`, which makes a spreadsheet keep a string.
-    pub(crate) fn text_formula(&self) -> Option<&str> {
+    pub fn text_formula(&self) -> Option<&str> {
         self.text_formula.as_deref()
     }
 
     /// Whether some numbers have neither a unit nor another special notation.
-    pub(crate) fn has_plain_numbers(&self) -> bool {
+    pub fn has_plain_numbers(&self) -> bool {
         self.numbers.has_plain_numbers()
     }
 
@@ -80,7 +80,7 @@ impl Evidence {
     }
 
     /// Names the notation that a decision converts from: "a decimal comma, as in '1,5'".
-    pub(crate) fn describe_notation(&self, decision: &Decision) -> Option<String> {
+    pub fn describe_notation(&self, decision: &Decision) -> Option<String> {
         let with_example = |notation: String, example: Option<&str>| {
             Some(format!("{notation}, as in {}", quote_literal(example?)))
         };
@@ -120,7 +120,7 @@ impl Evidence {
     }
 
     /// What has led to the decision, in a few words.
-    pub(crate) fn why(&self) -> String {
+    pub fn why(&self) -> String {
         let decision = self.decide();
         let values = format_counted(self.value_count, "value");
         if self.is_empty() {

@@ -26,18 +26,20 @@ use std::collections::BTreeSet;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
+use swath_common::units::is_usual_null_word;
+use swath_common::values::parse;
+use swath_common::values::parse::{Conversion, DateOrder, Features, Notation, SpellingRule};
 
 use self::dates::{DateEvidence, DateReading};
-pub(crate) use self::earlier::{NotationConflict, SeenNotation};
-pub(crate) use self::numbers::{Ambiguity, NumberHints};
+pub use self::earlier::{NotationConflict, SeenNotation};
+pub use self::numbers::Ambiguity;
+pub(crate) use self::numbers::NumberHints;
 use self::numbers::{NumberEvidence, NumberReading, Tally};
+pub(crate) use self::spellings::Quoting;
 use self::spellings::SpellingEvidence;
-pub(crate) use self::spellings::{Quoting, SpellingRisk};
+pub use self::spellings::SpellingRisk;
 pub(crate) use self::widening::wider_type;
-use crate::common::units::is_usual_null_word;
-use crate::formats::csv::decode::ColumnSpec;
-use crate::values::parse;
-use crate::values::parse::{Conversion, DateOrder, Features, Notation, SpellingRule};
+use crate::csv::decode::ColumnSpec;
 
 /// At most this many distinct words are kept to explain why a column is VARCHAR.
 const WORDS_MAX: usize = 3;
@@ -102,7 +104,7 @@ pub struct Decision {
 
 impl Decision {
     /// A type whose values are written as in SQL.
-    pub(crate) fn plain(data_type: DataType) -> Self {
+    pub fn plain(data_type: DataType) -> Self {
         Decision {
             data_type,
             order: DateOrder::Iso,
@@ -186,31 +188,31 @@ impl Evidence {
     }
 
     /// Observes a value beyond the sample that a scan could not read.
-    pub(crate) fn observe_mismatch(&mut self, text: &str, notation: &Notation) {
+    pub fn observe_mismatch(&mut self, text: &str, notation: &Notation) {
         let quoting = if self.spellings.is_some() { Quoting::Quoted } else { Quoting::Unused };
         self.observe_field(text, quoting, notation);
     }
 
     /// Compares the quoted numbers of the files that were merged.
-    pub(crate) fn compare_spellings(&mut self) {
+    pub fn compare_spellings(&mut self) {
         if let Some(spellings) = &mut self.spellings {
             spellings.compare(self.value_count);
         }
     }
 
     /// Treats quoted numbers like any others, because some file declares the type of the column.
-    pub(crate) fn ignore_spellings(&mut self) {
+    pub fn ignore_spellings(&mut self) {
         self.spellings = None;
     }
 
     /// What reading the column as numbers loses, if all its values are numbers.
-    pub(crate) fn spelling_risk(&self) -> Option<SpellingRisk<'_>> {
+    pub fn spelling_risk(&self) -> Option<SpellingRisk<'_>> {
         let risk = self.spellings.as_ref()?.risk(self.value_count)?;
         self.has_point_numbers().then_some(risk)
     }
 
     /// The rule that keeps quoted numbers beyond the sample from colliding.
-    pub(crate) fn spelling_rule(&self) -> Option<SpellingRule> {
+    pub fn spelling_rule(&self) -> Option<SpellingRule> {
         self.spellings.as_ref()?.rule().filter(|_| self.has_point_numbers())
     }
 
@@ -442,7 +444,7 @@ impl Evidence {
     }
 
     /// For a column that a few exceptions make VARCHAR: how all its other values are read.
-    pub(crate) fn decide_for_majority(&self) -> Option<Decision> {
+    pub fn decide_for_majority(&self) -> Option<Decision> {
         self.decide_for_at_least(self.majority_count())
             .filter(|decision| decision.data_type != DataType::Utf8View && !self.may_merge_values())
     }
@@ -456,7 +458,7 @@ impl Evidence {
 
     /// How the values are written if the user declares this type. The declaration settles whether
     /// they are numbers, but not which of two readings they have.
-    pub(crate) fn decide_for_type(&self, data_type: &DataType) -> Decision {
+    pub fn decide_for_type(&self, data_type: &DataType) -> Decision {
         let found = if data_type.is_numeric() {
             self.numbers.reading().map(number_decision)
         } else if matches!(data_type, DataType::Date32 | DataType::Timestamp(..)) {
@@ -491,7 +493,7 @@ impl Evidence {
 
     /// Whether all values are strings that spell numbers, and so can be read as numbers if a
     /// statement needs that.
-    pub(crate) fn has_only_quoted_numbers(&self) -> bool {
+    pub fn has_only_quoted_numbers(&self) -> bool {
         let ambiguity = self.reading_of_all_numbers().and_then(|reading| reading.ambiguity);
         !self.is_empty() && self.quoted_number_count == self.value_count
             || self.may_merge_values()
@@ -517,7 +519,7 @@ impl Evidence {
     }
 
     /// The values that are `NA` or the like.
-    pub(crate) fn null_words(&self) -> impl Iterator<Item = &str> {
+    pub fn null_words(&self) -> impl Iterator<Item = &str> {
         self.null_words.iter().map(String::as_str)
     }
 }

@@ -6,11 +6,10 @@
 
 use datafusion::arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
-
-use crate::values::parse;
-use crate::values::parse::DOUBLE_DIGITS_MAX;
-use crate::values::parse::digits::Digits;
-use crate::values::parse::{Features, FormattedNumber, Notation, NumberFormat};
+use swath_common::values::parse;
+use swath_common::values::parse::DOUBLE_DIGITS_MAX;
+use swath_common::values::parse::digits::Digits;
+use swath_common::values::parse::{Features, FormattedNumber, Notation, NumberFormat};
 
 const DECIMAL_DIGITS_MAX: u32 = 38;
 const EXACT_IN_DOUBLE: u64 = 1 << 53;
@@ -19,7 +18,7 @@ const UNITS_MAX: usize = 64;
 
 /// Why values that look like numbers are not read as numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Ambiguity {
+pub enum Ambiguity {
     /// `1,234` or `1.234`: the separator may be a thousands separator or a decimal separator.
     Separator,
     /// `5%` may mean 5 or 0.05.

@@ -8,8 +8,7 @@
 use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
-
-use crate::values::parse::{Spelling, SpellingRule, parse_integer};
+use swath_common::values::parse::{Spelling, SpellingRule, parse_integer};
 
 /// At most this much of a column is compared.
 const COMPARED_LEN_MAX_BYTES: usize = 1 << 20;
@@ -27,7 +26,7 @@ pub(crate) enum Quoting {
 
 /// What reading the quoted values of a column as numbers would lose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SpellingRisk<'a> {
+pub enum SpellingRisk<'a> {
     /// These two values would become equal.
     Collision(&'a str, &'a str),
     /// This value is marked as a string, and may equal one that was not compared with it.

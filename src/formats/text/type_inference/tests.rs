@@ -3,7 +3,7 @@
 use datafusion::arrow::util::display::array_value_to_string;
 
 use super::*;
-use crate::formats::csv::decode::ColumnBuilder;
+use crate::csv::decode::ColumnBuilder;
 
 fn evidence_of(values: &[&str]) -> Evidence {
     let mut evidence = Evidence::default();

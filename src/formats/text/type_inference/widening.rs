@@ -1,10 +1,10 @@
 //! Suggests a type for a column whose given type is too narrow for a value.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use swath_common::values::parse::LeadingZeros;
 
 use super::{Evidence, is_code};
-use crate::formats::csv::decode::ColumnSpec;
-use crate::values::parse::LeadingZeros;
+use crate::csv::decode::ColumnSpec;
 
 /// The type that holds both the values of a column and `text`, unless that is more likely a mistake.
 pub(crate) fn wider_type(spec: &ColumnSpec, text: &str) -> Option<DataType> {

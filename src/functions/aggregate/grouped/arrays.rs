@@ -12,9 +12,9 @@ use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::utils::SingleRowListArrayBuilder;
 use datafusion::common::{Result, ScalarValue, internal_err, resources_err};
+use swath_common::string_view;
 
 use super::sort::GroupedRows;
-use crate::common::string_view;
 
 /// Fails if rows or groups are too many for the 32-bit offsets of a list.
 pub(super) fn check_count(count: usize) -> Result<()> {

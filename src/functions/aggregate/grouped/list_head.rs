@@ -17,7 +17,7 @@ use super::ordered::{OrderedAccumulator, OrderedCall, Output, SingleGroup};
 use super::{is_collectable, ordered_call};
 
 /// `swath_list_head(x, n ORDER BY key)`, where `n` is a positive BIGINT constant.
-pub(crate) fn function() -> Arc<AggregateUDF> {
+pub fn function() -> Arc<AggregateUDF> {
     static FUNCTION: LazyLock<Arc<AggregateUDF>> = LazyLock::new(|| {
         let signature = Signature::any(2, Volatility::Immutable);
         Arc::new(AggregateUDF::new_from_impl(ListHead { inner: ArrayAgg::default(), signature }))
@@ -26,7 +26,7 @@ pub(crate) fn function() -> Arc<AggregateUDF> {
 }
 
 /// Whether the function accepts values and keys of a type.
-pub(crate) fn supports(data_type: &DataType) -> bool {
+pub fn supports(data_type: &DataType) -> bool {
     is_collectable(data_type)
 }
 

@@ -5,8 +5,8 @@
 //! each key. The functions here wrap DataFusion's and have the same state fields.
 
 mod arrays;
-pub(crate) mod list_head;
-pub(crate) mod one_group;
+pub mod list_head;
+pub mod one_group;
 mod ordered;
 mod pair_set;
 mod retained_strings;
@@ -33,7 +33,6 @@ use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
 use datafusion_functions_aggregate_common::utils::ordering_fields;
-
 use ordered::{OrderedAccumulator, OrderedCall, Output, SingleGroup};
 use retained_strings::RetainedStrings;
 use sort::RowOrder;
@@ -57,7 +56,7 @@ pub(crate) fn register(context: &mut SessionContext) {
 }
 
 /// Whether [`create_accumulator`] supports a call.
-pub(crate) fn has_accumulator(call: &AggregateFunctionExpr) -> bool {
+pub fn has_accumulator(call: &AggregateFunctionExpr) -> bool {
     call.groups_accumulator_supported() || distinct_count_type(call).is_some()
 }
 
@@ -66,9 +65,7 @@ pub(crate) fn has_accumulator(call: &AggregateFunctionExpr) -> bool {
 ///
 /// # Errors
 /// If the call has no grouped accumulator.
-pub(crate) fn create_accumulator(
-    call: &AggregateFunctionExpr,
-) -> Result<Box<dyn GroupsAccumulator>> {
+pub fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn GroupsAccumulator>> {
     match distinct_count_type(call) {
         Some(value_type) => Ok(Box::new(ValueCounts::new(Summary::Count, &value_type))),
         None if call.groups_accumulator_supported() => call.create_groups_accumulator(),
@@ -80,7 +77,7 @@ pub(crate) fn create_accumulator(
 }
 
 /// The type of `x` in `count(DISTINCT x)`, if its values can be counted here.
-pub(crate) fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
+pub fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
     if !call.is_distinct() || !call.fun().inner().is::<Count>() || call.expressions().len() != 1 {
         return None;
     }

@@ -9,10 +9,10 @@ use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use parking_lot::Mutex;
 
-use crate::functions::aggregate::mode_histogram::FrequencyAggregate;
+use crate::aggregate::mode_histogram::FrequencyAggregate;
 
 /// Whether the grouped accumulator of a call is faster than its own, even for one group.
-pub(crate) fn is_faster(call: &AggregateFunctionExpr) -> bool {
+pub fn is_faster(call: &AggregateFunctionExpr) -> bool {
     call.fun().inner().is::<FrequencyAggregate>() && call.groups_accumulator_supported()
 }
 
@@ -20,7 +20,7 @@ pub(crate) fn is_faster(call: &AggregateFunctionExpr) -> bool {
 ///
 /// # Errors
 /// Those of creating the call's accumulators.
-pub(crate) fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn Accumulator>> {
+pub fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn Accumulator>> {
     if !is_faster(call) {
         return call.create_accumulator();
     }
@@ -29,7 +29,7 @@ pub(crate) fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn
 }
 
 /// A grouped accumulator, whose states have these types, as that of one group.
-pub(in crate::functions::aggregate) fn wrap<'a>(
+pub(in crate::aggregate) fn wrap<'a>(
     grouped: Box<dyn GroupsAccumulator>,
     state_types: impl IntoIterator<Item = &'a DataType>,
 ) -> Result<Box<dyn Accumulator>> {

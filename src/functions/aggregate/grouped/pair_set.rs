@@ -6,8 +6,7 @@
 
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::datatypes::ArrowNativeType;
-
-use crate::common::hash_index::mix;
+use swath_common::hash_index::mix;
 
 /// Fewer pairs are not deduplicated before they are needed.
 const BUFFERED_MIN: usize = 2048;

@@ -9,8 +9,7 @@ use std::ops::Range;
 use datafusion::arrow::array::{ArrayRef, DynComparator, make_comparator};
 use datafusion::arrow::compute::SortOptions;
 use datafusion::common::Result;
-
-use crate::common::normalized_key::prefix_words;
+use swath_common::normalized_key::prefix_words;
 
 /// The order of the rows of a group. Rows with equal keys stay in the order of their arrival.
 #[derive(Debug, Clone)]

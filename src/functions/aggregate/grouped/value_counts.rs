@@ -14,17 +14,17 @@ use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{DataType, Field, UInt64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use swath_common::comparison_key::{ASCENDING, has_intervals};
 
 use super::arrays::{check_count, list_items, selected_rows, take_or_null};
 use super::pair_set::{PairSet, Pairs, new_pair_set};
 use super::sort::{GroupedRows, RowOrder};
 use super::value_keys::ValueKeys;
-use crate::common::comparison_key::{ASCENDING, has_intervals};
-use crate::functions::aggregate::mode_histogram::{entries, entropy_of};
+use crate::aggregate::mode_histogram::{entries, entropy_of};
 
 /// What is computed from the distinct values of a group. The state is a list of them.
 #[derive(Debug, Clone)]
-pub(in crate::functions::aggregate) enum Summary {
+pub(in crate::aggregate) enum Summary {
     Count,
     List {
         skips_nulls: bool,
@@ -60,7 +60,7 @@ impl Summary {
 }
 
 /// The distinct values of all groups, and how often each occurs if that matters.
-pub(in crate::functions::aggregate) struct ValueCounts {
+pub(in crate::aggregate) struct ValueCounts {
     summary: Summary,
     value_type: DataType,
     keys: ValueKeys,
@@ -77,13 +77,13 @@ struct Emitted {
 
 impl ValueCounts {
     /// Whether values of a type can be counted. Equal intervals can have different bits.
-    pub(in crate::functions::aggregate) fn supports(value_type: &DataType) -> bool {
+    pub(in crate::aggregate) fn supports(value_type: &DataType) -> bool {
         value_type.is_primitive() && !has_intervals(value_type)
             || value_type.is_string()
             || *value_type == DataType::Boolean
     }
 
-    pub(in crate::functions::aggregate) fn new(summary: Summary, value_type: &DataType) -> Self {
+    pub(in crate::aggregate) fn new(summary: Summary, value_type: &DataType) -> Self {
         let keys = ValueKeys::new(value_type, summary.keeps_nulls());
         let pairs = new_pair_set(keys.key_bytes(), summary.count_max().is_some());
         ValueCounts { summary, value_type: value_type.clone(), keys, pairs, group_count: 0 }

@@ -12,9 +12,9 @@ use datafusion::common::Result;
 use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
+use swath_common::comparison_key::equality_key;
 
-use crate::common::comparison_key::equality_key;
-use crate::functions::aggregate::string_interner::StringInterner;
+use crate::aggregate::string_interner::StringInterner;
 
 /// Dictionaries are created for the first value.
 enum Encoding {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, Float64Array, Int64Array, UInt32Array};
 use datafusion::arrow::compute::{sort_to_indices, take};
 use datafusion::common::{HashMap, Result};
+use swath_common::comparison_key::equality_key;
 
 use super::{Contents, Frame, NO_VALUE, map_frames};
-use crate::common::comparison_key::equality_key;
-use crate::functions::aggregate::compensated_sum::Sum;
-use crate::functions::window::general::keys;
+use crate::aggregate::compensated_sum::Sum;
+use crate::window::general::keys;
 
 /// Numbers the distinct values. Returns the number of each row, and the first row of each number.
 fn number_values(values: &ArrayRef) -> Result<(Vec<u32>, Vec<u32>)> {

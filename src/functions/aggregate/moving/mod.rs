@@ -23,7 +23,7 @@ use super::statistical::Statistic;
 type Frame<const N: usize> = [Range<usize>; N];
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct MovingAggregate(Kind);
+pub struct MovingAggregate(Kind);
 
 #[derive(Debug, Clone, Copy)]
 enum Kind {
@@ -39,7 +39,7 @@ enum Kind {
 
 impl MovingAggregate {
     /// The moving form of a call, if it has one. `value` is the type of the first argument.
-    pub(crate) fn new(
+    pub fn new(
         name: &str,
         args: &[Arc<dyn PhysicalExpr>],
         value: &DataType,
@@ -72,14 +72,14 @@ impl MovingAggregate {
 
     /// Whether a function has a moving form for some types. All of these skip the rows whose first
     /// argument is NULL.
-    pub(crate) fn exists_for(name: &str) -> bool {
+    pub fn exists_for(name: &str) -> bool {
         ["mode", "entropy", "median", "percentile_cont", "mad", frame_quantile::NAME]
             .contains(&name)
             || Statistic::from_name(name).is_some()
     }
 
     /// Whether the accumulator would read its whole frame for each row.
-    pub(crate) fn is_holistic(self) -> bool {
+    pub fn is_holistic(self) -> bool {
         !matches!(self.0, Kind::Moments(_) | Kind::DistinctCount)
     }
 
@@ -89,7 +89,7 @@ impl MovingAggregate {
     }
 
     /// One result for each frame.
-    pub(crate) fn evaluate<const N: usize>(
+    pub fn evaluate<const N: usize>(
         self,
         args: &[ArrayRef],
         frames: impl Iterator<Item = Frame<N>>,

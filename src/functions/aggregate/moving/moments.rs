@@ -5,13 +5,11 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array};
 use datafusion::arrow::datatypes::Float64Type;
 use datafusion::common::Result;
+use swath_common::window::two_stacks::TwoStacks;
 
 use super::Frame;
-use crate::common::window::two_stacks::TwoStacks;
-use crate::functions::aggregate::higher_moments::PowerSums;
-use crate::functions::aggregate::statistical::{
-    BivariateSums, Statistic, Sums, UnivariateSums, value_of,
-};
+use crate::aggregate::higher_moments::PowerSums;
+use crate::aggregate::statistical::{BivariateSums, Statistic, Sums, UnivariateSums, value_of};
 
 pub(super) fn evaluate<const N: usize>(
     statistic: Statistic,

@@ -10,12 +10,12 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{SortOptions, sort_to_indices, take};
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float32Type, Float64Type};
 use datafusion::common::Result;
+use swath_common::values::canonical_nan::one_nan;
 
 use super::rank_set::RankSet;
 use super::{Frame, NO_VALUE, map_frames};
-use crate::functions::aggregate::frame_quantile;
-use crate::functions::aggregate::order_statistics::{double_between, interpolate};
-use crate::values::canonical_nan::one_nan;
+use crate::aggregate::frame_quantile;
+use crate::aggregate::order_statistics::{double_between, interpolate};
 
 /// The sorted values without NULLs, and the position of each row among them.
 fn rank(values: &dyn Array) -> Result<(ArrayRef, Vec<u32>)> {

@@ -20,10 +20,10 @@ use datafusion::physical_expr::expressions::{Column, Literal};
 use super::frames::{self, Frame, Frames};
 use super::keys;
 use super::selection::{Selection, take_rows};
-use crate::functions::aggregate::moving::MovingAggregate;
-use crate::functions::bounds::frames::check_frame;
-use crate::functions::bounds::size::{Views, scalar_bytes};
-use crate::functions::registry::{Property, has_property};
+use crate::aggregate::moving::MovingAggregate;
+use crate::bounds::frames::check_frame;
+use crate::bounds::size::{Views, scalar_bytes};
+use crate::registry::{Property, has_property};
 
 /// The number of children of a node in the segment tree.
 const FANOUT: usize = 32;

@@ -11,11 +11,11 @@ use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::{cast, is_null};
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Decimal128Type};
 use datafusion::common::Result;
+use swath_common::calendar::SECONDS_PER_DAY;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::time_zone::ticks_per_second;
 
 use super::selection::Selection;
-use crate::common::calendar::SECONDS_PER_DAY;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::time_zone::ticks_per_second;
 
 /// Whether values or keys of a type can be interpolated.
 pub(super) fn is_supported(data_type: &DataType) -> bool {

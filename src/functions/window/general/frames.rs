@@ -7,13 +7,13 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, make_comparator};
 use datafusion::arrow::compute::{CastOptions, SortOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, Int64Type, IntervalMonthDayNanoType};
 use datafusion::common::{DataFusionError, Result, internal_err};
+use swath_common::comparison_key::sort_key;
+use swath_common::error::Error;
+use swath_common::window::frames::{self, BoundBuilder, Partition, Positions};
 
 use super::keys;
 use super::spec::{Bound, Exclude, Spec, Units};
-use crate::common::comparison_key::sort_key;
-use crate::common::error::Error;
-use crate::common::window::frames::{self, BoundBuilder, Partition, Positions};
-use crate::functions::datetime::shift_saturating;
+use crate::datetime::shift_saturating;
 
 /// Ascending, disjoint ranges of rows: those before the excluded ones, the current row if only its
 /// ties are excluded, and those after.

@@ -4,9 +4,9 @@ use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::Result;
+use swath_common::comparison_key::sort_key;
 
 use super::spec::Direction;
-use crate::common::comparison_key::sort_key;
 
 /// Encodes columns as rows that compare bytewise. A column without a direction is ascending.
 pub(crate) fn encode(columns: &[ArrayRef], directions: &[Direction]) -> Result<Rows> {

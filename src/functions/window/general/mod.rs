@@ -19,11 +19,12 @@ mod frames;
 pub(crate) mod keys;
 mod positional;
 mod selection;
-pub(crate) mod spec;
+pub mod spec;
 mod wavelet;
 
 use std::sync::Arc;
 
+use aggregate::Aggregator;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, new_empty_array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::{Result, internal_err};
@@ -34,24 +35,22 @@ use datafusion::logical_expr::{
     AggregateUDF, Expr, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition,
     WindowUDF, WindowUDFImpl,
 };
-
-use crate::common::error::{Error, ErrorCode};
-use crate::common::sql_type::sql_type_name;
-use aggregate::Aggregator;
-pub(crate) use positional::Positional;
+pub use positional::Positional;
 use selection::Selection;
 use spec::Spec;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::sql_type::sql_type_name;
 
 /// What the names of these functions start with.
 pub(crate) const PREFIX: &str = "swath_window_";
 /// The name of the function that interpolates.
-pub(crate) const FILL: &str = "fill";
+pub const FILL: &str = "fill";
 
 /// The number of arguments before those of the call.
 const LEADING_COUNT: usize = 5;
 
 /// The arguments of a window call, without those that a general one has before them.
-pub(crate) fn written_arguments(call: &WindowFunction) -> &[Expr] {
+pub fn written_arguments(call: &WindowFunction) -> &[Expr] {
     let skipped = if GeneralWindow::in_call(call).is_some() { LEADING_COUNT } else { 0 };
     &call.params.args[skipped..]
 }
@@ -65,10 +64,10 @@ enum Kind {
 
 /// A window function or an aggregate, with the options of one call.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(crate) struct GeneralWindow {
+pub struct GeneralWindow {
     /// The name of the function that it evaluates.
-    pub(crate) function_name: String,
-    pub(crate) spec: Spec,
+    pub function_name: String,
+    pub spec: Spec,
     /// Includes the options, because DataFusion names the result of a call after its function.
     name: String,
     kind: Kind,
@@ -78,7 +77,7 @@ pub(crate) struct GeneralWindow {
 impl GeneralWindow {
     /// `aggregate` is the aggregate with this name, if there is one. Returns `None` for a function
     /// without a general form.
-    pub(crate) fn new(
+    pub fn new(
         name: &str,
         aggregate: Option<&Arc<AggregateUDF>>,
         spec: Spec,
@@ -98,7 +97,7 @@ impl GeneralWindow {
     }
 
     /// The general form of a function, if it reads its frame.
-    pub(crate) fn from_function(
+    pub fn from_function(
         function: &WindowFunctionDefinition,
         spec: Spec,
     ) -> Option<WindowFunctionDefinition> {
@@ -111,11 +110,11 @@ impl GeneralWindow {
         Some(WindowFunctionDefinition::WindowUDF(Arc::new(general.into())))
     }
 
-    pub(crate) fn downcast(function: &WindowUDF) -> Option<&GeneralWindow> {
+    pub fn downcast(function: &WindowUDF) -> Option<&GeneralWindow> {
         function.inner().downcast_ref()
     }
 
-    pub(crate) fn in_call(call: &WindowFunction) -> Option<&GeneralWindow> {
+    pub fn in_call(call: &WindowFunction) -> Option<&GeneralWindow> {
         match &call.fun {
             WindowFunctionDefinition::WindowUDF(function) => GeneralWindow::downcast(function),
             WindowFunctionDefinition::AggregateUDF(_) => None,

@@ -8,14 +8,14 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::interleave;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result;
+use swath_common::error::Error;
 
 use super::frames::{self, Frames};
 use super::selection::Selection;
-use crate::common::error::Error;
 
 /// A window function that is not an aggregate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Positional {
+pub enum Positional {
     FirstValue,
     LastValue,
     NthValue,
@@ -47,7 +47,7 @@ impl Positional {
     ];
 
     /// The function of a lower-case name.
-    pub(crate) fn from_name(name: &str) -> Option<Positional> {
+    pub fn from_name(name: &str) -> Option<Positional> {
         Self::ALL
             .into_iter()
             .find(|(candidate, _)| *candidate == name)
@@ -55,12 +55,12 @@ impl Positional {
     }
 
     /// Whether it reads its frame even without an ORDER BY among its arguments.
-    pub(crate) fn reads_frame(self) -> bool {
+    pub fn reads_frame(self) -> bool {
         matches!(self, FirstValue | LastValue | NthValue)
     }
 
     /// The position of the argument that DataFusion requires to be constant.
-    pub(crate) fn offset_position(self) -> Option<usize> {
+    pub fn offset_position(self) -> Option<usize> {
         match self {
             NthValue | Lag | Lead => Some(1),
             Ntile => Some(0),

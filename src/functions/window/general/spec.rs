@@ -4,29 +4,29 @@ use serde::{Deserialize, Serialize};
 
 /// How a call is evaluated.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Spec {
-    pub(crate) units: Units,
-    pub(crate) start: Bound,
-    pub(crate) end: Bound,
-    pub(crate) exclude: Exclude,
+pub struct Spec {
+    pub units: Units,
+    pub start: Bound,
+    pub end: Bound,
+    pub exclude: Exclude,
     /// Whether the first key of the window is descending.
-    pub(crate) is_descending: bool,
+    pub is_descending: bool,
     /// The directions of the ORDER BY among the arguments.
-    pub(crate) order: Vec<Direction>,
-    pub(crate) is_distinct: bool,
-    pub(crate) ignores_nulls: bool,
+    pub order: Vec<Direction>,
+    pub is_distinct: bool,
+    pub ignores_nulls: bool,
 }
 
 impl Spec {
     /// Whether the frames depend on the ORDER BY keys of the window.
-    pub(crate) fn needs_keys(&self) -> bool {
+    pub fn needs_keys(&self) -> bool {
         self.units != Units::Rows || matches!(self.exclude, Exclude::Group | Exclude::Ties)
     }
 }
 
 /// What the offsets of a frame count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Units {
+pub enum Units {
     Rows,
     Range,
     Groups,
@@ -34,7 +34,7 @@ pub(crate) enum Units {
 
 /// One end of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Bound {
+pub enum Bound {
     Unbounded,
     Preceding,
     CurrentRow,
@@ -43,7 +43,7 @@ pub(crate) enum Bound {
 
 /// The rows that are removed from a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Exclude {
+pub enum Exclude {
     NoOthers,
     CurrentRow,
     Group,
@@ -52,7 +52,7 @@ pub(crate) enum Exclude {
 
 /// The direction of a sort key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Direction {
-    pub(crate) descending: bool,
-    pub(crate) nulls_first: bool,
+pub struct Direction {
+    pub descending: bool,
+    pub nulls_first: bool,
 }

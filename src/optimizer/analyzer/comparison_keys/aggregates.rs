@@ -19,16 +19,16 @@ use datafusion::functions_window::nth_value::first_value_udwf;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, Window, lit};
+use swath_common::comparison_key::has_intervals;
+use swath_common::traverse::Traverse;
+use swath_common::units::HIDDEN;
+use swath_common::values::canonical_nan::has_nan;
+use swath_functions::comparison::keyed::Comparison;
+use swath_functions::comparison::keys::KeyFunction;
+use swath_functions::registry::{Property, has_property, written_name};
+use swath_plan::builders::{add_column, column, columns_of, projected};
 
 use super::{is_compared_directly, nan, needs_key_unless_float, use_key, use_keys};
-use crate::common::comparison_key::has_intervals;
-use crate::common::traverse::Traverse;
-use crate::common::units::HIDDEN;
-use crate::functions::comparison::keyed::Comparison;
-use crate::functions::comparison::keys::KeyFunction;
-use crate::functions::registry::{Property, has_property, written_name};
-use crate::plan::builders::{add_column, column, columns_of, projected};
-use crate::values::canonical_nan::has_nan;
 
 pub(super) fn rewrite_aggregate(mut aggregate: Aggregate) -> Result<Transformed<LogicalPlan>> {
     let mut outputs = columns_of(&aggregate.schema);

@@ -8,19 +8,19 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::{AggregateFunction, Between, Case, InList, ScalarFunction};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, Subquery, cast, lit};
+use swath_common::comparison_key::{has_intervals, needs_equality_key};
+use swath_common::nested_types::element_of;
+use swath_common::units::HIDDEN;
+use swath_common::values::canonical_nan::has_nan;
+use swath_functions::comparison::keyed::{self, Comparison};
+use swath_functions::comparison::keys::KeyFunction;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::builders::{columns_of, projected};
+use swath_plan::inspect::compares;
+use swath_plan::outer_refs::subquery_from;
 
 use super::{needs_key, needs_key_unless_float, use_key, use_keys, use_sort_keys};
-use crate::common::comparison_key::{has_intervals, needs_equality_key};
-use crate::common::nested_types::element_of;
-use crate::common::units::HIDDEN;
-use crate::functions::comparison::keyed::{self, Comparison};
-use crate::functions::comparison::keys::KeyFunction;
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::analyzer::decorrelate::qualify_output;
-use crate::plan::builders::{columns_of, projected};
-use crate::plan::inspect::compares;
-use crate::plan::outer_refs::subquery_from;
-use crate::values::canonical_nan::has_nan;
+use crate::analyzer::decorrelate::qualify_output;
 
 /// Rewrites one expression, but not its operands.
 pub(super) fn rewrite(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {

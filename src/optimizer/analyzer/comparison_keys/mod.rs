@@ -1,5 +1,5 @@
 //! Comparison keys: wherever a plan compares values, it compares their
-//! [keys](crate::common::comparison_key) instead.
+//! [keys](swath_common::comparison_key) instead.
 //!
 //! | Comparison | What it uses | Module |
 //! |---|---|---|
@@ -31,15 +31,15 @@ use datafusion::common::tree_node::TransformedResult;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, SortExpr};
 use datafusion::optimizer::AnalyzerRule;
-
-use crate::common::comparison_key::needs_equality_key;
-use crate::common::traverse::TraverseSubqueries;
-use crate::functions::comparison::keyed::Comparison;
-use crate::functions::comparison::keys::KeyFunction;
-use crate::optimizer::with_expressions;
-use crate::plan::inspect::schema_within;
-use crate::values::canonical_nan::has_nan;
 pub(crate) use operators::joins_floats;
+use swath_common::comparison_key::needs_equality_key;
+use swath_common::traverse::TraverseSubqueries;
+use swath_common::values::canonical_nan::has_nan;
+use swath_functions::comparison::keyed::Comparison;
+use swath_functions::comparison::keys::KeyFunction;
+use swath_plan::inspect::schema_within;
+
+use crate::with_expressions;
 
 /// The rule.
 #[derive(Debug)]

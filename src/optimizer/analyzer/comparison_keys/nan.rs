@@ -1,7 +1,7 @@
 //! NaN canonicalization: a column of plain floats has only the NaN of the comparison key, so that
 //! it can be compared, joined and grouped without one.
 //!
-//! The readers produce that NaN ([`crate::values::canonical_nan`]). This module wraps whatever can
+//! The readers produce that NaN (`common/values/canonical_nan.rs`). This module wraps whatever can
 //! create another one or take it out of a nested value. The wrapper is omitted inside arithmetic
 //! and sums, where it makes no difference.
 
@@ -12,14 +12,14 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, Unnest};
+use swath_common::nested_types::element_of;
+use swath_common::values::canonical_nan;
+use swath_common::values::canonical_nan::has_nan;
+use swath_functions::comparison::keyed::{self, Comparison};
+use swath_functions::registry::{Property, has_property};
 
 use super::is_equality_key;
-use crate::common::nested_types::element_of;
-use crate::functions::comparison::keyed::{self, Comparison};
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::tree::has_right_operand;
-use crate::values::canonical_nan;
-use crate::values::canonical_nan::has_nan;
+use crate::tree::has_right_operand;
 
 /// Rewrites one expression, whose operands have been rewritten.
 pub(crate) fn canonicalize(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {

@@ -7,12 +7,12 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{
     Aggregate, Distinct, DistinctOn, Expr, ExprSchemable, Join, LogicalPlan,
 };
+use swath_functions::comparison::keyed::Comparison;
+use swath_plan::builders::add_column;
+use swath_plan::builders::columns_of;
+use swath_plan::inspect::any_node;
 
 use super::{aggregates, is_compared_directly, nan, use_key, use_sort_keys};
-use crate::functions::comparison::keyed::Comparison;
-use crate::plan::builders::add_column;
-use crate::plan::builders::columns_of;
-use crate::plan::inspect::any_node;
 
 /// Rewrites one node, whose expressions have been rewritten.
 pub(super) fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::utils::enumerate_grouping_sets;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Union, lit};
+use swath_plan::builders::{column, columns_of, count_star, projected};
+use swath_plan::inspect::{any_expr, any_node};
 
 use super::unsupported_in_subquery;
-use crate::optimizer::logical::grouping_sets::{SETS_MAX, grouping_id};
-use crate::plan::builders::{column, columns_of, count_star, projected};
-use crate::plan::inspect::{any_expr, any_node};
+use crate::logical::grouping_sets::{SETS_MAX, grouping_id};
 
 /// A plan with the same rows and columns as an aggregate with grouping sets.
 pub(super) fn as_union(aggregate: &Aggregate) -> Result<LogicalPlan> {

@@ -7,12 +7,12 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
+use swath_common::traverse::Traverse;
+use swath_plan::builders::{column, columns_of, filter, projected, to_outer_refs};
+use swath_plan::outer_refs::{outer_columns, subquery_from, subquery_of};
 
 use super::{Decorrelator, is_constant};
-use crate::common::traverse::Traverse;
-use crate::optimizer::analyzer::volatile_calls::{contains_call, join_subquery_error};
-use crate::plan::builders::{column, columns_of, filter, projected, to_outer_refs};
-use crate::plan::outer_refs::{outer_columns, subquery_from, subquery_of};
+use crate::analyzer::volatile_calls::{contains_call, join_subquery_error};
 
 impl Decorrelator {
     /// Moves subqueries out of a join condition, into a filter above an inner join or on the input

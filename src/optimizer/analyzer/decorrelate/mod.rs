@@ -39,22 +39,22 @@ use datafusion::logical_expr::{
     LogicalPlan, LogicalPlanBuilder, Projection, SubqueryAlias, Union, Window, cast, lit, when,
 };
 use datafusion::optimizer::AnalyzerRule;
-
-use crate::common::error::Error;
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::common::units::HIDDEN;
-use crate::functions::single_row_check;
-use crate::optimizer::with_expressions;
-use crate::plan::builders::{column, columns_of, filter, joined, outer, projected, same};
-use crate::plan::cte_marker::reads_work_table;
-use crate::plan::inspect::{any_expr, any_node, schema_within};
-use crate::plan::outer_refs::{
-    lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
-};
 use join_conditions::has_subquery;
 use outer_refs::{has_plain_filters, is_simple_scalar_subquery};
 pub(crate) use scalar_subquery::rewrite_in_as_counts;
 use scalar_subquery::{always_has_a_row, enforce_single_row, rewrite_as_counts, rewrite_predicate};
+use swath_common::error::Error;
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_common::units::HIDDEN;
+use swath_functions::single_row_check;
+use swath_plan::builders::{column, columns_of, filter, joined, outer, projected, same};
+use swath_plan::cte_marker::reads_work_table;
+use swath_plan::inspect::{any_expr, any_node, schema_within};
+use swath_plan::outer_refs::{
+    lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
+};
+
+use crate::with_expressions;
 
 /// The rule. It runs after type coercion, so the operands of comparisons already have one type.
 #[derive(Debug)]
@@ -613,7 +613,7 @@ impl Decorrelator {
         let filter = conjunction(
             join_filter
                 .into_iter()
-                .chain(same.map(|(one, other)| crate::plan::builders::same(one, other))),
+                .chain(same.map(|(one, other)| swath_plan::builders::same(one, other))),
         );
         let right = sides.pop().map(Arc::new).unwrap_or_default();
         let left = sides.pop().map(Arc::new).unwrap_or_default();

@@ -6,12 +6,12 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, JoinType, LogicalPlan, Operator};
+use swath_common::traverse::Traverse;
+use swath_plan::inspect::{any_expr, schema_within};
+use swath_plan::outer_refs::{lateral_of, outer_columns, subquery_of};
 
-use crate::common::traverse::Traverse;
-use crate::optimizer::analyzer::comparison_keys::is_compared_directly;
-use crate::optimizer::analyzer::volatile_calls::contains_call;
-use crate::plan::inspect::{any_expr, schema_within};
-use crate::plan::outer_refs::{lateral_of, outer_columns, subquery_of};
+use crate::analyzer::comparison_keys::is_compared_directly;
+use crate::analyzer::volatile_calls::contains_call;
 
 /// Whether all outer references are in filters above inner joins, in conjuncts that `is_plain`
 /// accepts.

@@ -11,14 +11,14 @@ use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{
     Aggregate, Expr, FetchType, Limit, LogicalPlan, Operator, SkipType, lit, when,
 };
+use swath_common::traverse::Traverse;
+use swath_common::units::HIDDEN;
+use swath_functions::single_row_check;
+use swath_plan::builders::{column, columns_of, count_star, filter, projected, to_outer_refs};
+use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::outer_refs::{outer_columns, subquery_from};
 
-use crate::common::traverse::Traverse;
-use crate::common::units::HIDDEN;
-use crate::functions::single_row_check;
-use crate::optimizer::analyzer::volatile_calls::is_per_outer_row;
-use crate::plan::builders::{column, columns_of, count_star, filter, projected, to_outer_refs};
-use crate::plan::inspect::{any_expr, any_node};
-use crate::plan::outer_refs::{outer_columns, subquery_from};
+use crate::analyzer::volatile_calls::is_per_outer_row;
 
 /// Whether a plan returns a row regardless of the data.
 pub(super) fn always_has_a_row(plan: &LogicalPlan) -> bool {

@@ -24,18 +24,18 @@ use datafusion::logical_expr::utils::{
 };
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Operator};
 use datafusion::optimizer::AnalyzerRule;
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_common::units::HIDDEN;
+use swath_functions::annotation::{self, CALL_SITE};
+use swath_functions::list::higher_order::GIVEN;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::builders::{column, columns_of, filter, projected};
+use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::outer_refs::lateral_of;
 
 pub(crate) use self::outer_rows::is_per_outer_row;
 pub(crate) use self::parameters::join_subquery_error;
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::common::units::HIDDEN;
-use crate::functions::annotation::{self, CALL_SITE};
-use crate::functions::list::higher_order::GIVEN;
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::tree::{rewrite_exprs, with_expressions};
-use crate::plan::builders::{column, columns_of, filter, projected};
-use crate::plan::inspect::{any_expr, any_node};
-use crate::plan::outer_refs::lateral_of;
+use crate::tree::{rewrite_exprs, with_expressions};
 
 /// Starts the name of a hoisted call, after [`HIDDEN`].
 const CALL: &str = "volatile";

@@ -16,17 +16,17 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
     Expr, ExprFunctionExt, JoinType, LogicalPlan, SubqueryAlias, Window,
 };
-
-use super::{filter_above, join_subquery_error};
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::common::units::HIDDEN;
-use crate::functions::annotation::{self, CALL_SITE};
-use crate::optimizer::tree::{map_named_expressions, with_expressions};
-use crate::plan::builders::{column, columns_of, outer, projected};
-use crate::plan::inspect::any_expr;
-use crate::plan::outer_refs::{
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_common::units::HIDDEN;
+use swath_functions::annotation::{self, CALL_SITE};
+use swath_plan::builders::{column, columns_of, outer, projected};
+use swath_plan::inspect::any_expr;
+use swath_plan::outer_refs::{
     lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
 };
+
+use super::{filter_above, join_subquery_error};
+use crate::tree::{map_named_expressions, with_expressions};
 
 /// Whether an expression is a call that is evaluated for each outer row.
 pub(crate) fn is_per_outer_row(expr: &Expr) -> bool {

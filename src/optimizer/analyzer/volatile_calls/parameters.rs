@@ -9,14 +9,14 @@ use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
+use swath_common::error::Error;
+use swath_common::traverse::Traverse;
+use swath_functions::annotation::{self, CALL_SITE};
+use swath_functions::list::higher_order;
+use swath_plan::outer_refs::subquery_of;
 
 use super::{contains_call, has_calls, is_call, replace, shared_column};
-use crate::common::error::Error;
-use crate::common::traverse::Traverse;
-use crate::functions::annotation::{self, CALL_SITE};
-use crate::functions::list::higher_order;
-use crate::optimizer::tree::map_named_expressions;
-use crate::plan::outer_refs::subquery_of;
+use crate::tree::map_named_expressions;
 
 /// Rewrites the calls that hoisting has left in one node.
 pub(super) fn bind_calls(

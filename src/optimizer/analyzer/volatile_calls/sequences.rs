@@ -8,10 +8,9 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-
-use crate::common::traverse::Traverse;
-use crate::functions::annotation::{self, CALL_SITE};
-use crate::plan::inspect::{any_expr, any_node};
+use swath_common::traverse::Traverse;
+use swath_functions::annotation::{self, CALL_SITE};
+use swath_plan::inspect::{any_expr, any_node};
 
 /// The site and the call, if an expression is an annotated call of `nextval`. No other call with
 /// arguments has a site.

@@ -8,13 +8,13 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{LogicalPlan, TableScan};
+use swath_common::traverse::TraverseSubqueries;
+use swath_exec::shared_subplan::SharedTable;
+use swath_plan::cte_marker::{self, Marker};
+use swath_plan::inspect::any_node;
 
 use super::{SharedCte, pushdown};
-use crate::common::traverse::TraverseSubqueries;
-use crate::exec::shared_subplan::SharedTable;
-use crate::optimizer::cardinality::estimate;
-use crate::plan::cte_marker::{self, Marker};
-use crate::plan::inspect::any_node;
+use crate::cardinality::estimate;
 
 /// A join with more rows than this is usually cheaper to repeat than to keep.
 const STREAMED_ROWS_MAX: f64 = 4e6;

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Each marked plan is visited once, so a chain in which every step reads the previous one twice
-//! takes linear time. [`crate::exec::shared_subplan`] computes and keeps the rows.
+//! takes linear time. [`swath_exec::shared_subplan`] computes and keeps the rows.
 
 mod cost;
 mod pushdown;
@@ -20,42 +20,42 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecu
 use datafusion::common::{Result, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
+use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_exec::shared_subplan::SharedTable;
+use swath_plan::cte_marker::{self, Marker, Sharing};
+use swath_plan::inspect::{any_expr, any_node};
 
-use crate::common::traverse::{Traverse, TraverseSubqueries};
-use crate::exec::shared_subplan::SharedTable;
-use crate::optimizer::synthetic_scan::{ScanId, scan_in_place_of};
-use crate::optimizer::{cardinality, trace};
-use crate::plan::cte_marker::{self, Marker, Sharing};
-use crate::plan::inspect::{any_expr, any_node};
+use crate::synthetic_scan::{ScanId, scan_in_place_of};
+use crate::{cardinality, trace};
 
 type Optimize<'a> = &'a dyn Fn(LogicalPlan) -> Result<LogicalPlan>;
 
 /// How the parts of a statement are optimized.
-pub(crate) struct Optimizers<'a> {
-    pub(crate) statement: Optimize<'a>,
+pub struct Optimizers<'a> {
+    pub statement: Optimize<'a>,
     /// Only analyzes. A shared CTE runs in this process, even if the statement does not.
-    pub(crate) analyze_cte: Optimize<'a>,
-    pub(crate) cte_state: &'a SessionState,
+    pub analyze_cte: Optimize<'a>,
+    pub cte_state: &'a SessionState,
     /// Otherwise only the CTEs whose rows could vary are shared.
-    pub(crate) shares_for_speed: bool,
+    pub shares_for_speed: bool,
 }
 
 /// A CTE that is computed once.
-pub(crate) struct SharedCte {
+pub struct SharedCte {
     marker: Marker,
     /// The plan before the optimizer, whose join order depends on the filters that are added to it.
     analyzed: LogicalPlan,
     /// The name of its scans.
     name: TableReference,
     /// It still needs the physical form of `plan`.
-    pub(crate) table: Arc<SharedTable>,
-    pub(crate) plan: LogicalPlan,
+    pub table: Arc<SharedTable>,
+    pub plan: LogicalPlan,
     /// The position in `table` of each column of `plan`.
-    pub(crate) columns: Vec<usize>,
+    pub columns: Vec<usize>,
 }
 
 /// Whether [`optimize`] could share anything.
-pub(crate) fn has_markers(plan: &LogicalPlan) -> Result<bool> {
+pub fn has_markers(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| Ok(Marker::from_plan(node).is_some()))
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn has_markers(plan: &LogicalPlan) -> Result<bool> {
 ///
 /// # Errors
 /// When an optimizer rule fails.
-pub(crate) fn optimize(
+pub fn optimize(
     plan: &LogicalPlan,
     optimizers: &Optimizers<'_>,
 ) -> Result<(LogicalPlan, Vec<SharedCte>)> {

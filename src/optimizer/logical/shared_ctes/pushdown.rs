@@ -7,13 +7,13 @@ use datafusion::common::{Column, DFSchema, Result};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::utils::{conjunction, disjunction};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan};
+use swath_exec::shared_subplan::column_name;
+use swath_plan::builders::{columns_of, filter, projected};
+use swath_plan::cte_marker;
+use swath_plan::expr_properties::{can_fail, may_need_guard};
+use swath_plan::inspect::{any_node, schema_within};
 
 use super::SharedCte;
-use crate::exec::shared_subplan::column_name;
-use crate::plan::builders::{columns_of, filter, projected};
-use crate::plan::cte_marker;
-use crate::plan::expr_properties::{can_fail, may_need_guard};
-use crate::plan::inspect::{any_node, schema_within};
 
 /// Restricts a CTE to what its scans need.
 pub(super) fn restrict(

@@ -3,9 +3,9 @@
 
 use datafusion::common::Result;
 use datafusion::physical_plan::aggregates::AggregateExec;
+use swath_common::traverse::Traverse;
 
-use crate::common::traverse::Traverse;
-use crate::optimizer::Plan;
+use crate::Plan;
 
 pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
     plan.exists(|node| match is_global_aggregate(node, true) {

@@ -4,7 +4,7 @@
 
 use datafusion::common::Result;
 
-use crate::optimizer::{Plan, has_windows};
+use crate::{Plan, has_windows};
 
 pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
     has_windows(plan)

@@ -9,7 +9,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 
-use crate::optimizer::Plan;
+use crate::Plan;
 
 mod aggregate_statistics;
 mod limited_distinct;
@@ -72,7 +72,7 @@ impl PhysicalOptimizerRule for GuardedRule {
         config: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         if (self.is_wrong_for)(&plan)? {
-            crate::optimizer::trace::record_rule("disabled_rules");
+            crate::trace::record_rule("disabled_rules");
             Ok(plan)
         } else {
             (self.apply)(&self.rule, plan, config)

@@ -23,10 +23,10 @@ use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::projection::{
     ProjectionExec, ProjectionExpr, remove_unnecessary_projections,
 };
+use swath_common::traverse::Traverse;
 
 use super::Rule;
-use crate::common::traverse::Traverse;
-use crate::optimizer::Plan;
+use crate::Plan;
 
 /// Whether a plan has a nested loop join with a lambda.
 pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {

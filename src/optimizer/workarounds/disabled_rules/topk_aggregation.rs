@@ -8,10 +8,10 @@
 use datafusion::common::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
+use swath_common::traverse::Traverse;
+use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
 
-use crate::common::traverse::Traverse;
-use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
-use crate::optimizer::{Plan, has_windows};
+use crate::{Plan, has_windows};
 
 /// Whether a plan has a window, a large limit or a floating-point group key.
 pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {

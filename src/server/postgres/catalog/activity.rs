@@ -10,8 +10,8 @@ use chrono::{DateTime, Utc};
 use datafusion::sql::sqlparser::ast::{Expr, Ident, Query, SelectItem, SetExpr};
 
 use super::syntax::last_part;
-use crate::server::activity::Backend;
-use crate::server::error::Result;
+use crate::activity::Backend;
+use crate::error::Result;
 
 pub(super) const BACKENDS: &str = "server_backends";
 

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use pgwire::api::Type;
+use swath_engine::{Result, Session};
 
 use super::Catalog;
 use super::user_tables::{RELATIONS, SCHEMAS};
-use crate::server::client::Client;
-use crate::server::postgres::settings::{canonical_name, unknown};
-use crate::server::postgres::values::types;
-use crate::{Result, Session};
+use crate::client::Client;
+use crate::postgres::settings::{canonical_name, unknown};
+use crate::postgres::values::types;
 
 /// The functions, with the tables that must be current when they run.
 pub(super) const PROVIDED: [(&str, &str); 16] = [

@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchIterator};
 use parking_lot::Mutex;
+use swath_engine::{Params, Session};
 
 use self::activity::BACKENDS;
 use self::definitions::{DEFINITIONS, Definition};
@@ -27,11 +28,10 @@ use self::objects::Objects;
 pub(super) use self::recognize::CatalogQuery;
 use self::user_tables::{COLUMNS, DEFAULTS, KEYS, RELATIONS, SCHEMAS, SETTINGS};
 use super::settings::Settings;
-use crate::server::client::Client;
-use crate::server::error::Result;
-use crate::server::execution::Execution;
-use crate::server::tables;
-use crate::{Params, Session};
+use crate::client::Client;
+use crate::error::Result;
+use crate::execution::Execution;
+use crate::tables;
 
 pub(super) struct Catalog {
     database: String,

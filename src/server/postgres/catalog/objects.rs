@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 use super::definitions::system_table_oid;
 use super::syntax::{last_part, schema_of};
-use crate::server::tables::{Key, Table};
+use crate::tables::{Key, Table};
 
 /// Lower OIDs belong to PostgreSQL's own objects.
 const FIRST_USER_OID: u32 = 16_384;

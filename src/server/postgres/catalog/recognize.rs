@@ -16,7 +16,7 @@ use super::syntax::{
     system_name, type_name,
 };
 use super::translate::{translate, without_keys};
-use crate::server::postgres::values::types;
+use crate::postgres::values::types;
 
 /// A longer text is not taken for a catalog query. This bounds the depth of its tree.
 const SQL_BYTES_MAX: usize = 32 << 10;

@@ -13,7 +13,7 @@ use super::syntax::{
     type_name, unnested,
 };
 use super::{activity, empty_tables};
-use crate::server::postgres::values::decode::split_array;
+use crate::postgres::values::decode::split_array;
 
 /// The columns of `pg_type` that name a function, where `-` equals the OID 0.
 const FUNCTION_COLUMNS: [&str; 4] = ["typinput", "typoutput", "typreceive", "typsend"];

@@ -9,10 +9,10 @@ use arrow::array::{
 };
 
 use super::objects::{Objects, Relation};
-use crate::server::error::Result;
-use crate::server::postgres::settings::Settings;
-use crate::server::postgres::values::types::Column;
-use crate::server::tables::Key;
+use crate::error::Result;
+use crate::postgres::settings::Settings;
+use crate::postgres::values::types::Column;
+use crate::tables::Key;
 
 pub(super) const SCHEMAS: &str = "server_schemas";
 pub(super) const RELATIONS: &str = "server_relations";

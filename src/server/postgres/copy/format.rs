@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_engine::ErrorCode;
 
-use crate::ErrorCode;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::postgres::tokens::Tokens;
-use crate::server::postgres::values::types::Column;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::postgres::tokens::Tokens;
+use crate::postgres::values::types::Column;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Kind {

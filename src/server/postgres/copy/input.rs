@@ -6,17 +6,17 @@ use std::sync::Arc;
 use datafusion::catalog::streaming::StreamingTable;
 use pgwire::messages::PgWireFrontendMessage as Frontend;
 use pgwire::messages::copy::CopyInResponse;
+use swath_engine::Params;
 use tokio::task::block_in_place;
 
 use super::format::{CopyFormat, Kind};
 use super::spool::{Spool, io_error};
-use crate::Params;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::postgres::connection::Connection;
-use crate::server::postgres::portal::Portal;
-use crate::server::postgres::query::Query;
-use crate::server::postgres::values::types;
-use crate::server::postgres::wire::protocol_violation;
+use crate::error::{ClientError, Result, sqlstate};
+use crate::postgres::connection::Connection;
+use crate::postgres::portal::Portal;
+use crate::postgres::query::Query;
+use crate::postgres::values::types;
+use crate::postgres::wire::protocol_violation;
 
 /// The name of the received rows while they are inserted.
 pub(super) const TABLE: &str = "swath_copy_stdin";
@@ -34,7 +34,7 @@ pub(crate) struct CopyIn {
 
 impl Connection {
     /// Returns the command tag.
-    pub(in crate::server::postgres) async fn copy_in(
+    pub(in crate::postgres) async fn copy_in(
         &mut self,
         copy: &CopyIn,
         portal: &mut Portal,

@@ -15,7 +15,7 @@ pub(super) use self::output::CopyWriter;
 use super::command::Command;
 use super::query::Script;
 use super::tokens::Tokens;
-use crate::server::error::Result;
+use crate::error::Result;
 
 /// The signature, no flags and no header extension.
 const BINARY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";

@@ -7,18 +7,18 @@ use pgwire::messages::copy::{CopyDone, CopyOutResponse};
 use super::BINARY_HEADER;
 use super::format::{CopyFormat, Encoding, Kind};
 use super::records::Record;
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::postgres::connection::Connection;
-use crate::server::postgres::portal::Portal;
-use crate::server::postgres::query::Query;
-use crate::server::postgres::rows::{RowFormat, message};
-use crate::server::postgres::values::encode::Encoder;
-use crate::server::postgres::values::reader::Value;
-use crate::server::postgres::values::types::{self, Column};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::postgres::connection::Connection;
+use crate::postgres::portal::Portal;
+use crate::postgres::query::Query;
+use crate::postgres::rows::{RowFormat, message};
+use crate::postgres::values::encode::Encoder;
+use crate::postgres::values::reader::Value;
+use crate::postgres::values::types::{self, Column};
 
 impl Connection {
     /// Returns the command tag.
-    pub(in crate::server::postgres) async fn copy_out(
+    pub(in crate::postgres) async fn copy_out(
         &mut self,
         query: &Query,
         format: &CopyFormat,
@@ -87,7 +87,7 @@ pub(crate) struct CopyWriter {
 }
 
 impl CopyWriter {
-    pub(in crate::server::postgres) fn write_row<'a>(
+    pub(in crate::postgres) fn write_row<'a>(
         &mut self,
         encoder: &mut Encoder,
         mut values: impl ExactSizeIterator<Item = (Value<'a>, &'a Column)>,

@@ -8,7 +8,7 @@ use bytes::Buf;
 
 use super::BINARY_HEADER;
 use super::format::{CopyFormat, Kind};
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::error::{ClientError, Result, sqlstate};
 
 const SIGNATURE_LEN: usize = 11;
 

@@ -19,17 +19,18 @@ use futures::{TryStreamExt, stream};
 use parking_lot::Mutex;
 use pgwire::api::Type;
 use serde::de::IgnoredAny;
+use swath_common::values::postgres::split_array;
+use swath_common::zone::Zone;
+use swath_engine::{Description, Error, Param};
+use swath_functions::cast::from_string::cast_input;
 
 use super::format::{CopyFormat, Kind};
 use super::records::{Record, malformed, read_binary_header};
-use crate::parts::Zone;
-use crate::parts::postgres::{cast_input, split_array};
-use crate::server::error::{ClientError, Result, sqlstate};
-use crate::server::postgres::values::decode::{Parameter, decode};
-use crate::server::postgres::values::encode::Encoder;
-use crate::server::postgres::values::reader::Reader;
-use crate::server::postgres::values::types::{Column, JSON, UUID};
-use crate::{Description, Error, Param};
+use crate::error::{ClientError, Result, sqlstate};
+use crate::postgres::values::decode::{Parameter, decode};
+use crate::postgres::values::encode::Encoder;
+use crate::postgres::values::reader::Reader;
+use crate::postgres::values::types::{Column, JSON, UUID};
 
 const BATCH_ROWS: usize = 8192;
 
@@ -282,6 +283,7 @@ fn to_text(value: Param) -> Result<Option<String>> {
             }
             format!("{{{}}}", strings.join(","))
         }
+        _ => return Err(Error::unsupported("a binary value of this type in COPY").into()),
     }))
 }
 

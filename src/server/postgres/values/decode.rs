@@ -11,14 +11,14 @@ use chrono::{NaiveDate, Utc};
 use datafusion::common::ScalarValue;
 use pgwire::api::Type;
 use regex::Regex;
+use swath_common::values::postgres::{self, DIMENSIONS_MAX, array_dimensions, parse_bytea};
+use swath_common::zone::Zone;
+use swath_engine::Param;
 
 use super::numeric;
 use super::temporal::{EPOCH_DAYS, EPOCH_MICROS};
 use super::types::{element_of, sql_name};
-use crate::Param;
-use crate::parts::Zone;
-use crate::parts::postgres::{self, DIMENSIONS_MAX, array_dimensions, parse_bytea};
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::error::{ClientError, Result, sqlstate};
 
 const STRING_TYPES: [Type; 6] =
     [Type::TEXT, Type::VARCHAR, Type::BPCHAR, Type::NAME, Type::CHAR, Type::JSON];

@@ -4,13 +4,13 @@
 
 use bytes::{BufMut, BytesMut};
 use pgwire::api::Type;
+use swath_common::zone::Zone;
 
 use super::numeric;
 use super::reader::Value;
 use super::temporal::{self, EPOCH_DAYS, EPOCH_MICROS};
 use super::types::{Column, element_of};
-use crate::parts::Zone;
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::error::{ClientError, Result, sqlstate};
 
 const NANOSECONDS: &str = "has nanoseconds, which the PostgreSQL protocol cannot send; \
                            to keep them, cast it to VARCHAR";

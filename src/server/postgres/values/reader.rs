@@ -12,7 +12,7 @@ use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, IntervalUnit, TimeUnit, i256};
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 
-use crate::server::error::Result;
+use crate::error::Result;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Value<'a> {

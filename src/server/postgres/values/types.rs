@@ -6,9 +6,9 @@ use arrow::datatypes::{DataType, Field};
 use pgwire::api::Type;
 use pgwire::messages::data::{FieldDescription, RowDescription};
 
-use crate::server::error::{ClientError, Result, sqlstate};
+use crate::error::{ClientError, Result, sqlstate};
 
-/// As in [`crate::Description::logical_types`].
+/// As in [`swath_engine::Description::logical_types`].
 pub(crate) const JSON: &str = "\"Json\"";
 pub(crate) const UUID: &str = "\"Uuid\"";
 

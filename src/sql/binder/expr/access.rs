@@ -6,17 +6,17 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::planner::RawFieldAccessExpr;
 use datafusion::logical_expr::{Expr, GetFieldAccess, cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::values::nested::find_field;
+use swath_functions::cast::common_type::Context;
 
 use super::{searched_case, unsupported_syntax};
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::cast::common_type::Context;
-use crate::sql::ast::inspect::{as_identifier, text_in};
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::parser::grammar::omitted_bound;
-use crate::sql::types::implicit_casts::{decode, string_literal};
-use crate::sql::types::logical::LogicalType;
-use crate::values::nested::find_field;
+use crate::ast::inspect::{as_identifier, text_in};
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::parser::grammar::omitted_bound;
+use crate::types::implicit_casts::{decode, string_literal};
+use crate::types::logical::LogicalType;
 
 impl Binder<'_> {
     pub(super) fn bind_constructor(
@@ -119,7 +119,7 @@ impl Binder<'_> {
     }
 
     /// A field of a struct or of a JSON object, or the value of a map for a string key.
-    pub(in crate::sql::binder) fn bind_field(
+    pub(in crate::binder) fn bind_field(
         &self,
         value: Expr,
         name: &str,

@@ -11,23 +11,23 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::utils::COUNT_STAR_EXPANSION;
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::units::HIDDEN;
 
 use super::call::CallClauses;
 use super::enums::in_enum_order;
-use crate::common::error::{Error, ErrorCode};
-use crate::common::units::HIDDEN;
-use crate::sql::ast::inspect::arguments;
-use crate::sql::binder::plans::{
+use crate::ast::inspect::arguments;
+use crate::binder::plans::{
     contains, find_parts, is_aggregate, is_subquery, is_window, to_local_references,
 };
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::implicit_casts;
 
 /// An aggregate that a subquery has handed to an enclosing query.
-pub(in crate::sql::binder) struct OuterAggregate {
+pub(in crate::binder) struct OuterAggregate {
     /// The depth of the scope of that query.
-    pub(in crate::sql::binder) depth: usize,
+    pub(in crate::binder) depth: usize,
     /// With the alias that the subquery refers to.
     call: Expr,
 }
@@ -123,7 +123,7 @@ impl Binder<'_> {
     }
 
     /// `count(*)`
-    pub(in crate::sql::binder) fn count_rows(&self) -> Result<Expr> {
+    pub(in crate::binder) fn count_rows(&self) -> Result<Expr> {
         Ok(self.state.udaf("count")?.call(vec![lit(COUNT_STAR_EXPANSION)]))
     }
 
@@ -141,7 +141,7 @@ impl Binder<'_> {
     }
 
     /// Removes and returns the aggregates that subqueries have handed to the query of this scope.
-    pub(in crate::sql::binder) fn take_outer_aggregates(&mut self, scope: &Scope<'_>) -> Vec<Expr> {
+    pub(in crate::binder) fn take_outer_aggregates(&mut self, scope: &Scope<'_>) -> Vec<Expr> {
         self.outer_aggregates
             .extract_if(.., |aggregate| aggregate.depth >= scope.depth())
             .map(|aggregate| aggregate.call)
@@ -161,7 +161,7 @@ fn find_owner<'s>(aggregate: &Expr, scope: &'s Scope<'_>) -> Option<&'s Scope<'s
     scope.chain().skip(1).find(is_named)
 }
 
-pub(in crate::sql::binder) fn is_count_of_rows(expr: &Expr) -> bool {
+pub(in crate::binder) fn is_count_of_rows(expr: &Expr) -> bool {
     matches!(expr, Expr::AggregateFunction(AggregateFunction { func, params })
         if func.name() == "count" && params.args == [lit(COUNT_STAR_EXPANSION)] && params.filter.is_none())
 }

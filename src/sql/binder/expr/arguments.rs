@@ -6,20 +6,20 @@ use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast};
+use swath_common::time_zone::is_utc;
+use swath_functions::cast::common_type::Context;
+use swath_functions::datetime;
+use swath_functions::registry::{Parameter, Property, generic_parameters, has_property};
 
 use super::unify::{Operand, narrow_nullif_literal};
-use crate::common::time_zone::is_utc;
-use crate::functions::cast::common_type::Context;
-use crate::functions::datetime;
-use crate::functions::registry::{Parameter, Property, generic_parameters, has_property};
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::assignment::check_assignment;
-use crate::sql::types::implicit_casts;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::assignment::check_assignment;
+use crate::types::implicit_casts;
 
 impl Binder<'_> {
     /// A call, with the implicit casts that its signature needs.
-    pub(in crate::sql::binder) fn call_with_casts(
+    pub(in crate::binder) fn call_with_casts(
         &self,
         mut function: Arc<ScalarUDF>,
         mut args: Vec<Expr>,
@@ -69,7 +69,7 @@ impl Binder<'_> {
 
     /// Gives one type to the items of the lists of a call and to the arguments that stand for
     /// items.
-    pub(in crate::sql::binder) fn unify_with_items(
+    pub(in crate::binder) fn unify_with_items(
         &self,
         name: &str,
         args: &mut [Expr],
@@ -142,7 +142,7 @@ fn is_instant(value: &Expr, scope: &Scope<'_>) -> bool {
     matches!(scope.type_of(value), Ok(DataType::Timestamp(_, Some(_))))
 }
 
-/// The value of the marker [`ASSIGNED`](crate::sql::parser::markers::ASSIGNED), if its column
+/// The value of the marker [`ASSIGNED`](crate::parser::markers::ASSIGNED), if its column
 /// accepts it.
 pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
     if let [value, column, name] = &args[..] {

@@ -9,31 +9,31 @@ use datafusion::logical_expr::arguments::{ArgumentName, resolve_function_argumen
 use datafusion::logical_expr::expr::{NullTreatment, ScalarFunction};
 use datafusion::logical_expr::{Expr, GetFieldAccess, ScalarUDF, Signature, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode, nearest};
+use swath_functions::cast::implicit;
+use swath_functions::cast::json_uuid::{TRY_UUID, UUID};
+use swath_functions::cast::table::decoded;
+use swath_functions::datetime::CHECKED_FORMAT;
+use swath_functions::list::push_front;
+use swath_functions::{adapt_arguments, annotation};
 
 use super::access::round_slice_bound;
 use super::arguments::check_assigned;
 use super::{searched_case, unsupported_syntax};
-use crate::common::error::{Error, ErrorCode, nearest};
-use crate::functions::cast::implicit;
-use crate::functions::cast::json_uuid::{TRY_UUID, UUID};
-use crate::functions::cast::table::decoded;
-use crate::functions::datetime::CHECKED_FORMAT;
-use crate::functions::list::push_front;
-use crate::functions::{adapt_arguments, annotation};
-use crate::sql::ast::build;
-use crate::sql::ast::call_sites::{call_site, needs_site};
-use crate::sql::ast::inspect::{arguments, positional};
-use crate::sql::binder::identifiers::{name_parts, normalize};
-use crate::sql::binder::plans::{contains, is_volatile};
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Interrupt, Result, error_at};
-use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE, TRIED_DIVISION};
-use crate::sql::macros::MacroPart;
-use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
-use crate::sql::types::explicit_casts::explicit_cast;
-use crate::sql::types::implicit_casts;
-use crate::sql::types::json_conversion::SqlType;
-use crate::sql::types::logical::LogicalType;
+use crate::ast::build;
+use crate::ast::call_sites::{call_site, needs_site};
+use crate::ast::inspect::{arguments, positional};
+use crate::binder::identifiers::{name_parts, normalize};
+use crate::binder::plans::{contains, is_volatile};
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Interrupt, Result, error_at};
+use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, TRIED_DIVISION};
+use crate::macros::MacroPart;
+use crate::parser::markers::{ASSIGNED, IN_ZONE_OF};
+use crate::types::explicit_casts::explicit_cast;
+use crate::types::implicit_casts;
+use crate::types::json_conversion::SqlType;
+use crate::types::logical::LogicalType;
 
 /// The clauses of a call other than OVER.
 #[derive(Default)]
@@ -403,7 +403,7 @@ impl Binder<'_> {
         self.with_casts(planned, scope)
     }
 
-    pub(in crate::sql::binder) fn call_builtin(&self, name: &str, args: Vec<Expr>) -> Result<Expr> {
+    pub(in crate::binder) fn call_builtin(&self, name: &str, args: Vec<Expr>) -> Result<Expr> {
         Ok(Expr::ScalarFunction(ScalarFunction::new_udf(self.state.udf(name)?, args)))
     }
 

@@ -4,21 +4,21 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_functions::cast::enums::EnumConversion;
+use swath_functions::errors::wrong_argument_type;
+use swath_functions::json::arguments::wrong_arguments;
+use swath_functions::registry::{Property, has_property};
+use swath_functions::window::general::GeneralWindow;
 
 use super::call::positional_arguments;
-use crate::common::error::Error;
-use crate::functions::cast::enums::EnumConversion;
-use crate::functions::errors::wrong_argument_type;
-use crate::functions::json::arguments::wrong_arguments;
-use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general::GeneralWindow;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::{is_null_literal, string_literal};
-use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::implicit_casts::{is_null_literal, string_literal};
+use crate::types::logical::{LogicalType, LogicalTypeExt};
 
 /// A value that sorts as this one should.
-pub(in crate::sql::binder) fn sortable(value: Expr, scope: &Scope<'_>) -> Expr {
+pub(in crate::binder) fn sortable(value: Expr, scope: &Scope<'_>) -> Expr {
     match scope.logical_type_of(&value) {
         Some(enum_type) => enum_type.convert_enums(EnumConversion::ToKey, value),
         None => value,

@@ -12,15 +12,15 @@ use datafusion::common::tree_node::TreeNodeRewriter;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, cast};
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::traverse::Traverse;
 
-use crate::common::error::{Error, ErrorCode};
-use crate::common::traverse::Traverse;
-use crate::sql::binder::plans::{column_at, contains};
-use crate::sql::binder::scope::{Input, Scope};
-use crate::sql::binder::{Binder, Interrupt, Result};
+use crate::binder::plans::{column_at, contains};
+use crate::binder::scope::{Input, Scope};
+use crate::binder::{Binder, Interrupt, Result};
 
 /// The inferred columns of the tables of a statement.
-pub(crate) trait InferredColumns: Sync {
+pub trait InferredColumns: Sync {
     /// Whether one of them has this type.
     fn has_type(&self, data_type: &DataType) -> bool;
 
@@ -35,27 +35,27 @@ pub(crate) trait InferredColumns: Sync {
 }
 
 /// The plans whose columns an expression can refer to.
-pub(crate) struct Context<'a> {
+pub struct Context<'a> {
     /// The FROM clauses, from the inside out.
-    pub(crate) inputs: Vec<&'a LogicalPlan>,
+    pub inputs: Vec<&'a LogicalPlan>,
     /// The name and the first term of each recursive CTE.
-    pub(crate) anchors: &'a [(String, LogicalPlan)],
+    pub anchors: &'a [(String, LogicalPlan)],
 }
 
 /// An operation needs an inferred column to have another type.
-pub(crate) struct TypeRequest {
-    pub(crate) column: usize,
-    pub(crate) data_type: DataType,
+pub struct TypeRequest {
+    pub column: usize,
+    pub data_type: DataType,
     /// What is wrong with its present type.
-    pub(crate) error: Error,
+    pub error: Error,
 }
 
 /// The requests of a statement.
 #[derive(Default)]
-pub(in crate::sql::binder) struct Requests {
-    pub(in crate::sql::binder) list: Vec<TypeRequest>,
+pub(in crate::binder) struct Requests {
+    pub(in crate::binder) list: Vec<TypeRequest>,
     /// Whether a cast stands in for a requested type, so that the plan must not run.
-    pub(in crate::sql::binder) has_casts: bool,
+    pub(in crate::binder) has_casts: bool,
     operands: Operands,
 }
 
@@ -187,11 +187,7 @@ impl Binder<'_> {
     }
 
     /// Whether a column of a plan comes from inferred columns that can also be read as strings.
-    pub(in crate::sql::binder) fn can_be_string(
-        &self,
-        plan: &LogicalPlan,
-        position: usize,
-    ) -> bool {
+    pub(in crate::binder) fn can_be_string(&self, plan: &LogicalPlan, position: usize) -> bool {
         let context = Context { inputs: vec![plan], anchors: &self.anchors };
         let (value, current_type) =
             (column_at(plan, position), plan.schema().field(position).data_type());
@@ -296,7 +292,7 @@ fn choices(candidates: &[Candidate]) -> Vec<Choice<'_>> {
 }
 
 /// A type without the lists around it.
-pub(crate) fn item_type(data_type: &DataType) -> &DataType {
+pub fn item_type(data_type: &DataType) -> &DataType {
     match data_type {
         DataType::List(item) | DataType::LargeList(item) => item_type(item.data_type()),
         other => other,

@@ -9,23 +9,23 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
 use serde_json::Value;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::values::display::json::JSON_WITHIN;
+use swath_functions::json::arguments::wrong_arguments;
+use swath_functions::json::documents::JSON_ARRAY;
+use swath_functions::json::encode::to_document;
+use swath_functions::json::is_json_function;
+use swath_functions::json::leaves::QUOTE_LEAVES;
+use swath_functions::json::structure::{blank_trailing_commas, scalar_type_names};
+use swath_functions::json::transform::{FROM_JSON, FROM_JSON_STRICT};
+use swath_functions::registry::{Property, has_property};
 
 use super::call::positional_arguments;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::json::arguments::wrong_arguments;
-use crate::functions::json::documents::JSON_ARRAY;
-use crate::functions::json::encode::to_document;
-use crate::functions::json::is_json_function;
-use crate::functions::json::leaves::QUOTE_LEAVES;
-use crate::functions::json::structure::{blank_trailing_commas, scalar_type_names};
-use crate::functions::json::transform::{FROM_JSON, FROM_JSON_STRICT};
-use crate::functions::registry::{Property, has_property};
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
-use crate::sql::types::{implicit_casts, type_names};
-use crate::values::display::json::JSON_WITHIN;
+use crate::binder::identifiers::written_name;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::logical::{LogicalType, LogicalTypeExt};
+use crate::types::{implicit_casts, type_names};
 
 impl Binder<'_> {
     /// `None` for any other function.

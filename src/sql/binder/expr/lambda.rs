@@ -11,15 +11,15 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, HigherOrderUDF, LambdaParametersProgress, ValueOrLambda,
 };
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_functions::list::higher_order::NAMED;
 
 use super::call::positional_arguments;
-use crate::common::error::{Error, ErrorCode};
-use crate::functions::list::higher_order::NAMED;
-use crate::sql::binder::identifiers::normalize;
-use crate::sql::binder::relation::unique_name;
-use crate::sql::binder::scope::{Parameter, Scope};
-use crate::sql::binder::{Binder, Result, error_at};
-use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::binder::identifiers::normalize;
+use crate::binder::relation::unique_name;
+use crate::binder::scope::{Parameter, Scope};
+use crate::binder::{Binder, Result, error_at};
+use crate::types::logical::{LogicalType, LogicalTypes};
 
 const REDUCE: &str = "list_reduce";
 

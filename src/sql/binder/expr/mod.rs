@@ -9,7 +9,7 @@ mod aggregate;
 mod arguments;
 mod call;
 mod enums;
-pub(crate) mod inferred_types;
+pub mod inferred_types;
 mod json;
 mod lambda;
 mod names;
@@ -29,24 +29,23 @@ use datafusion::logical_expr::expr::SetQuantifier;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult};
 use datafusion::logical_expr::{Case, Expr, cast, lit, try_cast};
 use datafusion::sql::sqlparser::ast;
-
-use super::scope::{Input, Outer, Scope};
-use super::{Binder, Interrupt, Result, recurse};
-use crate::common::error::Error;
-use crate::common::traverse::Traverse;
-use crate::functions::cast::common_type::Context;
-use crate::functions::cast::from_string::bytea_call;
-use crate::sql::types::explicit_casts::explicit_cast;
-use crate::sql::types::json_conversion::SqlType;
-use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
-use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
-use crate::sql::types::string_literals::far_timestamp_type;
-use crate::sql::types::{implicit_casts, type_names};
+use swath_common::error::Error;
+use swath_common::traverse::Traverse;
+use swath_functions::cast::common_type::Context;
+use swath_functions::cast::from_string::bytea_call;
 
 pub(super) use self::aggregate::{OuterAggregate, is_count_of_rows};
 pub(super) use self::enums::sortable;
 pub(super) use self::names::{AliasUses, Resolved, column_not_found, volatile_alias_error};
 pub(super) use self::subquery::check_one_column;
+use super::scope::{Input, Outer, Scope};
+use super::{Binder, Interrupt, Result, recurse};
+use crate::types::explicit_casts::explicit_cast;
+use crate::types::json_conversion::SqlType;
+use crate::types::logical::{LogicalType, LogicalTypeExt};
+use crate::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
+use crate::types::string_literals::far_timestamp_type;
+use crate::types::{implicit_casts, type_names};
 
 impl Binder<'_> {
     pub(super) fn bind_expr(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {

@@ -5,46 +5,46 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, DataFusionError, SchemaError, TableReference};
 use datafusion::logical_expr::{Expr, lit};
 use datafusion::sql::sqlparser::ast::Ident;
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::values::nested::find_field;
 
 use super::numbered_columns::{find_for_column0, numbering_error};
-use crate::common::error::{Detail, Error, ErrorCode};
-use crate::sql::binder::identifiers::{is_same_name, normalize};
-use crate::sql::binder::plans::{
+use crate::binder::identifiers::{is_same_name, normalize};
+use crate::binder::plans::{
     contains, find_parts, is_aggregate, is_unnest, is_volatile, is_window, replace_parts,
     to_outer_references,
 };
-use crate::sql::binder::scope::{Scope, ScopeColumn, prefer};
-use crate::sql::binder::select_list::Item;
-use crate::sql::binder::{Binder, Interrupt, Result, error_at};
-use crate::sql::macros::MacroPart;
-use crate::sql::statement::table_names::{
+use crate::binder::scope::{Scope, ScopeColumn, prefer};
+use crate::binder::select_list::Item;
+use crate::binder::{Binder, Interrupt, Result, error_at};
+use crate::macros::MacroPart;
+use crate::statement::table_names::{
     DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, undefined_schema,
 };
-use crate::sql::types::logical::{LogicalType, with_logical_type};
-use crate::values::nested::find_field;
+use crate::types::logical::{LogicalType, with_logical_type};
 
 /// The most aliases that one expression may stand for. Each may double the one before it.
 const ALIAS_COUNT_MAX: usize = 200;
 
 /// What the references to aliases have expanded to.
 #[derive(Default)]
-pub(in crate::sql::binder) struct AliasUses {
-    pub(in crate::sql::binder) count: usize,
+pub(in crate::binder) struct AliasUses {
+    pub(in crate::binder) count: usize,
     /// One of them that is volatile.
-    pub(in crate::sql::binder) volatile: Option<String>,
+    pub(in crate::binder) volatile: Option<String>,
 }
 
 /// A resolved name.
-pub(in crate::sql::binder) struct Resolved {
-    pub(in crate::sql::binder) expr: Expr,
+pub(in crate::binder) struct Resolved {
+    pub(in crate::binder) expr: Expr,
     /// The name of the column or field, as it was defined.
-    pub(in crate::sql::binder) name: String,
+    pub(in crate::binder) name: String,
     /// How many parts of the name precede the column.
-    pub(in crate::sql::binder) qualifier_len: usize,
+    pub(in crate::binder) qualifier_len: usize,
 }
 
 impl Binder<'_> {
-    pub(in crate::sql::binder) fn bind_name(
+    pub(in crate::binder) fn bind_name(
         &mut self,
         parts: &[Ident],
         scope: &Scope<'_>,
@@ -68,7 +68,7 @@ impl Binder<'_> {
     }
 
     /// Resolves `[[[database.]schema.]table.]column[.field ...]`.
-    pub(in crate::sql::binder) fn resolve_name(
+    pub(in crate::binder) fn resolve_name(
         &mut self,
         parts: &[Ident],
         scope: &Scope<'_>,
@@ -372,12 +372,12 @@ fn unresolved(parts: &[Ident], scope: &Scope<'_>) -> Interrupt {
 }
 
 /// The error for a missing column, with a hint from those that exist.
-pub(in crate::sql::binder) fn column_not_found(column: Column, known: Vec<Column>) -> Error {
+pub(in crate::binder) fn column_not_found(column: Column, known: Vec<Column>) -> Error {
     let error = SchemaError::FieldNotFound { field: Box::new(column), valid_fields: known };
     DataFusionError::SchemaError(Box::new(error), Box::new(None)).into()
 }
 
-pub(in crate::sql::binder) fn volatile_alias_error(alias: &str) -> Error {
+pub(in crate::binder) fn volatile_alias_error(alias: &str) -> Error {
     Error::sql(format!(
         "alias `{alias}` is volatile and would be evaluated again for each reference"
     ))

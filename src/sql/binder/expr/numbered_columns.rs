@@ -7,9 +7,9 @@
 //! hides aliases and outer columns, as any column does. Other statements keep their meaning.
 
 use datafusion::sql::sqlparser::ast::Ident;
+use swath_common::error::Error;
 
-use crate::common::error::Error;
-use crate::sql::binder::scope::{Input, ScopeColumn};
+use crate::binder::scope::{Input, ScopeColumn};
 
 /// The numbered columns of an input, if `name` is `column0` and they start at `column1`.
 pub(super) fn find_for_column0<'a>(

@@ -6,23 +6,23 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::planner::{PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_functions::cast::common_type::Context;
+use swath_functions::cast::table::TypeClass;
+use swath_functions::errors::wrong_argument_type;
+use swath_functions::operators::compares;
 
 use super::call::positional_arguments;
 use super::enums::comparable;
 use super::unsupported_syntax;
-use crate::common::error::Error;
-use crate::functions::cast::common_type::Context;
-use crate::functions::cast::table::TypeClass;
-use crate::functions::errors::wrong_argument_type;
-use crate::functions::operators::compares;
-use crate::sql::ast::build;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::{self, string_literal};
-use crate::sql::types::literal_precision::narrow_literal;
+use crate::ast::build;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::implicit_casts::{self, string_literal};
+use crate::types::literal_precision::narrow_literal;
 
 impl Binder<'_> {
-    pub(in crate::sql::binder) fn apply_operator(
+    pub(in crate::binder) fn apply_operator(
         &self,
         mut left: Expr,
         op: &ast::BinaryOperator,
@@ -109,7 +109,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds [`crate::sql::desugar::TRIED_DIVISION`]. A zero divisor becomes NULL where it would
+    /// Binds [`crate::desugar::TRIED_DIVISION`]. A zero divisor becomes NULL where it would
     /// be an error, which is faster than catching that error.
     pub(super) fn bind_tried_division(
         &mut self,

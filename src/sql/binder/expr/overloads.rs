@@ -6,21 +6,21 @@ use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::nested_types::element_of;
+use swath_functions::cast::table::decoded;
+use swath_functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
+use swath_functions::json::lookup::{JSON_MATCHES, TEXT_AT};
+use swath_functions::string::regexp_options;
 
 use super::call::positional_arguments;
 use super::{searched_case, unsupported_syntax};
-use crate::common::nested_types::element_of;
-use crate::functions::cast::table::decoded;
-use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
-use crate::functions::json::lookup::{JSON_MATCHES, TEXT_AT};
-use crate::functions::string::regexp_options;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::string_literal;
+use crate::ast::inspect::text_in;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::implicit_casts::string_literal;
 
 impl Binder<'_> {
-    /// Binds one form of [`crate::sql::desugar::BY_TYPE`].
+    /// Binds one form of [`crate::desugar::BY_TYPE`].
     pub(super) fn bind_by_type(&mut self, call: &ast::Function, scope: &Scope<'_>) -> Result<Expr> {
         let [value, kind, then, otherwise] = positional_arguments(call)?[..] else {
             return Err(unsupported_syntax(call));

@@ -7,18 +7,18 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::{SetComparison, SetQuantifier};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, lit, not};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_common::units::HIDDEN;
+use swath_plan::cte_marker;
 
 use super::searched_case;
-use crate::common::error::Error;
-use crate::common::units::HIDDEN;
-use crate::plan::cte_marker;
-use crate::sql::binder::plans::{
+use crate::binder::plans::{
     as_subquery, column_at, find_parts, is_aggregate, plan_columns, project, replace_parts,
     to_outer_references,
 };
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::desugar::is_repeatable;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::desugar::is_repeatable;
 
 impl Binder<'_> {
     pub(super) fn compare_with_subquery(

@@ -3,12 +3,12 @@
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
+use swath_common::error::Error;
 
-use crate::common::error::Error;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::string_literal;
-use crate::sql::types::postgres_literals::{array_elements, read_bytea};
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::implicit_casts::string_literal;
+use crate::types::postgres_literals::{array_elements, read_bytea};
 
 impl Binder<'_> {
     /// Casts an array literal to the list beside it, and a literal with escapes to the BLOB.

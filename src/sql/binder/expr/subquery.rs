@@ -6,25 +6,25 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::{AggregateFunction, Exists, InSubquery, SetQuantifier};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::{Error, ErrorCode};
+use swath_common::units::HIDDEN;
+use swath_functions::cast::common_type::Context;
+use swath_functions::cast::enums::EnumConversion;
+use swath_functions::operators::compares;
 
 use super::enums::comparable;
 use super::operators::plan_operator;
 use super::unify::Operand;
 use super::{searched_case, unsupported_syntax};
-use crate::common::error::{Error, ErrorCode};
-use crate::common::units::HIDDEN;
-use crate::functions::cast::common_type::Context;
-use crate::functions::cast::enums::EnumConversion;
-use crate::functions::operators::compares;
-use crate::sql::ast::inspect::{arguments, positional};
-use crate::sql::binder::plans::{as_subquery, column_at, project};
-use crate::sql::binder::relation::Relation;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::set_operation::{field_names, project_as};
-use crate::sql::binder::{Binder, Result};
-use crate::sql::parser::markers::{LISTED, marker_args};
-use crate::sql::types::implicit_casts::string_literal;
-use crate::sql::types::logical::{LogicalType, LogicalTypeExt, with_logical_type};
+use crate::ast::inspect::{arguments, positional};
+use crate::binder::plans::{as_subquery, column_at, project};
+use crate::binder::relation::Relation;
+use crate::binder::scope::Scope;
+use crate::binder::set_operation::{field_names, project_as};
+use crate::binder::{Binder, Result};
+use crate::parser::markers::{LISTED, marker_args};
+use crate::types::implicit_casts::string_literal;
+use crate::types::logical::{LogicalType, LogicalTypeExt, with_logical_type};
 
 impl Binder<'_> {
     fn bind_column_subquery(&mut self, query: &ast::Query, scope: &Scope<'_>) -> Result<Relation> {
@@ -209,7 +209,7 @@ impl Binder<'_> {
     }
 }
 
-pub(in crate::sql::binder) fn check_one_column(count: usize) -> Result<()> {
+pub(in crate::binder) fn check_one_column(count: usize) -> Result<()> {
     if count == 1 {
         return Ok(());
     }

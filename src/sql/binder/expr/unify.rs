@@ -8,34 +8,34 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, lit, when};
+use swath_common::error::{Error, ErrorCode};
+use swath_common::nested_types::{list_item, map_scalar_types};
+use swath_common::sql_type::sql_type_name;
+use swath_common::time_zone::{UTC, is_utc, skips_midnight};
+use swath_functions::annotation;
+use swath_functions::cast::common_type::{Context, common_type};
+use swath_functions::cast::from_string::{bytea_call, cast_constant};
+use swath_functions::cast::implicit;
+use swath_functions::cast::table::{TypeClass, decoded};
 use uuid::Uuid;
 
-use crate::common::error::{Error, ErrorCode};
-use crate::common::nested_types::{list_item, map_scalar_types};
-use crate::common::sql_type::sql_type_name;
-use crate::common::time_zone::{UTC, is_utc, skips_midnight};
-use crate::functions::annotation;
-use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::from_string::{bytea_call, cast_constant};
-use crate::functions::cast::implicit;
-use crate::functions::cast::table::{TypeClass, decoded};
-use crate::sql::binder::plans::column_at;
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::assignment::number_as_time_hint;
-use crate::sql::types::implicit_casts::{
+use crate::binder::plans::column_at;
+use crate::binder::scope::Scope;
+use crate::binder::{Binder, Result};
+use crate::types::assignment::number_as_time_hint;
+use crate::types::implicit_casts::{
     cast_implicitly, elapsed_time, is_null_literal, string_literal,
 };
-use crate::sql::types::json_conversion::{SqlType, unquote_for};
-use crate::sql::types::logical::{LogicalType, LogicalTypeExt};
-use crate::sql::types::postgres_literals::{comes_from_bytea, read_bytea};
-use crate::sql::types::string_literals::{far_timestamp_type, literal_type};
+use crate::types::json_conversion::{SqlType, unquote_for};
+use crate::types::logical::{LogicalType, LogicalTypeExt};
+use crate::types::postgres_literals::{comes_from_bytea, read_bytea};
+use crate::types::string_literals::{far_timestamp_type, literal_type};
 
 /// One of the values that need a common type.
-pub(in crate::sql::binder) struct Operand {
-    pub(in crate::sql::binder) value: Expr,
-    pub(in crate::sql::binder) data_type: DataType,
-    pub(in crate::sql::binder) logical_type: Option<LogicalType>,
+pub(in crate::binder) struct Operand {
+    pub(in crate::binder) value: Expr,
+    pub(in crate::binder) data_type: DataType,
+    pub(in crate::binder) logical_type: Option<LogicalType>,
     /// The type of the value if it is a list whose items are unified. The other types are theirs.
     list_type: Option<DataType>,
     /// The constant that defines the value, if that is a column of a select list.
@@ -48,7 +48,7 @@ pub(in crate::sql::binder) struct Operand {
 impl Operand {
     /// A value whose type is invalid is taken for NULL and left alone. Its error is reported later,
     /// unless another type for a column of a text file resolves it.
-    pub(in crate::sql::binder) fn new(value: Expr, scope: &Scope<'_>) -> Self {
+    pub(in crate::binder) fn new(value: Expr, scope: &Scope<'_>) -> Self {
         let (value, alternative) = match annotation::parts(&value, annotation::GUESS) {
             Some((_, [guess, _, _, text])) => (guess.clone(), Some(text.clone())),
             _ => {
@@ -79,7 +79,7 @@ impl Operand {
         }
     }
 
-    pub(in crate::sql::binder) fn column(
+    pub(in crate::binder) fn column(
         rows: &LogicalPlan,
         position: usize,
         logical_type: Option<LogicalType>,
@@ -91,7 +91,7 @@ impl Operand {
     }
 
     /// Lets a column that is defined by a literal count as that literal.
-    pub(in crate::sql::binder) fn find_definition(&mut self, rows: &LogicalPlan, position: usize) {
+    pub(in crate::binder) fn find_definition(&mut self, rows: &LogicalPlan, position: usize) {
         if let LogicalPlan::Projection(select) = rows {
             let item = &select.expr[position];
             let item = if let Expr::Alias(named) = item { &named.expr } else { item };
@@ -108,7 +108,7 @@ impl Operand {
         TypeClass::from_type(&self.data_type)
     }
 
-    pub(in crate::sql::binder) fn is_string(&self) -> bool {
+    pub(in crate::binder) fn is_string(&self) -> bool {
         self.class() == Some(TypeClass::String)
     }
 
@@ -150,7 +150,7 @@ fn unquote_compared_json(operands: &mut [Operand]) {
 
 impl Binder<'_> {
     /// Casts values to their common type. `purpose` names them in an error, as "`CASE`" does.
-    pub(in crate::sql::binder) fn unify<'e>(
+    pub(in crate::binder) fn unify<'e>(
         &self,
         values: impl IntoIterator<Item = &'e mut Expr>,
         context: Context,
@@ -172,7 +172,7 @@ impl Binder<'_> {
     }
 
     /// [`Self::unify`] for values of which the first is compared with the others.
-    pub(in crate::sql::binder) fn unify_compared<'e>(
+    pub(in crate::binder) fn unify_compared<'e>(
         &self,
         values: impl IntoIterator<Item = &'e mut Expr>,
         scope: &Scope<'_>,
@@ -181,7 +181,7 @@ impl Binder<'_> {
     }
 
     /// `rows` are the plans whose columns the operands refer to.
-    pub(in crate::sql::binder) fn unify_operands(
+    pub(in crate::binder) fn unify_operands(
         &self,
         operands: &mut [Operand],
         context: Context,

@@ -9,19 +9,19 @@ use datafusion::logical_expr::{
     Expr, SortExpr, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowUDF, cast,
 };
 use datafusion::sql::sqlparser::ast;
+use swath_common::error::Error;
+use swath_functions::window::general::{GeneralWindow, Positional};
+use swath_functions::window::navigation::{Navigation, Options};
 
 use super::call::CallClauses;
 use super::unsupported_syntax;
-use crate::common::error::Error;
-use crate::functions::window::general::{GeneralWindow, Positional};
-use crate::functions::window::navigation::{Navigation, Options};
-use crate::sql::ast::window_call::{WindowCall, classify_window_call};
-use crate::sql::binder::plans::{contains, is_unnest, is_window};
-use crate::sql::binder::scope::Scope;
-use crate::sql::binder::windows::default_frame;
-use crate::sql::binder::{Binder, Result};
-use crate::sql::types::assignment::check_assignment;
-use crate::sql::types::implicit_casts;
+use crate::ast::window_call::{WindowCall, classify_window_call};
+use crate::binder::plans::{contains, is_unnest, is_window};
+use crate::binder::scope::Scope;
+use crate::binder::windows::default_frame;
+use crate::binder::{Binder, Result};
+use crate::types::assignment::check_assignment;
+use crate::types::implicit_casts;
 
 impl Binder<'_> {
     pub(super) fn bind_window_call(

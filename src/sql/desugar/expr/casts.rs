@@ -2,7 +2,7 @@
 
 use datafusion::sql::sqlparser::ast::{DataType, Expr};
 
-use crate::sql::ast::build;
+use crate::ast::build;
 
 /// Rewrites a cast to a type that the planner knows by another name, or does not validate.
 pub(super) fn rewrite_cast(data_type: &DataType, value: &Expr, is_try: bool) -> Option<Expr> {

@@ -3,10 +3,10 @@
 
 use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
 use datafusion::sql::sqlparser::ast::{BinaryOperator, DateTimeField, Expr, Interval, Value};
+use swath_common::values::parse::parse_interval;
 
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::values::parse::parse_interval;
+use crate::ast::build;
+use crate::ast::inspect::text_in;
 
 /// The same interval as a string in units that DataFusion reads correctly.
 pub(super) fn rewrite_interval(interval: &Interval) -> Option<Expr> {

@@ -16,15 +16,15 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
     UnaryOperator, Value,
 };
-
-use super::{Functions, row_values, subqueries, to_char};
-use crate::functions::datetime::parts::canonical_date_part;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{only_arg, text_in};
-use crate::sql::parser::dialect::{GLOB, NOT_GLOB};
 pub(super) use operators::{negate_base, quantify_list_searches};
+use swath_functions::datetime::parts::canonical_date_part;
 pub(super) use window::is_general_window;
 pub(super) use workarounds::check_clauses;
+
+use super::{Functions, row_values, subqueries, to_char};
+use crate::ast::build;
+use crate::ast::inspect::{only_arg, text_in};
+use crate::parser::dialect::{GLOB, NOT_GLOB};
 
 /// The replacement for an expression whose children are already rewritten, if it needs one.
 pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {

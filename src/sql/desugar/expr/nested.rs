@@ -3,10 +3,10 @@
 use datafusion::sql::sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
 };
+use swath_functions::list::higher_order;
 
-use crate::functions::list::higher_order;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::is_called;
+use crate::ast::build;
+use crate::ast::inspect::is_called;
 
 /// `list_transform(l, (x, i) -> ..)`, where i is the number of the item.
 pub(super) fn rewrite_indexed_lambda(function: &Function) -> Option<Expr> {
@@ -24,7 +24,7 @@ pub(super) fn rewrite_indexed_lambda(function: &Function) -> Option<Expr> {
     const ITEM: &str = "swath_item";
     let field = |name| build::get_field(build::identifier(ITEM), name);
     let body = build::call(
-        crate::functions::list::higher_order::NAMED,
+        swath_functions::list::higher_order::NAMED,
         [field("value"), field("number"), Expr::Lambda(lambda.clone())],
     );
     let args = [build::call(higher_order::NUMBERED, [list.clone()]), build::lambda(ITEM, body)];

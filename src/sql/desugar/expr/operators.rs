@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, SetExpr, UnaryOperator};
 
-use crate::sql::ast::build::{self, nested};
-use crate::sql::ast::visit::visit_expressions_mut;
-use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
-use crate::sql::parser::markers::LISTED;
-use crate::sql::statement::Statement;
+use crate::ast::build::{self, nested};
+use crate::ast::visit::visit_expressions_mut;
+use crate::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
+use crate::parser::markers::LISTED;
+use crate::statement::Statement;
 
 /// The function that a binary operator is shorthand for.
 pub(super) fn function_for_operator(op: &BinaryOperator) -> Option<&'static str> {

@@ -5,10 +5,10 @@
 //! translates them for each row.
 
 use datafusion::sql::sqlparser::ast::{Expr, Value, ValueWithSpan};
+use swath_functions::string::{glob, similar_to};
 
-use crate::functions::string::{glob, similar_to};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
+use crate::ast::build;
+use crate::ast::inspect::text_in;
 
 /// Rewrites a LIKE pattern to use a backslash as its escape character, the only one that the
 /// planner accepts. `None` if it needs no change. Without ESCAPE, a backslash is an ordinary

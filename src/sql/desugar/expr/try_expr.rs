@@ -6,12 +6,12 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
+use swath_functions::list::higher_order;
 
-use crate::functions::list::higher_order;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{is_called, is_subquery, text_in, unparenthesized};
-use crate::sql::ast::visit::{has_outside_subqueries, visit_expressions_mut};
-use crate::sql::desugar::{Functions, TRIED_DIVISION};
+use crate::ast::build;
+use crate::ast::inspect::{is_called, is_subquery, text_in, unparenthesized};
+use crate::ast::visit::{has_outside_subqueries, visit_expressions_mut};
+use crate::desugar::{Functions, TRIED_DIVISION};
 
 /// Rewrites `TRY(expr)`, with the variants that do not fail where they exist.
 pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {

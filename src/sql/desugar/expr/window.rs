@@ -5,23 +5,20 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
     NullTreatment, WindowFrameBound, WindowType,
 };
+use swath_common::error::Result;
 
 use super::workarounds::ignore_nulls_as_lag;
-use crate::common::error::Result;
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{ignores_nulls, only_arg};
-use crate::sql::ast::window_call::{WindowCall, classify_window_call};
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::desugar::Functions;
+use crate::ast::build;
+use crate::ast::inspect::{ignores_nulls, only_arg};
+use crate::ast::window_call::{WindowCall, classify_window_call};
+use crate::binder::identifiers::written_name;
+use crate::desugar::Functions;
 
 /// Whether an expression is a general window call. Its evaluator needs no workaround.
 ///
 /// # Errors
 /// When the frame or the clauses of a window call are invalid.
-pub(in crate::sql::desugar) fn is_general_window(
-    expr: &Expr,
-    functions: Functions<'_>,
-) -> Result<bool> {
+pub(in crate::desugar) fn is_general_window(expr: &Expr, functions: Functions<'_>) -> Result<bool> {
     let Expr::Function(call) = expr else { return Ok(false) };
     let Some(WindowType::WindowSpec(window)) = &call.over else { return Ok(false) };
     let name = written_name(&call.name).to_lowercase();

@@ -6,19 +6,19 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
     FunctionArgumentClause, FunctionArguments, OrderByExpr, UnaryOperator, Value, WindowType,
 };
+use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::build::{self, nested};
-use crate::sql::ast::inspect::ignores_nulls;
-use crate::sql::ast::inspect::is_called;
-use crate::sql::desugar::Functions;
+use crate::ast::build::{self, nested};
+use crate::ast::inspect::ignores_nulls;
+use crate::ast::inspect::is_called;
+use crate::desugar::Functions;
 
 /// Rejects aggregate clauses on a function that is not an aggregate, because the planner silently
 /// drops them.
 ///
 /// # Errors
 /// When a call has such a clause.
-pub(in crate::sql::desugar) fn check_clauses(expr: &Expr, functions: Functions<'_>) -> Result<()> {
+pub(in crate::desugar) fn check_clauses(expr: &Expr, functions: Functions<'_>) -> Result<()> {
     let Expr::Function(function) = expr else { return Ok(()) };
     let in_list = match &function.args {
         FunctionArguments::List(list) => {

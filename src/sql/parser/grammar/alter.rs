@@ -3,14 +3,14 @@
 use datafusion::sql::sqlparser::ast::{AlterColumnOperation, AlterTableOperation, ObjectName};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
+use swath_common::error::{Error, Result};
 
 use super::create_table::{check_column, parse_column};
 use super::types::{self, parse_type};
 use super::{Checked, position, refuse};
-use crate::common::error::{Error, Result};
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
-use crate::sql::statement::Statement;
-use crate::sql::statement::alter::{AlterOperation, AlterTable, ColumnChange, Rename};
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::statement::Statement;
+use crate::statement::alter::{AlterOperation, AlterTable, ColumnChange, Rename};
 
 /// ```text
 /// ALTER TABLE [IF EXISTS] [ONLY] name {operation, ... | RENAME TO name}

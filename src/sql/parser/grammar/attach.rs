@@ -3,12 +3,12 @@
 use datafusion::sql::sqlparser::keywords::Keyword::{AS, DATABASE, EXISTS, IF, NOT};
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, ErrorCode};
 
 use super::{Checked, position, refuse};
-use crate::common::error::{Error, ErrorCode};
-use crate::sql::parser::cursor::Cursor;
-use crate::sql::statement::Statement;
-use crate::sql::statement::attach::{AttachOptions, Attachment};
+use crate::parser::cursor::Cursor;
+use crate::statement::Statement;
+use crate::statement::attach::{AttachOptions, Attachment};
 
 const USAGE: &str = "ATTACH 'warehouse' AS name (TYPE iceberg, ENDPOINT 'https://host/path')";
 

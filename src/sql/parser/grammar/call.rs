@@ -12,8 +12,8 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::expr::is_unpack;
 use super::select::parse_wildcard_options;
 use super::window::parse_window;
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse};
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse};
 
 /// `name(arguments) [WITHIN GROUP (..)] [FILTER (..)] [IGNORE NULLS] [OVER window]`
 pub(super) fn parse_call(parser: &mut Parser<'_>) -> Parse<Expr> {

@@ -6,16 +6,16 @@ use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectName, Query};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Error;
 
 use super::query::parse_query;
 use super::{Checked, position, refuse};
-use crate::common::error::Error;
-use crate::sql::ast::build;
-use crate::sql::locations::copy_from;
-use crate::sql::locations::sources::takes_locations;
-use crate::sql::parser::cursor::{Cursor, Parse};
-use crate::sql::statement::Statement;
-use crate::sql::statement::copy::{CopyInto, CopyTo, CopyValue, WrittenOptions};
+use crate::ast::build;
+use crate::locations::copy_from;
+use crate::locations::sources::takes_locations;
+use crate::parser::cursor::{Cursor, Parse};
+use crate::statement::Statement;
+use crate::statement::copy::{CopyInto, CopyTo, CopyValue, WrittenOptions};
 
 pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
     parser.advance_token();

@@ -4,23 +4,23 @@ use datafusion::sql::sqlparser::ast::{DataType, MacroDefinition, ObjectName};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Error;
 
 use super::create_table::parse_create_table;
 use super::create_view::{VIEW_STARTS, parse_create_view};
 use super::query::parse_query;
 use super::types::parse_type;
 use super::{Checked, position, refuse};
-use crate::common::error::Error;
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, skip_to_closing};
-use crate::sql::parser::names::is_keyword;
-use crate::sql::statement::create::{
+use crate::ast::build;
+use crate::binder::identifiers::written_name;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, skip_to_closing};
+use crate::parser::names::is_keyword;
+use crate::statement::create::{
     CreateMacro, CreateSequence, CreateType, IfExists, MacroForm, MacroParameter, SequenceOptions,
 };
-use crate::sql::statement::table_names::without_main;
-use crate::sql::statement::{Dependents, DropObjects, ObjectKind, Statement};
-use crate::sql::types::type_names::plan_enum;
+use crate::statement::table_names::without_main;
+use crate::statement::{Dependents, DropObjects, ObjectKind, Statement};
+use crate::types::type_names::plan_enum;
 
 /// The words between CREATE and the kind of object.
 #[derive(Clone, Copy)]

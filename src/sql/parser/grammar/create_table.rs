@@ -7,16 +7,16 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, Result};
 
 use super::create::{Modifiers, parse_sequence_options};
 use super::query::parse_query;
 use super::types::parse_type;
 use super::{Checked, position, refuse};
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
-use crate::sql::statement::Statement;
-use crate::sql::statement::create::{CreateTable, SequenceOptions, is_generated, is_identity};
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::statement::Statement;
+use crate::statement::create::{CreateTable, SequenceOptions, is_generated, is_identity};
 
 /// What follows CREATE TABLE: `[IF NOT EXISTS] name [(definitions)] [COMMENT text]
 /// [AS query [WITH [NO] DATA]]`.

@@ -10,9 +10,9 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::create::Modifiers;
 use super::query::parse_query;
-use crate::sql::parser::cursor::{Cursor, Parse};
-use crate::sql::statement::Statement;
-use crate::sql::statement::create::CreateView;
+use crate::parser::cursor::{Cursor, Parse};
+use crate::statement::Statement;
+use crate::statement::create::CreateView;
 
 /// The words that may follow the modifiers.
 pub(super) const VIEW_STARTS: [Keyword; 6] = {

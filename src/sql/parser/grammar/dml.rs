@@ -8,20 +8,20 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, Result};
 
 use super::query::{is_query_in_parens, parse_query};
 use super::{Checked, from, join, merge, position, refuse, sample, select};
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::visit::visit_relations;
-use crate::sql::binder::identifiers::{ctes_of, name_parts, normalize, written_name};
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
-use crate::sql::statement::change::{
+use crate::ast::build;
+use crate::ast::visit::visit_relations;
+use crate::binder::identifiers::{ctes_of, name_parts, normalize, written_name};
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::statement::change::{
     Action, Assignment, Change, ChangeKind, Clause, FilteredChange, Insert, InsertColumns, Rows,
     Verb,
 };
-use crate::sql::statement::merge::{Merge, visible_name};
-use crate::sql::statement::on_conflict::{ConflictKey, OnConflict, Resolution};
+use crate::statement::merge::{Merge, visible_name};
+use crate::statement::on_conflict::{ConflictKey, OnConflict, Resolution};
 
 /// Parses an INSERT, UPDATE, DELETE or MERGE, or consumes nothing.
 pub(super) fn parse_change(parser: &mut Parser<'_>) -> Checked<Option<Change>> {

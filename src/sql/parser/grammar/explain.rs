@@ -5,12 +5,12 @@ use datafusion::sql::parser::DFParser;
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Error;
 
 use super::{Checked, is_query_in_parens, parse_statement};
-use crate::common::error::Error;
-use crate::sql::parser::cursor::Cursor;
-use crate::sql::statement::Statement;
-use crate::sql::statement::explain::{Explain, ExplainView};
+use crate::parser::cursor::Cursor;
+use crate::statement::Statement;
+use crate::statement::explain::{Explain, ExplainView};
 
 pub(super) fn parse_explain(outer: &mut DFParser<'_>) -> Checked<Statement> {
     let (view, options) = match parse_view(&mut outer.parser) {

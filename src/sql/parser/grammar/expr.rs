@@ -14,10 +14,10 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::call::parse_call;
 use super::query::{Enclosed, enclosed, parse_query, parse_subquery, starts_query};
 use super::{nest, types};
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE, SwathDialect};
-use crate::sql::parser::markers::UNPACK;
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
+use crate::parser::dialect::{IN_VALUE, NOT_IN_VALUE, SwathDialect};
+use crate::parser::markers::UNPACK;
 
 /// Before a parenthesis these words start an expression with a grammar of its own, not a call.
 const SPECIAL_FORMS: [Keyword; 26] = {
@@ -57,7 +57,7 @@ const SPECIAL_FORMS: [Keyword; 26] = {
 };
 
 /// Parses an operand, or consumes nothing if sqlparser parses it.
-pub(in crate::sql::parser) fn parse_prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
+pub(in crate::parser) fn parse_prefix(parser: &mut Parser<'_>) -> Parse<Option<Expr>> {
     let keyword = match (parser.ahead(0), parser.ahead(1)) {
         (Token::LParen, _) if enclosed(parser.remaining()) == Enclosed::Query => {
             return nest(|| parse_subquery(parser)).map(|query| Some(Expr::Subquery(query)));
@@ -122,7 +122,7 @@ pub(crate) fn omitted_bound() -> Expr {
 }
 
 /// Parses an operator and its right side, or consumes nothing if sqlparser parses them.
-pub(in crate::sql::parser) fn parse_infix(
+pub(in crate::parser) fn parse_infix(
     parser: &mut Parser<'_>,
     left: &Expr,
     precedence: u8,

@@ -4,15 +4,15 @@ use datafusion::sql::parser::{CreateExternalTable, DFParserBuilder, Statement as
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, Result};
 
 use super::Checked;
 use super::create_table::parse_columns;
-use crate::common::error::{Error, Result};
-use crate::sql::locations::external_table::ExternalTable;
-use crate::sql::parser::cursor::Cursor;
-use crate::sql::parser::dialect::SwathDialect;
-use crate::sql::statement::Statement;
-use crate::sql::statement::create::IfExists;
+use crate::locations::external_table::ExternalTable;
+use crate::parser::cursor::Cursor;
+use crate::parser::dialect::SwathDialect;
+use crate::statement::Statement;
+use crate::statement::create::IfExists;
 
 /// Parses a CREATE EXTERNAL TABLE with a list of columns, or consumes nothing. The columns need
 /// swath's grammar for their types. DataFusion parses the tokens around them.

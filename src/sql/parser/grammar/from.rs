@@ -11,11 +11,11 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::query::{is_query_in_parens, parse_subquery};
 use super::{call, join, nest, pivot, sample, types};
-use crate::sql::ast::build;
-use crate::sql::ast::visit::alias_mut;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
-use crate::sql::parser::location_parameters::marked;
-use crate::sql::parser::names::ends_table_list;
+use crate::ast::build;
+use crate::ast::visit::alias_mut;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::parser::location_parameters::marked;
+use crate::parser::names::ends_table_list;
 
 const VERSION_UNITS: [Keyword; 2] = [Keyword::VERSION, Keyword::TIMESTAMP];
 

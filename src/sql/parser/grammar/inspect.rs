@@ -9,11 +9,11 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::from::{parse_table, parse_table_name, table_argument};
 use super::query::{parse_query_or_tables, parse_rest, starts_query, starts_table_name};
 use super::select::parse_select_all;
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::sql::parser::markers::{NESTED_STATEMENT, TABLE_OR_LOCATION};
-use crate::sql::statement::Statement;
-use crate::sql::statement::delegated::{Delegated, DelegatedKind};
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
+use crate::parser::markers::{NESTED_STATEMENT, TABLE_OR_LOCATION};
+use crate::statement::Statement;
+use crate::statement::delegated::{Delegated, DelegatedKind};
 
 /// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their
 /// defaults.

@@ -9,9 +9,9 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::from::parse_table;
 use super::nest;
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::sql::parser::markers::{ASOF_INNER, ASOF_LEFT, POSITIONAL};
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
+use crate::parser::markers::{ASOF_INNER, ASOF_LEFT, POSITIONAL};
 
 type Operator = fn(JoinConstraint) -> JoinOperator;
 

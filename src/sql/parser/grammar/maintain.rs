@@ -5,10 +5,10 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::parser::cursor::{Cursor, Parse};
-use crate::sql::statement::Statement;
-use crate::sql::statement::maintain::{Command, MaintainedTable, Maintenance};
+use crate::binder::identifiers::written_name;
+use crate::parser::cursor::{Cursor, Parse};
+use crate::statement::Statement;
+use crate::statement::maintain::{Command, MaintainedTable, Maintenance};
 
 /// Parses a `VACUUM [ANALYZE]` without a table, or consumes nothing.
 pub(super) fn parse_database_vacuum(parser: &mut Parser<'_>) -> Option<Statement> {

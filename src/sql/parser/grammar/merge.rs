@@ -4,16 +4,14 @@ use datafusion::sql::sqlparser::ast::{ObjectName, TableWithJoins};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Error;
 
 use super::dml::{parse_assignments, parse_target};
 use super::from::parse_table;
 use super::{Checked, position, refuse};
-use crate::common::error::Error;
-use crate::sql::parser::cursor::{Cursor, is_any_keyword};
-use crate::sql::statement::change::{
-    Action, Assignment, Change, ChangeKind, Clause, Rows, is_default,
-};
-use crate::sql::statement::merge::{Merge, MergeClause, MergeColumns, MergeCondition, assign};
+use crate::parser::cursor::{Cursor, is_any_keyword};
+use crate::statement::change::{Action, Assignment, Change, ChangeKind, Clause, Rows, is_default};
+use crate::statement::merge::{Merge, MergeClause, MergeColumns, MergeCondition, assign};
 
 /// An action, how it names its columns, and its assignments.
 type WrittenAction = (Action, MergeColumns, Vec<Assignment>);

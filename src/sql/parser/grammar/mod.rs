@@ -38,15 +38,15 @@ use std::cell::Cell;
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Location;
-
-use crate::common::error::{Error, Result};
-use crate::sql::complexity_limits::DEPTH_MAX;
 pub(crate) use expr::omitted_bound;
 pub(super) use expr::{parse_infix, parse_prefix};
 pub(super) use query::is_query_in_parens;
 pub(crate) use query::parse_query;
 pub(crate) use select::parse_items;
 pub(super) use statement::parse_statement;
+use swath_common::error::{Error, Result};
+
+use crate::complexity_limits::DEPTH_MAX;
 
 /// The result of a production that can fail with a syntax error or with a refusal.
 type Checked<T> = Result<T, DataFusionError>;

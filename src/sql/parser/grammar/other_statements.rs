@@ -6,22 +6,22 @@ use datafusion::sql::sqlparser::ast::{self, Expr, MacroDefinition, ObjectType};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, Result};
 
 use super::{Checked, external_table, position, refuse, transaction};
-use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{arguments, is_called};
-use crate::sql::binder::identifiers::{name_parts, written_name};
-use crate::sql::parser::cursor::{Cursor, Parse};
-use crate::sql::statement::alter::{Comment, CreateIndex};
-use crate::sql::statement::change::{Action, Change, ChangeKind, Clause, FilteredChange, Rows};
-use crate::sql::statement::create::{CreateMacro, IfExists, MacroForm, MacroParameter};
-use crate::sql::statement::delegated::{Delegated, DelegatedKind};
-use crate::sql::statement::no_effect::{self, CHECKPOINT};
-use crate::sql::statement::prepare::PreparedAction;
-use crate::sql::statement::setting::StandardSetting;
-use crate::sql::statement::table_names::without_main;
-use crate::sql::statement::{Dependents, DropObjects, ObjectKind, Statement, filtered_show_tables};
+use crate::ast::build;
+use crate::ast::inspect::{arguments, is_called};
+use crate::binder::identifiers::{name_parts, written_name};
+use crate::parser::cursor::{Cursor, Parse};
+use crate::statement::alter::{Comment, CreateIndex};
+use crate::statement::change::{Action, Change, ChangeKind, Clause, FilteredChange, Rows};
+use crate::statement::create::{CreateMacro, IfExists, MacroForm, MacroParameter};
+use crate::statement::delegated::{Delegated, DelegatedKind};
+use crate::statement::no_effect::{self, CHECKPOINT};
+use crate::statement::prepare::PreparedAction;
+use crate::statement::setting::StandardSetting;
+use crate::statement::table_names::without_main;
+use crate::statement::{Dependents, DropObjects, ObjectKind, Statement, filtered_show_tables};
 
 pub(super) fn parse_other(outer: &mut DFParser<'_>) -> Checked<Statement> {
     let (start, parser) = (position(&outer.parser), &mut outer.parser);

@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 use super::query::parse_subquery;
 use super::{join, select};
-use crate::sql::parser::cursor::{Cursor, Parse};
+use crate::parser::cursor::{Cursor, Parse};
 
 /// What follows `|>`.
 pub(super) fn parse_pipe_operator(parser: &mut Parser<'_>) -> Parse<PipeOperator> {

@@ -12,11 +12,11 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::query::{parse_query, starts_query};
 use super::{from, sample, select};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{pivot_value_name, row_fields};
-use crate::sql::parser::cursor::{Cursor, Parse};
-use crate::sql::parser::dialect::SwathDialect;
-use crate::sql::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED};
+use crate::ast::build;
+use crate::ast::inspect::{pivot_value_name, row_fields};
+use crate::parser::cursor::{Cursor, Parse};
+use crate::parser::dialect::SwathDialect;
+use crate::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED};
 
 /// Applies the PIVOT and UNPIVOT operators that follow a table.
 pub(super) fn parse_pivot_operators(

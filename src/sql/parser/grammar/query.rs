@@ -10,11 +10,11 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{from, inspect, nest, pipe, pivot, sample, select};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::args_of_call;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, skip_to_closing};
-use crate::sql::parser::markers::using_key;
-use crate::sql::parser::names::{continues_operand, is_keyword};
+use crate::ast::build;
+use crate::ast::inspect::args_of_call;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, skip_to_closing};
+use crate::parser::markers::using_key;
+use crate::parser::names::{continues_operand, is_keyword};
 
 /// Whether tokens start a query other than by a parenthesis. Some of the first words are also
 /// names.
@@ -75,7 +75,7 @@ pub(super) fn enclosed<'t>(tokens: impl Iterator<Item = &'t Token> + Clone) -> E
     found
 }
 
-pub(in crate::sql::parser) fn is_query_in_parens(parser: &Parser<'_>) -> bool {
+pub(in crate::parser) fn is_query_in_parens(parser: &Parser<'_>) -> bool {
     enclosed(parser.remaining()) != Enclosed::Other
 }
 

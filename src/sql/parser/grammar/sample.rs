@@ -11,8 +11,8 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::join::starts_join;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::sql::parser::markers::sample_of_tables;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
+use crate::parser::markers::sample_of_tables;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Method {

@@ -13,10 +13,10 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::expr::is_unpack;
 use super::sample::parse_using_sample;
 use super::{from, window};
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_word, skip_to_closing};
-use crate::sql::parser::markers::NameFilter;
-use crate::sql::parser::names::continues_operand;
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse, is_word, skip_to_closing};
+use crate::parser::markers::NameFilter;
+use crate::parser::names::continues_operand;
 
 /// An empty SELECT that starts at the last consumed token.
 fn begin(parser: &Parser<'_>) -> Box<Select> {

@@ -5,20 +5,20 @@ use datafusion::sql::sqlparser::ast::{SelectInto, SetExpr};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::{Error, Result};
 
 use super::types::parse_type;
 use super::{
     Checked, alter, attach, copy, create, dml, explain, inspect, maintain, nest, other_statements,
     position, query, refuse,
 };
-use crate::common::error::{Error, Result};
-use crate::sql::parser::cursor::{Cursor, is_any_keyword, is_word};
-use crate::sql::statement::Statement;
-use crate::sql::statement::create::{CreateTable, IfExists};
-use crate::sql::statement::no_effect::{self, CHECKPOINT};
-use crate::sql::statement::prepare::{Prepared, PreparedAction};
+use crate::parser::cursor::{Cursor, is_any_keyword, is_word};
+use crate::statement::Statement;
+use crate::statement::create::{CreateTable, IfExists};
+use crate::statement::no_effect::{self, CHECKPOINT};
+use crate::statement::prepare::{Prepared, PreparedAction};
 
-pub(in crate::sql::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Checked<Statement> {
+pub(in crate::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Checked<Statement> {
     let parser = &mut outer.parser;
     reject_secret(parser)?;
     let keyword = match parser.ahead(0) {

@@ -3,10 +3,10 @@
 use datafusion::sql::sqlparser::ast::{
     self, TransactionAccessMode, TransactionIsolationLevel, TransactionMode, TransactionModifier,
 };
+use swath_common::error::{Error, Result};
 
-use crate::common::error::{Error, Result};
-use crate::sql::binder::identifiers::normalize;
-use crate::sql::statement::transaction::TransactionControl;
+use crate::binder::identifiers::normalize;
+use crate::statement::transaction::TransactionControl;
 
 /// `None` for any other kind of statement.
 pub(super) fn convert(statement: &ast::Statement) -> Result<Option<TransactionControl>> {

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::nest;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
 
 const STRUCTS: [Keyword; 3] = [Keyword::ROW, Keyword::STRUCT, Keyword::TUPLE];
 

@@ -7,9 +7,9 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::sql::parser::markers::EXCLUSION;
+use crate::ast::build;
+use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
+use crate::parser::markers::EXCLUSION;
 
 const UNITS: [Keyword; 3] = [Keyword::GROUPS, Keyword::RANGE, Keyword::ROWS];
 const EXCLUDED: [&str; 4] = ["CURRENT ROW", "GROUP", "TIES", "NO OTHERS"];

@@ -5,11 +5,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 
 use super::{Layout, LiveFile, PartitionValues};
-use crate::storage::delta::paths;
+use crate::delta::paths;
 
 /// Which files a commit removes.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Operation {
+pub enum Operation {
     /// None.
     Append,
     /// All that the table has at the time of the commit.
@@ -30,26 +30,26 @@ impl Operation {
 
 /// A data file that is complete and durable.
 #[derive(Debug)]
-pub(crate) struct NewFile {
+pub struct NewFile {
     /// Relative to the table.
-    pub(crate) path: String,
-    pub(crate) size: u64,
-    pub(crate) row_count: u64,
-    pub(crate) partition_values: PartitionValues,
+    pub path: String,
+    pub size: u64,
+    pub row_count: u64,
+    pub partition_values: PartitionValues,
     /// As JSON.
-    pub(crate) statistics: String,
+    pub statistics: String,
 }
 
 /// A change to a table.
 #[derive(Debug)]
-pub(crate) struct Transaction {
-    pub(crate) operation: Operation,
-    pub(crate) layout: Layout,
-    pub(crate) files: Vec<NewFile>,
+pub struct Transaction {
+    pub operation: Operation,
+    pub layout: Layout,
+    pub files: Vec<NewFile>,
     /// The name that makes the change idempotent.
-    pub(crate) batch: Option<String>,
+    pub batch: Option<String>,
     /// Whether the new rows were computed from the table, so that any other commit is a conflict.
-    pub(crate) reads_table: bool,
+    pub reads_table: bool,
 }
 
 impl Transaction {
@@ -141,7 +141,7 @@ pub(super) fn app_id(batch: &str) -> String {
     format!("swath-batch:{batch}")
 }
 
-pub(in crate::storage::delta) fn now_ms() -> i64 {
+pub(in crate::delta) fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

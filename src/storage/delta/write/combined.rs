@@ -5,16 +5,16 @@
 use std::collections::{BTreeMap, HashSet};
 
 use serde_json::{Map, Value, json};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::Result;
+use swath_common::notes::Notes;
 
 use super::DeltaTable;
 use super::maintain::Change;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::Result;
-use crate::common::notes::Notes;
-use crate::storage::delta::paths::file_id;
-use crate::storage::delta::pending::PendingLog;
+use crate::delta::paths::file_id;
+use crate::delta::pending::PendingLog;
 
-pub(crate) struct CombinedCommit {
+pub struct CombinedCommit {
     base: DeltaTable,
     /// The fields of `commitInfo` that describe the change.
     details: Map<String, Value>,
@@ -29,7 +29,7 @@ impl CombinedCommit {
     ///
     /// # Errors
     /// When another writer has made a conflicting commit.
-    pub(crate) fn prepare(log: &PendingLog) -> Result<Option<Self>> {
+    pub fn prepare(log: &PendingLog) -> Result<Option<Self>> {
         let (base, commits) = (log.base.clone(), log.commits.lock().clone());
         let (mut infos, mut latest) = (Vec::new(), BTreeMap::new());
         for (text, _) in &commits.strings {
@@ -60,16 +60,16 @@ impl CombinedCommit {
         commit.check_conflict(&latest).map(|()| Some(commit))
     }
 
-    pub(crate) fn shown(&self) -> &str {
+    pub fn shown(&self) -> &str {
         self.base.shown()
     }
 
-    pub(crate) fn new_files(&self) -> &[String] {
+    pub fn new_files(&self) -> &[String] {
         &self.new_files
     }
 
     /// It cannot be canceled.
-    pub(crate) fn commit(&self, notes: &Notes) -> Result<()> {
+    pub fn commit(&self, notes: &Notes) -> Result<()> {
         self.base.commit_change(&CommitPoint::default(), notes, |latest, _| {
             self.check_conflict(latest)?;
             let (details, actions) = (self.details.clone(), self.actions.clone());

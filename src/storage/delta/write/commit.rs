@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use delta_kernel::{KernelError, Snapshot};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::replaced::Replaced;
 use url::Url;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Files, LiveFile, Operation, Transaction};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::replaced::Replaced;
 
 /// How many versions a writer tries to get.
 const ATTEMPTS_MAX: u32 = 200;
@@ -29,7 +29,7 @@ const CHECKPOINT_INTERVAL_DEFAULT: u64 = 10;
 
 /// How a commit ended, unless it is known to have failed.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// The change is in the table. A checkpoint that was due may have failed.
     Committed { replaced: Replaced, checkpoint_error: Option<Error> },
     /// Another writer committed the same batch.
@@ -51,11 +51,7 @@ impl DeltaTable {
     /// # Errors
     /// When the log cannot be written or the statement is canceled. A conflict with another commit
     /// is a transient error, after which the statement can run again.
-    pub(crate) fn commit(
-        &self,
-        transaction: &Transaction,
-        commit_point: &CommitPoint,
-    ) -> Result<Outcome> {
+    pub fn commit(&self, transaction: &Transaction, commit_point: &CommitPoint) -> Result<Outcome> {
         let mut latest = self.clone();
         for attempt in 0..ATTEMPTS_MAX {
             commit_point.check()?;
@@ -116,7 +112,7 @@ impl DeltaTable {
         Err(self.conflict(&format!("other writers took each of the next {ATTEMPTS_MAX} versions")))
     }
 
-    pub(in crate::storage::delta) fn refresh(&mut self) -> Result<()> {
+    pub(in crate::delta) fn refresh(&mut self) -> Result<()> {
         self.snapshot = match self.snapshot.take() {
             Some(known) => {
                 let latest = Snapshot::builder_from(known).build(self.log.engine());

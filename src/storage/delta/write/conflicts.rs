@@ -5,9 +5,9 @@
 
 use serde::Deserialize;
 use serde_json::Value;
+use swath_common::error::Result;
 
 use super::DeltaTable;
-use crate::common::error::Result;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -26,7 +26,7 @@ struct FileAction {
 
 impl DeltaTable {
     /// Bases a write on the version that a statement has read.
-    pub(crate) fn rewind_to(&mut self, version: u64) -> Result<()> {
+    pub fn rewind_to(&mut self, version: u64) -> Result<()> {
         if self.version() != Some(version) {
             self.snapshot = Some(self.log.snapshot(Some(version))?);
         }
@@ -35,7 +35,7 @@ impl DeltaTable {
 
     /// Fails if the table has a change data feed. Readers derive that from the data files only
     /// where a commit adds new rows or removes whole files.
-    pub(crate) fn check_no_change_feed(&self) -> Result<()> {
+    pub fn check_no_change_feed(&self) -> Result<()> {
         match self.is_enabled("delta.enableChangeDataFeed") {
             true => {
                 Err(self.unsupported("this change needs change files (feature `changeDataFeed`)"))

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::{DeltaTable, Operation};
-use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// The version from which a protocol lists its writer features.
 const LISTING_WRITER_VERSION: i64 = 7;
@@ -64,7 +64,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// With the name of the feature.
-    pub(crate) fn check_writable(&self, operation: &Operation) -> Result<()> {
+    pub fn check_writable(&self, operation: &Operation) -> Result<()> {
         let Some(snapshot) = &self.snapshot else { return Ok(()) };
         let protocol = self.protocol()?;
         let version = protocol["minWriterVersion"].as_i64().unwrap_or_default();
@@ -91,7 +91,7 @@ impl DeltaTable {
     }
 
     /// Whether the data files must contain the partition columns too.
-    pub(crate) fn stores_partition_columns(&self) -> bool {
+    pub fn stores_partition_columns(&self) -> bool {
         self.has_feature("materializePartitionColumns")
     }
 

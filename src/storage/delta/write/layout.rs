@@ -9,21 +9,21 @@ use delta_kernel::engine::arrow_conversion::{TryFromArrow, TryFromKernel};
 use delta_kernel::schema::{StructField, StructType};
 use delta_kernel::table_features::ColumnMappingMode;
 use serde_json::{Value, json};
+use swath_common::error::Result;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Operation, PartitionValues, Transaction};
-use crate::common::error::Result;
-use crate::storage::delta::partition_values;
+use crate::delta::partition_values;
 
 /// The columns of a table after a write.
 #[derive(Debug, Clone)]
-pub(crate) struct Layout {
+pub struct Layout {
     /// The names that users see.
-    pub(crate) logical: SchemaRef,
+    pub logical: SchemaRef,
     /// The same columns with the names and field IDs of the data files.
-    pub(crate) physical: SchemaRef,
+    pub physical: SchemaRef,
     /// The positions of the partition columns.
-    pub(crate) keys: Vec<usize>,
+    pub keys: Vec<usize>,
     declared: Arc<StructType>,
     /// The `protocol` and `metaData` actions, if these change.
     pub(super) actions: Vec<Value>,
@@ -34,7 +34,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the schema is invalid.
-    pub(crate) fn layout(&self) -> Result<Option<Layout>> {
+    pub fn layout(&self) -> Result<Option<Layout>> {
         if let Some(pending) = &self.pending_layout {
             return Ok(Some(pending.as_ref().clone()));
         }
@@ -51,7 +51,7 @@ impl DeltaTable {
     }
 
     /// Whether data files name the columns differently than the schema does.
-    pub(crate) fn maps_columns(&self) -> bool {
+    pub fn maps_columns(&self) -> bool {
         let mode =
             self.snapshot.as_ref().map(|one| one.table_configuration().column_mapping_mode());
         mode.is_some_and(|mode| mode != ColumnMappingMode::None)
@@ -62,7 +62,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the table uses column mapping, or Delta does not allow the schema.
-    pub(crate) fn new_layout(
+    pub fn new_layout(
         &self,
         schema: &Schema,
         keys: Vec<usize>,
@@ -146,7 +146,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When a partition value is invalid.
-    pub(crate) fn keep_partition_values(&self, transaction: &mut Transaction) -> Result<()> {
+    pub fn keep_partition_values(&self, transaction: &mut Transaction) -> Result<()> {
         let Transaction { operation, layout, files, .. } = transaction;
         let Operation::Optimize(merged) = &*operation else { return Ok(()) };
         let mut logged = HashMap::new();

@@ -13,11 +13,11 @@ use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use delta_kernel::schema::{DataType, StructField, StructType};
 use delta_kernel::{KernelError, KernelResult, Snapshot};
 use serde_json::{Value, json};
+use swath_common::error::Result;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Operation, Transaction};
-use crate::common::error::Result;
-use crate::storage::load_record::is_version_1;
+use crate::load_record::is_version_1;
 
 const PREFIX: &str = "swath-load:";
 const PART_LEN_MAX_BYTES: usize = 6144;
@@ -32,7 +32,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub(crate) fn load_record(&self) -> Result<HashSet<String>> {
+    pub fn load_record(&self) -> Result<HashSet<String>> {
         let Some(snapshot) = &self.snapshot else { return Ok(HashSet::new()) };
         self.read_parts(snapshot).map_err(|error| self.log.error(error))
     }
@@ -88,7 +88,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the table uses column mapping, or Delta does not allow the columns.
-    pub(crate) fn add_columns_on_write(&mut self, new: &Schema) -> Result<()> {
+    pub fn add_columns_on_write(&mut self, new: &Schema) -> Result<()> {
         let Some(old) = self.layout()?.filter(|_| !new.fields().is_empty()) else { return Ok(()) };
         if self.maps_columns() {
             return Err(self

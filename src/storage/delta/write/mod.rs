@@ -33,54 +33,54 @@ use datafusion::arrow::json::writer::JsonArray;
 use delta_kernel::SnapshotRef;
 use delta_kernel::engine::arrow_data::ArrowEngineData;
 use serde::{Deserialize, Serialize};
+use swath_common::error::{Error, Place, Result};
+use swath_common::time_zone::UTC;
 use url::Url;
 
 pub(super) use self::actions::now_ms;
-pub(crate) use self::actions::{NewFile, Operation, Transaction};
-pub(crate) use self::combined::CombinedCommit;
-pub(crate) use self::commit::Outcome;
-pub(crate) use self::layout::Layout;
-pub(crate) use self::maintain::{Alteration, DECLARATIONS};
+pub use self::actions::{NewFile, Operation, Transaction};
+pub use self::combined::CombinedCommit;
+pub use self::commit::Outcome;
+pub use self::layout::Layout;
+pub use self::maintain::{Alteration, DECLARATIONS};
 use super::DeltaLog;
 use super::pending::PendingLog;
-use crate::common::error::{Error, Place, Result};
-use crate::common::time_zone::UTC;
-use crate::storage::load_record::Load;
-use crate::storage::object_store;
-use crate::storage::table_format::TableFormat;
+use crate::load_record::Load;
+use crate::object_store;
+use crate::table_format::TableFormat;
 
 /// The partition values of a file by physical column name. NULL is `None` or an empty string.
-pub(crate) type PartitionValues = BTreeMap<String, Option<String>>;
+pub type PartitionValues = BTreeMap<String, Option<String>>;
 
 /// A table at the version on which a write is based. The table need not exist yet.
 #[derive(Debug, Clone)]
-pub(crate) struct DeltaTable {
+pub struct DeltaTable {
     location: String,
     log: Arc<DeltaLog>,
     snapshot: Option<SnapshotRef>,
     /// The time zone of partition values that have no offset.
     zone: String,
     /// The source files that the next commit records as loaded.
-    pub(crate) pending_load: Option<Arc<Load>>,
+    pub pending_load: Option<Arc<Load>>,
     /// Set if the next commit changes the columns.
     pending_layout: Option<Arc<Layout>>,
 }
 
 /// The `add` actions of a version that no `remove` action with the same spelling has followed.
 #[derive(Debug, Default)]
-pub(crate) struct Files {
-    pub(crate) live: Vec<LiveFile>,
+pub struct Files {
+    pub live: Vec<LiveFile>,
     /// Those whose file was removed or added again under another spelling of its path.
     superseded: Vec<LiveFile>,
 }
 
 /// A data file that is part of a table.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct LiveFile {
+pub struct LiveFile {
     /// As in the log: percent-encoded, and usually relative to the table.
-    pub(crate) path: String,
+    pub path: String,
     pub(crate) size: u64,
-    pub(crate) partition_values: PartitionValues,
+    pub partition_values: PartitionValues,
     pub(crate) deletion_vector: Option<DeletionVector>,
     /// Without the deleted rows. `None` if the log has no statistics for the file.
     row_count: Option<u64>,
@@ -128,7 +128,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the log exists and cannot be read.
-    pub(crate) fn from_log(location: &str, log: DeltaLog) -> Result<Self> {
+    pub fn from_log(location: &str, log: DeltaLog) -> Result<Self> {
         let (location, log, zone) = (location.to_string(), Arc::new(log), UTC.to_string());
         let mut table = DeltaTable {
             location,
@@ -143,7 +143,7 @@ impl DeltaTable {
     }
 
     /// Sets the session time zone, which is UTC by default.
-    pub(crate) fn set_time_zone(&mut self, zone: String) {
+    pub fn set_time_zone(&mut self, zone: String) {
         self.zone = zone;
     }
 
@@ -166,21 +166,21 @@ impl DeltaTable {
     }
 
     /// The path or URL that was opened.
-    pub(crate) fn location(&self) -> &str {
+    pub fn location(&self) -> &str {
         &self.location
     }
 
     /// The location as messages show it.
-    pub(crate) fn shown(&self) -> &str {
+    pub fn shown(&self) -> &str {
         self.log.name()
     }
 
-    pub(crate) fn url(&self) -> &Url {
+    pub fn url(&self) -> &Url {
         self.log.url()
     }
 
     /// Set if commits wait for that of a transaction.
-    pub(crate) fn pending_log(&self) -> Option<&Arc<PendingLog>> {
+    pub fn pending_log(&self) -> Option<&Arc<PendingLog>> {
         self.log.pending()
     }
 
@@ -189,23 +189,23 @@ impl DeltaTable {
         self.log.pending().iter().for_each(|log| log.commits.lock().is_exclusive = true);
     }
 
-    pub(crate) fn is_remote(&self) -> bool {
+    pub fn is_remote(&self) -> bool {
         object_store::is_url(&self.location)
     }
 
     /// `None` if the table has no commit yet.
-    pub(crate) fn version(&self) -> Option<u64> {
+    pub fn version(&self) -> Option<u64> {
         self.snapshot.as_ref().map(|snapshot| snapshot.version())
     }
 
     /// The logical names of the partition columns.
-    pub(crate) fn partition_columns(&self) -> &[String] {
+    pub fn partition_columns(&self) -> &[String] {
         let Some(snapshot) = &self.snapshot else { return &[] };
         snapshot.table_configuration().metadata().partition_columns()
     }
 
     /// A table property, such as `delta.appendOnly`.
-    pub(crate) fn property(&self, name: &str) -> Option<&str> {
+    pub fn property(&self, name: &str) -> Option<&str> {
         self.snapshot.as_ref()?.metadata_configuration().get(name).map(String::as_str)
     }
 
@@ -217,7 +217,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub(crate) fn has_batch(&self, batch: &str) -> Result<bool> {
+    pub fn has_batch(&self, batch: &str) -> Result<bool> {
         let Some(snapshot) = &self.snapshot else { return Ok(false) };
         let found = snapshot.get_app_id_version(&actions::app_id(batch), self.log.engine());
         Ok(found.map_err(|error| self.log.error(error))?.is_some())
@@ -227,7 +227,7 @@ impl DeltaTable {
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub(crate) fn files(&self) -> Result<Files> {
+    pub fn files(&self) -> Result<Files> {
         let Some(snapshot) = &self.snapshot else { return Ok(Files::default()) };
         let kernel = |error| self.log.error(error);
         let scan = Arc::clone(snapshot).scan_builder().build();

@@ -6,15 +6,15 @@ use std::fmt;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
+use swath_common::error::{Error, ErrorCode, Result};
 
 use super::client::{CatalogClient, encode, malformed};
 use super::options::CatalogOptions;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::storage::iceberg::files::TableFiles;
-use crate::storage::iceberg::metadata::{TableMetadata, null_as_default};
-use crate::storage::iceberg::{TableState, unsupported};
-use crate::storage::object_store::{Objects, shown};
-use crate::storage::sandbox::Sandbox;
+use crate::iceberg::files::TableFiles;
+use crate::iceberg::metadata::{TableMetadata, null_as_default};
+use crate::iceberg::{TableState, unsupported};
+use crate::object_store::{Objects, shown};
+use crate::sandbox::Sandbox;
 
 /// Ends a listing whose pages or namespaces never do.
 const REQUESTS_MAX: usize = 100_000;

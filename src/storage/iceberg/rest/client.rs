@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::options::{Authorization, ClientCredentials};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::storage::iceberg::source::METADATA_LEN_MAX_BYTES;
-use crate::storage::object_store::{Objects, ServiceClient, ServiceRequest};
+use crate::iceberg::source::METADATA_LEN_MAX_BYTES;
+use crate::object_store::{Objects, ServiceClient, ServiceRequest};
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// The status with which the protocol reports an expired token, besides 401.

@@ -21,21 +21,21 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 
 use self::catalog::RestCatalog;
 use self::client::encode;
 use self::options::CatalogOptions;
 use super::TableState;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::storage::object_store::Objects;
-use crate::storage::sandbox::Sandbox;
+use crate::object_store::Objects;
+use crate::sandbox::Sandbox;
 
 const SCHEME: &str = "iceberg://";
 const CATALOGS_MAX: usize = 100;
 
 /// A table in a catalog, which need not exist.
 #[derive(Debug, Clone)]
-pub(crate) struct CatalogTable {
+pub struct CatalogTable {
     catalog: Arc<RestCatalog>,
     namespace: Vec<String>,
     name: String,
@@ -53,11 +53,11 @@ impl CatalogTable {
 
 /// The catalogs of a session, by lower-case name. Its clones share them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Attachments(Arc<Mutex<BTreeMap<String, Arc<RestCatalog>>>>);
+pub struct Attachments(Arc<Mutex<BTreeMap<String, Arc<RestCatalog>>>>);
 
 impl Attachments {
     /// Connects to a catalog. The names of `options` are in lower case.
-    pub(crate) fn attach(
+    pub fn attach(
         &self,
         name: &str,
         warehouse: &str,
@@ -74,15 +74,15 @@ impl Attachments {
         Ok(())
     }
 
-    pub(crate) fn detach(&self, name: &str) -> Result<()> {
+    pub fn detach(&self, name: &str) -> Result<()> {
         self.0.lock().remove(&name.to_lowercase()).map(drop).ok_or_else(|| not_attached(name))
     }
 
-    pub(crate) fn contains(&self, name: &str) -> bool {
+    pub fn contains(&self, name: &str) -> bool {
         self.0.lock().contains_key(&name.to_lowercase())
     }
 
-    pub(crate) fn copy_from(&self, other: &Attachments) {
+    pub fn copy_from(&self, other: &Attachments) {
         let catalogs = other.0.lock().clone();
         *self.0.lock() = catalogs;
     }
@@ -92,14 +92,14 @@ impl Attachments {
     }
 
     /// The location of `database.namespace.table`, if that database is attached.
-    pub(crate) fn location_of(&self, parts: &[String]) -> Option<String> {
+    pub fn location_of(&self, parts: &[String]) -> Option<String> {
         let is_attached = parts.len() >= 3 && self.contains(&parts[0]);
         let encoded = || Vec::from_iter(parts.iter().map(|part| encode(part)));
         is_attached.then(|| format!("{SCHEME}{}", encoded().join("/")))
     }
 
     /// The inverse of [`Attachments::location_of`]; `None` for any other location.
-    pub(crate) fn find_table(&self, location: &str) -> Result<Option<CatalogTable>> {
+    pub fn find_table(&self, location: &str) -> Result<Option<CatalogTable>> {
         let decode = |part| percent_decode_str(part).decode_utf8_lossy().into_owned();
         let parts = location.strip_prefix(SCHEME).into_iter().flat_map(|rest| rest.split('/'));
         let [database, namespace @ .., name] = &Vec::from_iter(parts.map(decode))[..] else {
@@ -110,7 +110,7 @@ impl Attachments {
     }
 
     /// The namespaces and the names of the tables in a namespace, or in all if that is empty.
-    pub(crate) fn list_tables(
+    pub fn list_tables(
         &self,
         database: &str,
         namespace: &[String],

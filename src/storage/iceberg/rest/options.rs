@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use reqwest::Url;
+use swath_common::error::{Error, ErrorCode, Result, nearest};
 
-use crate::common::error::{Error, ErrorCode, Result, nearest};
-use crate::storage::object_store::Objects;
+use crate::object_store::Objects;
 
 const SETTING_PREFIX: &str = "iceberg_";
 const NAMES: [&str; 12] = [

@@ -6,6 +6,7 @@ use object_store::aws::{
     AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, resolve_bucket_region,
 };
 use object_store::{Certificate, ClientOptions, ObjectStore};
+use swath_common::error::{Error, Result};
 
 use super::aws_credentials::{Provider, Source, check_header_safe};
 use super::aws_profile::{PROFILE_NAMES, Profile};
@@ -13,8 +14,7 @@ use super::aws_region::{RegionConnector, is_region};
 use super::settings::{Settings, endpoint_url};
 use super::transport::{Transport, client_options};
 use super::{environment, invalid_setting, misconfigured, unusable_credentials};
-use crate::common::error::{Error, Result};
-use crate::storage::object_store::{Action, Inner, failed, wait};
+use crate::object_store::{Action, Inner, failed, wait};
 
 const DEFAULT_REGION: &str = "us-east-1";
 const KEY_ID: &str = "aws_access_key_id";

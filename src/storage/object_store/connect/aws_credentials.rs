@@ -24,13 +24,13 @@ use object_store::aws::{AwsCredential, AwsCredentialProvider};
 use object_store::client::{HttpClient, HttpConnector, HttpRequestBody, ReqwestConnector};
 use object_store::{ClientOptions, CredentialProvider};
 use parking_lot::Mutex;
+use swath_common::error::{Error, Result};
+use swath_common::units::format_seconds;
 
 use super::aws_profile::Profile;
 use super::settings::Settings;
 use super::{misconfigured, unusable_credentials};
-use crate::common::error::{Error, Result};
-use crate::common::units::format_seconds;
-use crate::storage::object_store::{causes, wait};
+use crate::object_store::{causes, wait};
 
 /// Credentials are renewed this long before they expire, or after half their life if it is short.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(300);
@@ -47,7 +47,7 @@ pub(super) enum Source {
 
 /// The provider that all buckets of a registry share, once it has worked.
 #[derive(Default)]
-pub(in crate::storage::object_store) struct CredentialCache(Mutex<Option<Arc<Provider>>>);
+pub(in crate::object_store) struct CredentialCache(Mutex<Option<Arc<Provider>>>);
 
 impl CredentialCache {
     /// Returns the provider; `None` on an EC2 instance without a role.

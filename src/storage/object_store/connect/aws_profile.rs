@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use aws_config::profile::ProfileSet;
 use aws_runtime::env_config::file::{EnvConfigFileKind as Kind, EnvConfigFiles};
 use aws_runtime::env_config::property::PropertiesKey;
+use swath_common::error::{Error, Result};
 
 use super::settings::Settings;
 use super::{environment, unusable_credentials};
-use crate::common::error::{Error, Result};
-use crate::storage::object_store::reason;
+use crate::object_store::reason;
 
 /// The settings that select a profile.
 pub(super) const PROFILE_NAMES: [&str; 2] = ["aws_profile", "aws_default_profile"];

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use object_store::ObjectStore;
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
+use swath_common::error::Result;
 
 use super::settings::{Settings, endpoint_url};
 use super::transport::{Transport, client_options};
 use super::{invalid_setting, misconfigured, unusable_credentials};
-use crate::common::error::Result;
-use crate::storage::object_store::Inner;
+use crate::object_store::Inner;
 
 const CONNECTION_STRING: &str = "azure_storage_connection_string";
 const AUTH_MODE: &str = "azure_storage_auth_mode";
@@ -137,7 +137,7 @@ pub(super) fn is_credential(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::object_store::Objects;
+    use crate::object_store::Objects;
 
     fn check(root: &str, options: &[(&str, &str)], expected: &[(Key, &str)]) {
         let objects =

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder, GoogleConfigKey as Key};
 use object_store::{ObjectStore, StaticCredentialProvider};
+use swath_common::error::Result;
 
 use super::settings::{Settings, endpoint_url};
 use super::transport::{Transport, client_options};
 use super::{environment, misconfigured};
-use crate::common::error::Result;
-use crate::storage::object_store::Inner;
+use crate::object_store::Inner;
 
 /// Where `gcloud auth application-default login` writes, below the home directory.
 const DEFAULT_CREDENTIALS: &str = match cfg!(windows) {

@@ -29,12 +29,12 @@ mod web;
 
 use std::sync::Arc;
 
-use object_store::ObjectStore;
-
-use super::Inner;
-use crate::common::error::{Error, ErrorCode, Result};
 #[cfg(feature = "cloud")]
 pub(super) use aws_credentials::CredentialCache;
+use object_store::ObjectStore;
+use swath_common::error::{Error, ErrorCode, Result};
+
+use super::Inner;
 
 /// Whether a URL has one of the schemes of Azure Storage.
 pub(super) fn is_azure(url: &str) -> bool {

@@ -12,14 +12,14 @@ use object_store::client::{HttpClient, HttpRequest};
 use parking_lot::Mutex;
 use reqwest::Url;
 use reqwest::redirect::Policy;
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::units::format_bytes;
 
 use super::settings::{Settings, endpoint_url};
 use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
 use super::{aws, azure, google, invalid_setting, unusable_credentials};
-use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::units::format_bytes;
-use crate::storage::object_store::{Inner, Objects, causes, lowercase_names, reason, wait};
-use crate::storage::sandbox::Sandbox;
+use crate::object_store::{Inner, Objects, causes, lowercase_names, reason, wait};
+use crate::sandbox::Sandbox;
 
 pub(crate) struct ServiceClient {
     client: HttpClient,

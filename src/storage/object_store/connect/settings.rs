@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use swath_common::error::Result;
+
 use super::{environment, invalid_setting};
-use crate::common::error::Result;
-use crate::storage::object_store::{Inner, lowercase_names};
+use crate::object_store::{Inner, lowercase_names};
 
 /// Values by their names in lower case. They may be secret.
 #[derive(Clone)]

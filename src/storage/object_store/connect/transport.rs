@@ -18,14 +18,14 @@ use object_store::client::{
 };
 use object_store::{ClientOptions, RetryConfig};
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::units::{format_seconds, parse_duration};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::settings::Settings;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::{format_seconds, parse_duration};
-use crate::storage::object_store::trace::Trace;
-use crate::storage::object_store::{Inner, causes, reason};
+use crate::object_store::trace::Trace;
+use crate::object_store::{Inner, causes, reason};
 
 /// Outlasts 30 seconds of throttling, and reports a dead server within a minute.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(45);

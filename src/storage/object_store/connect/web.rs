@@ -18,13 +18,13 @@ use object_store::{
     Attributes, ClientOptions, GetResult, GetResultPayload, ObjectMeta, ObjectStore,
 };
 use reqwest::redirect::Policy;
+use swath_common::error::Result;
 
 use super::misconfigured;
 use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
-use crate::common::error::Result;
-use crate::storage::object_store::Inner;
-use crate::storage::object_store::download::WholeResponse;
-use crate::storage::sandbox::Sandbox;
+use crate::object_store::Inner;
+use crate::object_store::download::WholeResponse;
+use crate::sandbox::Sandbox;
 
 /// For one request with all its bytes, which may be a whole file.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3600);

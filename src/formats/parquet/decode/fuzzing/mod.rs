@@ -1,6 +1,6 @@
 //! The fuzz targets of the decoder, and the random files that they and its tests use.
 
 mod nested;
-pub(crate) mod pages;
+pub mod pages;
 pub(super) mod sample;
-pub(crate) mod snappy;
+pub mod snappy;

@@ -19,7 +19,7 @@ use super::super::page::{PageKind, PageReader};
 use super::super::transcode::{BIT_PACKED, DELTA_BYTE_ARRAY, DELTA_LENGTH_BYTE_ARRAY};
 use super::nested;
 use super::sample::{Random, Sample, codecs};
-use crate::formats::parquet::thrift::{LIST, STRUCT, Thrift};
+use crate::parquet::thrift::{LIST, STRUCT, Thrift};
 
 /// The first samples are values or lists of values. The others nest structs, lists and maps.
 const SIMPLE_SAMPLE_COUNT: usize = 1024;
@@ -155,8 +155,9 @@ fn catch_quietly<T>(work: impl FnOnce() -> T) -> Option<T> {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::mutations::check_mutations;
+
     use super::*;
-    use crate::common::mutations::check_mutations;
 
     #[test]
     fn damaged_pages_give_an_error_or_the_values_of_the_parquet_crate() {

@@ -15,9 +15,9 @@ use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReader
 use parquet::basic::{Compression, Encoding};
 use parquet::file::metadata::RowGroupMetaData;
 use parquet::file::properties::{WriterProperties, WriterVersion};
+use swath_common::error::{Error, Result};
 
 use super::super::{ByteSource, ColumnShape, Decoded, ShapeReader, Usage};
-use crate::common::error::{Error, Result};
 
 /// A seeded xorshift generator.
 pub(crate) struct Random(u64);

@@ -89,9 +89,10 @@ fn varint(mut number: usize) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use swath_testing::mutations::check_mutations;
+
     use super::super::sample::Random;
     use super::*;
-    use crate::common::mutations::check_mutations;
 
     fn sample(random: &mut Random) -> Vec<u8> {
         let (spread, count) = (1 << random.below(40), random.below(2) * random.below(900));

@@ -9,19 +9,19 @@ use delta_kernel::engine::arrow_conversion::TryFromArrow;
 use delta_kernel::schema::{StructField, StructType};
 use delta_kernel::table_properties::TableProperties;
 use serde_json::{Value, json};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::Notes;
+use swath_common::units::quote_literal;
 
 use super::Change;
 use super::retention::normalize_duration;
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::Notes;
-use crate::common::units::quote_literal;
-use crate::storage::delta::write::features::add_feature;
-use crate::storage::delta::write::{DeltaTable, Operation};
+use crate::delta::write::features::add_feature;
+use crate::delta::write::{DeltaTable, Operation};
 
 pub(super) const MAX_COLUMN_ID: &str = "delta.columnMapping.maxColumnId";
 /// The property that holds the keys, defaults and comments of a table, as SQL.
-pub(crate) const DECLARATIONS: &str = "swath.declarations";
+pub const DECLARATIONS: &str = "swath.declarations";
 const MAPPING_MODE: &str = "delta.columnMapping.mode";
 const CHANGE_FEED: &str = "delta.enableChangeDataFeed";
 const CONSTRAINT_PREFIX: &str = "delta.constraints.";
@@ -40,7 +40,7 @@ const PROPERTIES: [(&str, Option<&str>); 8] = [
 ];
 
 /// The definition of a table while a statement changes it.
-pub(crate) struct Alteration {
+pub struct Alteration {
     table: DeltaTable,
     protocol: Value,
     /// The columns, as the log has them.
@@ -54,16 +54,16 @@ pub(crate) struct Alteration {
 }
 
 impl DeltaTable {
-    pub(crate) fn properties(&self) -> BTreeMap<String, String> {
+    pub fn properties(&self) -> BTreeMap<String, String> {
         self.snapshot.iter().flat_map(|one| one.metadata_configuration().clone()).collect()
     }
 
     /// The names of the CHECK constraints, with their conditions in Spark SQL.
-    pub(crate) fn constraints(&self) -> Vec<(String, String)> {
+    pub fn constraints(&self) -> Vec<(String, String)> {
         constraints_in(&self.properties())
     }
 
-    pub(crate) fn alter(&self) -> Result<Alteration> {
+    pub fn alter(&self) -> Result<Alteration> {
         self.check_writable(&Operation::Append)?;
         let metadata = self.metadata_json()?;
         let schema = serde_json::from_str(metadata["schemaString"].as_str().unwrap_or_default());
@@ -87,7 +87,7 @@ impl Alteration {
     }
 
     /// `field` must have a type that Delta stores.
-    pub(crate) fn add_column(&mut self, field: &Field) -> Result<()> {
+    pub fn add_column(&mut self, field: &Field) -> Result<()> {
         if self.find_column(field.name()).is_some() {
             return Err(already_exists("column", field.name()));
         }
@@ -115,7 +115,7 @@ impl Alteration {
     }
 
     /// The caller rewrites the data files.
-    pub(crate) fn set_type(&mut self, field: &Field) -> Result<()> {
+    pub fn set_type(&mut self, field: &Field) -> Result<()> {
         self.check_unmapped()?;
         let at =
             self.find_column(field.name()).ok_or_else(|| Error::undefined_column(field.name()))?;
@@ -124,7 +124,7 @@ impl Alteration {
         Ok(())
     }
 
-    pub(crate) fn set_nullable(&mut self, column: usize, is_nullable: bool) {
+    pub fn set_nullable(&mut self, column: usize, is_nullable: bool) {
         if self.fields[column]["nullable"] == is_nullable {
             return;
         }
@@ -136,7 +136,7 @@ impl Alteration {
     }
 
     /// Sets or removes the property [`DECLARATIONS`].
-    pub(crate) fn set_declarations(&mut self, text: Option<String>) {
+    pub fn set_declarations(&mut self, text: Option<String>) {
         if self.properties.remove(DECLARATIONS) != text {
             self.operation.get_or_insert("SET TBLPROPERTIES");
         }
@@ -144,15 +144,15 @@ impl Alteration {
     }
 
     /// Makes any other commit a conflict, because the rows of this version were validated.
-    pub(crate) fn depend_on_rows(&mut self) {
+    pub fn depend_on_rows(&mut self) {
         self.reads_table = true;
     }
 
-    pub(crate) fn constraints(&self) -> Vec<(String, String)> {
+    pub fn constraints(&self) -> Vec<(String, String)> {
         constraints_in(&self.properties)
     }
 
-    pub(crate) fn schema(&self) -> Result<SchemaRef> {
+    pub fn schema(&self) -> Result<SchemaRef> {
         self.table.to_arrow(&self.parse_schema()?.1)
     }
 
@@ -172,7 +172,7 @@ impl Alteration {
         }
     }
 
-    pub(crate) fn rename_column(&mut self, old: &str, new: &str) -> Result<()> {
+    pub fn rename_column(&mut self, old: &str, new: &str) -> Result<()> {
         let at = self.find_changeable(old, "rename")?;
         if self.find_column(new).is_some_and(|other| other != at) {
             return Err(already_exists("column", new));
@@ -185,7 +185,7 @@ impl Alteration {
         Ok(())
     }
 
-    pub(crate) fn drop_column(&mut self, name: &str) -> Result<()> {
+    pub fn drop_column(&mut self, name: &str) -> Result<()> {
         let at = self.find_changeable(name, "drop")?;
         if self.find_key(at).is_some() || self.fields.len() <= self.keys.len() + 1 {
             return Err(Error::sql(format!(
@@ -231,11 +231,7 @@ impl Alteration {
 
     /// The caller validates the rows of this version against `condition`, which is in Spark SQL.
     /// Returns the name of the constraint.
-    pub(crate) fn add_constraint(
-        &mut self,
-        name: Option<String>,
-        condition: String,
-    ) -> Result<String> {
+    pub fn add_constraint(&mut self, name: Option<String>, condition: String) -> Result<String> {
         let mut unused =
             (1..).map(|n| format!("check_{n}")).filter(|it| self.find_constraint(it).is_none());
         let name = name.or_else(|| unused.next()).unwrap_or_default().to_lowercase();
@@ -248,7 +244,7 @@ impl Alteration {
         Ok(name)
     }
 
-    pub(crate) fn drop_constraint(&mut self, name: &str, if_exists: bool) -> Result<()> {
+    pub fn drop_constraint(&mut self, name: &str, if_exists: bool) -> Result<()> {
         let Some(key) = self.find_constraint(name) else {
             return if if_exists { Ok(()) } else { Err(self.undefined("constraint", name)) };
         };
@@ -264,7 +260,7 @@ impl Alteration {
             .cloned()
     }
 
-    pub(crate) fn set_property(&mut self, key: &str, value: &str) -> Result<()> {
+    pub fn set_property(&mut self, key: &str, value: &str) -> Result<()> {
         if key == DECLARATIONS {
             return Err(Error::unsupported(format!("setting the property `{key}`"))
                 .hint("use ADD PRIMARY KEY, ADD UNIQUE, ALTER COLUMN or COMMENT ON"));
@@ -296,7 +292,7 @@ impl Alteration {
         Ok(())
     }
 
-    pub(crate) fn unset_property(&mut self, key: &str, if_exists: bool) -> Result<()> {
+    pub fn unset_property(&mut self, key: &str, if_exists: bool) -> Result<()> {
         let (key, _) = find_property(key)?.unwrap_or((key, None));
         if key == MAPPING_MODE {
             self.set_mapping_mode("none")?;
@@ -343,7 +339,7 @@ impl Alteration {
         Ok(protocol.into_iter().chain([json!({"metaData": metadata})]).collect())
     }
 
-    pub(crate) fn commit(self, commit_point: &CommitPoint, notes: &Notes) -> Result<()> {
+    pub fn commit(self, commit_point: &CommitPoint, notes: &Notes) -> Result<()> {
         let (table, Some(operation)) = (&self.table, self.operation) else { return Ok(()) };
         let (actions, before) = (self.actions()?, (table.metadata_json()?, table.protocol()?));
         table.commit_change(commit_point, notes, |latest, _| {
@@ -362,7 +358,7 @@ impl Alteration {
     }
 
     /// The table for a write that replaces all data files, and makes these changes in its commit.
-    pub(crate) fn into_rewritten(self) -> Result<DeltaTable> {
+    pub fn into_rewritten(self) -> Result<DeltaTable> {
         self.check_unmapped()?;
         let keys = self.keys.iter().filter_map(|key| self.find_column(key)).collect();
         let layout = self.table.declared_layout(self.parse_schema()?.1, keys, self.actions()?)?;

@@ -11,14 +11,14 @@ use std::{fs, io};
 use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
 use serde::Deserialize;
 use serde_json::Value;
+use swath_common::error::{Error, Result};
+use swath_common::platform::paths::canonicalize;
 use url::Url;
 
-use crate::common::error::{Error, Result};
-use crate::common::platform::paths::canonicalize;
-use crate::storage::delta::write::DeltaTable;
-use crate::storage::file_location::FileLocation;
-use crate::storage::object_store::bucket_and_key;
-use crate::storage::table_format::TableFormat;
+use crate::delta::write::DeltaTable;
+use crate::file_location::FileLocation;
+use crate::object_store::bucket_and_key;
+use crate::table_format::TableFormat;
 
 const CHANGE_DIRECTORY: &str = "_change_data";
 

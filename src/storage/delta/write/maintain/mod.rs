@@ -11,14 +11,14 @@ mod vacuum;
 use std::ops::RangeBounds;
 
 use serde_json::{Map, Value, json};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::Result;
+use swath_common::notes::{NoteKind, Notes};
 
-pub(crate) use self::alter::{Alteration, DECLARATIONS};
+pub use self::alter::{Alteration, DECLARATIONS};
 use super::actions::now_ms;
 use super::commit::{Race, back_off};
 use super::{DeltaTable, Files, LiveFile};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::Result;
-use crate::common::notes::{NoteKind, Notes};
 
 const ATTEMPTS_MAX: u32 = 200;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;

@@ -8,20 +8,20 @@ use delta_kernel::{KernelError, KernelResult};
 use parquet::file::FOOTER_SIZE;
 use parquet::file::metadata::{FooterTail, ParquetMetaDataReader};
 use serde_json::{Value, json};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
 
 use super::alter::MAX_COLUMN_ID;
 use super::inventory::identify;
 use super::vacuum::OLDEST_VERSION;
 use super::{Change, DAY_MS, file_fields, remove_action};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::{Error, Result};
-use crate::common::notes::Notes;
-use crate::storage::delta::TableVersion;
-use crate::storage::delta::paths::file_id;
-use crate::storage::delta::write::actions::now_ms;
-use crate::storage::delta::write::features::{supports, writer_features};
-use crate::storage::delta::write::{DeltaTable, LiveFile, Operation};
-use crate::storage::table_format::time_travel_error;
+use crate::delta::TableVersion;
+use crate::delta::paths::file_id;
+use crate::delta::write::actions::now_ms;
+use crate::delta::write::features::{supports, writer_features};
+use crate::delta::write::{DeltaTable, LiveFile, Operation};
+use crate::table_format::time_travel_error;
 
 /// The properties that describe the log itself, which does not go back.
 const KEPT_PROPERTIES: [&str; 4] = [
@@ -33,12 +33,12 @@ const KEPT_PROPERTIES: [&str; 4] = [
 
 impl DeltaTable {
     /// The version that was current at a time, in milliseconds since 1970.
-    pub(crate) fn version_at(&self, timestamp_ms: i64) -> Result<u64> {
+    pub fn version_at(&self, timestamp_ms: i64) -> Result<u64> {
         self.log.version_at(timestamp_ms)
     }
 
     /// Returns the numbers of removed and of restored files.
-    pub(crate) fn restore(
+    pub fn restore(
         &self,
         version: u64,
         commit_point: &CommitPoint,

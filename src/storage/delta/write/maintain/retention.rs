@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use delta_kernel::table_properties::TableProperties;
+use swath_common::error::Result;
 
 use super::DAY_MS;
-use crate::common::error::Result;
-use crate::storage::delta::write::DeltaTable;
+use crate::delta::write::DeltaTable;
 
 const DELETED_FILES: &str = "delta.deletedFileRetentionDuration";
 const TRANSACTIONS: &str = "delta.setTransactionRetentionDuration";
@@ -68,14 +68,14 @@ pub(super) fn normalize_duration(text: &str) -> Option<String> {
 
 impl DeltaTable {
     /// For how long the table keeps removed files.
-    pub(crate) fn retention(&self) -> Result<Duration> {
+    pub fn retention(&self) -> Result<Duration> {
         let Some(text) = self.property(DELETED_FILES) else { return Ok(DELETED_FILES_DEFAULT) };
         parse_duration(text)
             .ok_or_else(|| self.unsupported(&format!("`{DELETED_FILES}` is '{text}'")))
     }
 
     /// Fails if the kernel would drop actions from a checkpoint that the table asks to keep.
-    pub(in crate::storage::delta::write) fn check_checkpoint_retention(&self) -> Result<()> {
+    pub(in crate::delta::write) fn check_checkpoint_retention(&self) -> Result<()> {
         for (key, default) in
             [(DELETED_FILES, DELETED_FILES_DEFAULT), (TRANSACTIONS, Duration::MAX)]
         {

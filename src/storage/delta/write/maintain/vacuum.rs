@@ -15,15 +15,15 @@ use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use delta_kernel::schema::{DataType, StructField, StructType, ToSchema};
 use serde_json::{Value, json};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::Result;
+use swath_common::notes::{NoteKind, Notes};
+use swath_common::units::format_counted;
 
 use super::inventory::{Inventory, identify};
 use super::{Change, DAY_MS, file_fields};
-use crate::common::commit_point::CommitPoint;
-use crate::common::error::Result;
-use crate::common::notes::{NoteKind, Notes};
-use crate::common::units::format_counted;
-use crate::storage::delta::write::actions::now_ms;
-use crate::storage::delta::write::{DeltaTable, Operation};
+use crate::delta::write::actions::now_ms;
+use crate::delta::write::{DeltaTable, Operation};
 
 /// The parameter of a commit that says from which version on no file is deleted.
 pub(super) const OLDEST_VERSION: &str = "oldestCompleteVersion";
@@ -42,7 +42,7 @@ struct LastUse {
 
 impl DeltaTable {
     /// Returns the names and sizes of the files that were deleted, or would be.
-    pub(crate) fn vacuum(
+    pub fn vacuum(
         &self,
         retention: Duration,
         is_dry_run: bool,
