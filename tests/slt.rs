@@ -12,8 +12,10 @@ const SETTINGS: [Setting; 8] = [
     ("16 tasks", |builder| builder.threads(16)),
     ("plain plans", |builder| builder.plain_plans(true)),
     ("7-row batches", |builder| builder.batch_rows(7).threads(3)),
-    ("a cluster", |builder| builder.cluster(super::cluster::address()).expect("an address")),
-    (FROM_A_STORE, super::objects::with_store),
+    ("a cluster", |builder| {
+        builder.cluster(crate::cluster::statements::address()).expect("an address")
+    }),
+    (FROM_A_STORE, crate::stores::objects::with_store),
     (FRUGAL, |builder| builder.threads(3)),
 ];
 

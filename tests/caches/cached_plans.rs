@@ -6,7 +6,7 @@ use std::fs::File;
 use swath::Engine;
 use tempfile::TempDir;
 
-use crate::reuse::{rows, settle};
+use super::reuse::{rows, settle};
 
 /// Parquet files, written as `@` in statements, and a small table `d`.
 struct Fixture {

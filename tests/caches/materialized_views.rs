@@ -1,3 +1,5 @@
+//! Materialized views equal their queries, and read only what has changed.
+
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -6,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use swath::{Engine, Handle, Params, Session};
 
-use crate::reuse::{rows, settle, write_csv};
+use super::reuse::{rows, settle, write_csv};
 
 /// Each query, and the reason why it is recomputed if it is not incremental. `$d` is the directory.
 const VIEWS: [(&str, Option<&str>); 12] = [

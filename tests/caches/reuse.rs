@@ -144,7 +144,7 @@ fn results_are_the_same_with_and_without_reuse() {
     for (idx, step) in steps.iter().enumerate() {
         step();
         // A short run checks the first four changes together.
-        if (1..4).contains(&idx) && !crate::oracle::is_long() {
+        if (1..4).contains(&idx) && !crate::formats::oracle::is_long() {
             continue;
         }
         settle();

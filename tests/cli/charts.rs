@@ -1,4 +1,6 @@
-use crate::cli::{Run, swath};
+//! Charts in the terminal and as images.
+
+use super::one_shot::{Run, swath};
 
 /// Three regions over three weeks.
 const LONG: &str = "FROM range(1, 4) w(week), (VALUES ('north', 1), ('south', 2), ('west', 3)) r(region, k) \

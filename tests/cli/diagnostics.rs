@@ -1,6 +1,6 @@
 //! Terminal output: which warnings are shown, and that names cannot inject control sequences.
 
-use super::cli::swath;
+use super::one_shot::swath;
 
 #[test]
 fn names_are_escaped_wherever_they_are_shown() {

@@ -1,4 +1,6 @@
-use crate::cli::swath;
+//! Flags, commands and files that users of DuckDB's shell try.
+
+use super::one_shot::swath;
 
 const ROW: &str = "SELECT 1 AS a, NULL AS b";
 

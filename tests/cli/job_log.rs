@@ -86,7 +86,7 @@ fn a_forced_vacuum_empties_the_caches() {
     // A file that has just changed is not cached.
     let file = fs::File::options().write(true).open(dir.path().join("raw/a.csv"));
     file.and_then(|file| file.set_modified(std::time::UNIX_EPOCH)).expect("a time");
-    crate::reuse::settle();
+    crate::caches::reuse::settle();
     let query = "SELECT code, count(*) FROM 'raw' GROUP BY code";
     let create = format!("CREATE MATERIALIZED VIEW v AS {query}; {query}");
     assert!(run(dir.path(), &["--catalog", "shop", "--reuse", &create]).0);

@@ -1,3 +1,5 @@
+//! The command line: what it prints, where, and with which exit code.
+
 use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;

@@ -1,3 +1,5 @@
+//! What scheduled scripts use: `-P` and `--fatal-notes`.
+
 use std::path::Path;
 use std::process::Stdio;
 

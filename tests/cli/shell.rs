@@ -1,3 +1,5 @@
+//! The shell, in a pseudo-terminal.
+
 use std::process::Command;
 
 use rexpect::session::{PtySession, spawn_command};
@@ -651,7 +653,7 @@ fn tab_completes_names_of_all_kinds_and_lists_them() {
         ("FROM harvest ORDER BY apples ", ["DESC", "LIMIT"]),
     ];
     let with_store = |command: &mut Command| {
-        command.envs(super::objects::environment());
+        command.envs(crate::stores::objects::environment());
     };
     in_terminals(EDITING_MODES, with_store, |terminal| {
         terminal.resize();
@@ -861,7 +863,7 @@ fn a_watched_statement_runs_again_after_a_change() {
 
 #[test]
 fn the_prompt_names_the_cluster_that_statements_run_on() {
-    let address = super::cluster::address().trim_start_matches("df://");
+    let address = crate::cluster::statements::address().trim_start_matches("df://");
     let session = |terminal: &mut Terminal| {
         terminal.enter(&format!(".connect {address}"));
         terminal.until("statements run on ");

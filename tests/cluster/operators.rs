@@ -1,3 +1,5 @@
+//! Our operators, shuffles and broadcasts on executors.
+
 use swath::{Engine, NoteKind, Session};
 use tempfile::TempDir;
 
@@ -10,7 +12,7 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let cluster = Engine::builder().cluster(super::cluster::address()).expect("an address");
+        let cluster = Engine::builder().cluster(super::statements::address()).expect("an address");
         let fixture = Fixture {
             dir: tempfile::tempdir().expect("a directory"),
             local: Engine::open().expect("an engine").session(),
@@ -34,7 +36,7 @@ impl Fixture {
         let (found, expected) =
             (self.cluster.query(&sql).expect(&sql), self.local.query(&sql).expect(&sql));
         assert!(!found.notes().iter().any(|note| note.kind == NoteKind::RanHere), "{sql}");
-        assert_eq!(super::slt::rows(&found), super::slt::rows(&expected), "{sql}");
+        assert_eq!(crate::slt::rows(&found), crate::slt::rows(&expected), "{sql}");
     }
 
     fn explain(&self, options: &str, sql: &str) -> String {

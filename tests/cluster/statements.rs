@@ -1,3 +1,5 @@
+//! Statements give the same results on a cluster.
+
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
@@ -58,7 +60,7 @@ pub(crate) fn address() -> &'static str {
                     memory_bytes: Some(2 << 30),
                     work_dir: dir.path().into(),
                     places: swath::parts::location::Places {
-                        objects: super::objects::objects(),
+                        objects: crate::stores::objects::objects(),
                         ..Default::default()
                     },
                     key: Key::default(),
@@ -137,7 +139,7 @@ fn exchanges_and_repartitioned_joins_give_the_local_result() {
 fn no_statement_of_the_sql_files_runs_locally() {
     let mut local: Vec<String> = Vec::new();
     let mut remote = 0;
-    for file in super::slt::files(std::path::Path::new("testdata/slt")) {
+    for file in crate::slt::files(std::path::Path::new("testdata/slt")) {
         let engine = engine();
         let session = engine.session();
         let text = std::fs::read_to_string(&file).expect("a file");
@@ -228,7 +230,7 @@ fn all_queries_return_the_same_results_as_locally() {
                 let answer = engine
                     .query_with(&sql, &params)
                     .unwrap_or_else(|error| panic!("{path:?}: {error}"));
-                let mut rows = super::slt::rows(&answer);
+                let mut rows = crate::slt::rows(&answer);
                 rows.iter_mut().flatten().for_each(rounded);
                 rows.sort();
                 rows
@@ -252,7 +254,7 @@ fn a_late_value_widens_its_column_on_the_executors() {
     std::fs::write(dir.path().join("a.csv"), text).expect("written");
     let sql = format!("SELECT v, count(*) FROM '{}' GROUP BY v ORDER BY v", dir.path().display());
     let answer = engine().query(&sql).expect("an answer");
-    assert_eq!(super::slt::rows(&answer).last().expect("rows")[0], "oops");
+    assert_eq!(crate::slt::rows(&answer).last().expect("rows")[0], "oops");
     assert!(answer.notes().iter().any(|note| note.kind == NoteKind::Widened));
 }
 
@@ -319,7 +321,8 @@ fn the_result_is_correct_when_executors_are_killed() {
     let query_start = Instant::now();
     assert_eq!(session.query(&sql).expect("there").to_string(), expected);
     let usual = query_start.elapsed();
-    for (round, share) in crate::oracle::variations(&[0.5, 0.2, 0.8], 1).iter().copied().enumerate()
+    for (round, share) in
+        crate::formats::oracle::variations(&[0.5, 0.2, 0.8], 1).iter().copied().enumerate()
     {
         let query_start = Instant::now();
         let query_thread = {
@@ -406,7 +409,7 @@ fn run_client(dir: &Path, address: &str, args: &[&str]) -> String {
 fn count_rows(location: &Path) -> String {
     let sql = format!("SELECT count(*) FROM '{}'", location.display());
     let answer = Engine::open().expect("an engine").query(&sql).expect("a count");
-    super::slt::rows(&answer)[0][0].clone()
+    crate::slt::rows(&answer)[0][0].clone()
 }
 
 #[test]
@@ -644,7 +647,7 @@ fn the_result_is_correct_when_a_host_is_disconnected() {
     let dir = tempfile::tempdir().expect("a folder");
     let sql = many_rows(dir.path());
     let expected = Engine::open().expect("an engine").query(&sql).expect("here");
-    let expected = super::slt::rows(&expected);
+    let expected = crate::slt::rows(&expected);
     // Traffic between hosts is encrypted.
     let jobs_dir = tempfile::tempdir().expect("a folder");
     let key = new_key(jobs_dir.path());

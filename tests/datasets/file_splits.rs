@@ -1,10 +1,12 @@
+//! The same rows give the same table however they are split into files, and wherever those are.
+
 use std::fs;
 use std::io::{Cursor, Write};
 use std::path::Path;
 
 use swath::Engine;
 
-use super::oracle::Random;
+use crate::formats::oracle::Random;
 
 /// The number of seeds for each test. `SWATH_SEEDS=1000` runs more cases.
 const SEED_COUNT: u64 = 24;
@@ -115,7 +117,7 @@ fn compress(name: &str, bytes: Vec<u8>, random: &mut Random) -> (&'static str, V
             encoder.write_all(&bytes).expect("written");
             (".gz", encoder.finish().expect("finished"))
         }
-        _ => (".zip", super::archives::zip(&[(name, &bytes)])),
+        _ => (".zip", crate::formats::archives::zip(&[(name, &bytes)])),
     }
 }
 
@@ -143,7 +145,7 @@ fn columns(engine: &Engine, table: &str) -> Vec<String> {
         Ok(answer) => answer,
         Err(error) => return vec![error.to_string()],
     };
-    let rows = super::slt::rows(&answer);
+    let rows = crate::slt::rows(&answer);
     let fields = answer.schema().fields().iter().enumerate();
     let column = fields.map(|(idx, field)| {
         let values: Vec<&String> = rows.iter().map(|row| &row[idx]).collect();
@@ -157,7 +159,7 @@ fn columns(engine: &Engine, table: &str) -> Vec<String> {
 fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
     let seed_count =
         std::env::var("SWATH_SEEDS").map_or(SEED_COUNT, |n| n.parse().expect("a count"));
-    let (engine, root) = super::objects::private_store();
+    let (engine, root) = crate::stores::objects::private_store();
     let mut differences = Vec::new();
     for seed in 0..seed_count {
         let random = &mut Random(seed);

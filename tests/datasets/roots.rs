@@ -1,3 +1,5 @@
+//! The sandbox.
+
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -245,7 +247,7 @@ fn an_allowed_directory_can_be_overwritten() {
         let sql =
             format!("COPY (SELECT {id} AS id) TO '$/in' (OVERWRITE, BATCH '{id}'); FROM '$/in'");
         let answer = fixture.engine.query(&fixture.expand(&sql)).expect("inside");
-        assert_eq!(super::slt::rows(&answer), [[id]]);
+        assert_eq!(crate::slt::rows(&answer), [[id]]);
     }
     assert!(fixture.path(".in.swath-x").exists());
     assert_eq!(snapshot(&fixture.path("out")), before);
@@ -302,9 +304,10 @@ fn a_directory_replaced_by_a_link_during_a_write_does_not_escape_the_sandbox() {
             let fixture = Fixture::new();
             let [deep, aside, out] = ["in/deep", "in/aside", "out"].map(|name| fixture.path(name));
             let before = snapshot(&out);
-            let engine = super::writes::with_meanwhile(fixture.engine.clone(), move || {
-                fs::rename(&deep, &aside).and_then(|()| symlink(&out, &deep)).expect("swapped");
-            });
+            let engine =
+                crate::writing::writes::with_meanwhile(fixture.engine.clone(), move || {
+                    fs::rename(&deep, &aside).and_then(|()| symlink(&out, &deep)).expect("swapped");
+                });
             let sql = fixture.expand(&format!("COPY ({query}) TO '$/in/deep{target}"));
             let done = engine.query(&sql).map(drop);
             assert!(fixture.path("in/deep").is_symlink(), "{sql}: {done:?}");

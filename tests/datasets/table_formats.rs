@@ -1,3 +1,5 @@
+//! Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

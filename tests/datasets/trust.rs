@@ -1,8 +1,10 @@
+//! Files that change, break or are truncated while they are read.
+
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use crate::oracle::{is_long, variations};
+use crate::formats::oracle::{is_long, variations};
 use swath::{Engine, ErrorKind, Handle, Params, Place};
 
 fn engine(threads: usize) -> Engine {
@@ -272,7 +274,7 @@ fn a_limit_returns_the_same_rows_for_any_number_of_partitions() {
     for keys in ["", "GROUP BY id % 2 ORDER BY 2"] {
         let sql =
             format!("SELECT list(id), first(id), last(id) FROM '{path}' WHERE id % 33 = 0 {keys}");
-        let rows = |threads| super::slt::rows(&engine(threads).query(&sql).expect("answers"));
+        let rows = |threads| crate::slt::rows(&engine(threads).query(&sql).expect("answers"));
         let expected = rows(1);
         assert!(
             variations(&[5, 2, 8], 1).iter().all(|&threads| rows(threads) == expected),
@@ -280,7 +282,7 @@ fn a_limit_returns_the_same_rows_for_any_number_of_partitions() {
         );
         let low_memory =
             engine(5).query(&format!("SET swath.frugal = on; {sql}")).expect("answers");
-        assert_eq!(super::slt::rows(&low_memory), expected, "{sql}");
+        assert_eq!(crate::slt::rows(&low_memory), expected, "{sql}");
     }
 }
 
@@ -289,7 +291,7 @@ fn deterministic_result(setting: &str, sql: &str) -> Vec<Vec<String>> {
     let view = "CREATE VIEW t AS SELECT value * 7919 % 40000 * 1009 AS k, value AS v, sin(value) * 1e6 AS x \
                 FROM range(40000)";
     let script = format!("{setting} {view}; {sql}");
-    let rows = |threads| super::slt::rows(&engine(threads).query(&script).expect("answers"));
+    let rows = |threads| crate::slt::rows(&engine(threads).query(&script).expect("answers"));
     let expected = rows(1);
     assert!([2, 3, 8].into_iter().all(|threads| rows(threads) == expected), "{sql}");
     expected
@@ -465,7 +467,7 @@ fn pathological_text_files_are_errors_with_a_position() {
     fs::write(dir.path().join("map.json"), keyed("{\"a\":", "}")).expect("written");
     let map =
         engine(2).query(&format!("SELECT a FROM '{}/map.json' LIMIT 1", dir.path().display()));
-    assert_eq!(super::slt::rows(&map.expect("answers")), [["{\"0\":1}"]]);
+    assert_eq!(crate::slt::rows(&map.expect("answers")), [["{\"0\":1}"]]);
     for (name, text, expected, line) in [
         ("deeper.json", nested(100_000), "nested more than", 1),
         ("keys.json", keyed("", ""), "more than 20,000 distinct keys", 20_001),

@@ -1,3 +1,5 @@
+//! ZIP archives: damage, limits and where they can be read from.
+
 use std::fs;
 use std::io::{Cursor, Write};
 use std::path::Path;
@@ -44,7 +46,7 @@ fn numbers(count: u64) -> Vec<u8> {
 
 fn sum(engine: &Engine, location: &Path) -> swath::Result<String> {
     let answer = engine.query(&format!("SELECT sum(n) FROM '{}'", location.display()))?;
-    Ok(super::slt::rows(&answer).remove(0).remove(0))
+    Ok(crate::slt::rows(&answer).remove(0).remove(0))
 }
 
 /// Sums the column `n` of an archive. The result or the error must contain `expected`.
@@ -127,7 +129,7 @@ fn an_archive_is_read_from_stdin() {
     let archive = zip(&[("k=1/a.csv", b"n\n1\n"), ("k=2/a.csv", b"n\n2\n")]);
     let engine = Engine::builder().stdin(Cursor::new(archive)).build().expect("an engine");
     let answer = engine.query("SELECT k, n FROM stdin ORDER BY k").expect("read");
-    assert_eq!(super::slt::rows(&answer), [["1", "1"], ["2", "2"]]);
+    assert_eq!(crate::slt::rows(&answer), [["1", "1"], ["2", "2"]]);
 }
 
 #[test]
@@ -142,17 +144,18 @@ fn stdin_is_read_again_only_from_a_copy_under_each_of_its_names() {
         };
         let error = count(text.as_bytes()).expect_err("a string").to_string();
         assert!(error.contains("found \"zz\""), "{name}: {error}");
-        assert_eq!(super::slt::rows(&count(&archive).expect("widened")), [["900000"]], "{name}");
+        assert_eq!(crate::slt::rows(&count(&archive).expect("widened")), [["900000"]], "{name}");
     }
 }
 
 #[test]
 fn executors_read_the_members_themselves() {
-    let builder = Engine::builder().cluster(super::cluster::address()).expect("an address");
+    let builder =
+        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
     let engine = builder.build().expect("an engine");
     let answer = engine.query("SELECT sum(n) FROM 'testdata/archives/formats.zip'").expect("read");
     assert!(!answer.notes().iter().any(|note| note.kind == NoteKind::RanHere));
-    assert_eq!(super::slt::rows(&answer), [["31"]]);
+    assert_eq!(crate::slt::rows(&answer), [["31"]]);
 }
 
 #[test]

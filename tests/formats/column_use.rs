@@ -1,7 +1,7 @@
 //! Cases that `slt/dataset/column_use.slt` cannot test: warnings, standard input and appended
 //! files.
 
-use super::cli::{swath, swath_with_input};
+use crate::cli::one_shot::{swath, swath_with_input};
 
 const ORDERS: &str = "'testdata/column_use/orders.csv'";
 const STRAY: &str = "'testdata/column_use/stray.csv'";

@@ -8,8 +8,8 @@ use datafusion::arrow::array::Array;
 use datafusion::arrow::util::display::array_value_to_string;
 use swath::Engine;
 
-use super::cli::swath;
 use super::oracle::Random;
+use crate::cli::one_shot::swath;
 
 /// The number of seeds for each test. `SWATH_SEEDS=10000` runs more cases.
 const SEED_COUNT: u64 = 100;

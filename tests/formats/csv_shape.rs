@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use crate::cli::{Run, swath, swath_with_input};
+use crate::cli::one_shot::{Run, swath, swath_with_input};
 
 fn query(sql: &str) -> Run {
     let run = swath(&["--format", "csv", sql]);

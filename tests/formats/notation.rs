@@ -1,3 +1,5 @@
+//! Inferred notations: their notes, and values beyond the sample.
+
 use swath::Engine;
 
 use crate::slt::rows;
@@ -285,7 +287,7 @@ fn a_grid_keeps_the_rows_that_start_with_a_hash() {
         std::fs::write(&path, text).expect("a file");
         let sql = format!("SELECT count(*) n FROM read_csv('{}', header => false)", path.display());
         assert_eq!(
-            super::cli::swath(&["--format", "csv", &sql]).stdout,
+            crate::cli::one_shot::swath(&["--format", "csv", &sql]).stdout,
             format!("n\n{rows}\n"),
             "{text}"
         );

@@ -11,7 +11,7 @@ use datafusion::arrow::datatypes::{DataType, Field, IntervalDayTime};
 use parquet::arrow::ArrowWriter;
 use swath::Engine;
 
-use crate::reuse::settle;
+use crate::caches::reuse::settle;
 use crate::slt::rows;
 
 const FILES: &str = "testdata/typed/parquet_types";
@@ -115,7 +115,7 @@ fn the_fields_of_a_null_struct_are_null() {
             let sql = format!("SELECT {query}")
                 .replace('$', &format!("'{}/{name}.parquet'", dir.path().display()));
             assert_eq!(
-                super::cli::swath(&["--format", "csv", "--no-header", &sql]).stdout,
+                crate::cli::one_shot::swath(&["--format", "csv", "--no-header", &sql]).stdout,
                 expected,
                 "{sql}"
             );

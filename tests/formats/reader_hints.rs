@@ -207,7 +207,7 @@ fn the_hint_for_a_long_file_excludes_all_its_totals() {
 #[test]
 fn nested_totals_of_rounded_values_get_a_filter() {
     let dir = tempfile::tempdir().expect("a directory");
-    let mut random = crate::oracle::Random(7);
+    let mut random = super::oracle::Random(7);
     let (mut lines, mut items) = (Vec::new(), Vec::new());
     for sector in 0..3 {
         let (at, mut sector_sum) = (lines.len(), 0.0);

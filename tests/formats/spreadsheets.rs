@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use super::cli::swath;
+use crate::cli::one_shot::swath;
 
 #[test]
 fn a_workbook_reads_back_as_it_was_written() {

@@ -1,3 +1,5 @@
+//! Fields of text files take the type of the column that they are assigned to or compared with.
+
 use swath::{Answer, Engine, NoteKind};
 use tempfile::TempDir;
 
@@ -123,7 +125,7 @@ impl Fixture {
 
     /// The rows of a statement, or its error.
     fn rows(&self, sql: &str) -> String {
-        let rows = |answer| super::slt::rows(&answer).into_iter().map(|row| row.join(" "));
+        let rows = |answer| crate::slt::rows(&answer).into_iter().map(|row| row.join(" "));
         self.run(sql).map_or_else(describe, |answer| Vec::from_iter(rows(answer)).join(", "))
     }
 

@@ -1,3 +1,5 @@
+//! The library as other programs use it.
+
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -1,13 +1,13 @@
 //! Runs the programs in `examples/`. They are included as modules, because linking each is slow.
 
 #[expect(dead_code, reason = "`main` is not called")]
-#[path = "../examples/convert.rs"]
+#[path = "../../examples/convert.rs"]
 mod convert;
 #[expect(dead_code, reason = "`main` is not called")]
-#[path = "../examples/profile.rs"]
+#[path = "../../examples/profile.rs"]
 mod profile;
 #[expect(dead_code, reason = "`main` is not called")]
-#[path = "../examples/report.rs"]
+#[path = "../../examples/report.rs"]
 mod report;
 
 fn printed(run: impl FnOnce(&mut Vec<u8>) -> Result<(), Box<dyn std::error::Error>>) -> String {

@@ -1,3 +1,5 @@
+//! Parameters, and the description of statements.
+
 use std::sync::Arc;
 
 use chrono::{DateTime, NaiveDate, TimeDelta};

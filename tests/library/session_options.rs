@@ -1,3 +1,5 @@
+//! Sessions that share an engine: restrictions, memory limits and directory tables.
+
 use std::fs;
 
 use swath::{Effect, Engine, ErrorCode, Session, SessionOptions};

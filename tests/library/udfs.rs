@@ -1,3 +1,5 @@
+//! Functions that a program registers.
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -130,7 +132,8 @@ fn names_are_listed_replaced_and_reserved() {
 
 #[test]
 fn a_cluster_session_runs_registered_functions_locally() {
-    let engine = Engine::builder().cluster(crate::cluster::address()).expect("an address");
+    let engine =
+        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
     let (remote, local) = (with_functions(&engine.build().expect("builds")), session());
     let remote = remote.expect("registers");
     for call in [

@@ -63,7 +63,7 @@ fn check_kind(format: &str, columns: &str, steps: &[Step]) {
         answer.map_err(|error| format!("{error} {:?}", error.hints()))
     };
     let run = |sql: &str| {
-        let rows = super::slt::rows(&query(sql)?);
+        let rows = crate::slt::rows(&query(sql)?);
         Ok::<_, String>(rows.iter().map(|row| row.join(" ")).collect::<Vec<_>>().join(", "))
     };
     if !columns.is_empty() {
@@ -243,7 +243,7 @@ fn concurrent_loaders_load_each_file_once() {
         let root = dir.path().display();
         let load = format!("COPY INTO '{root}/lake' FROM '{root}/raw' (FORMAT {format})");
         let run =
-            |sql: &str| super::slt::rows(&Engine::open().expect("opens").query(sql).expect(sql));
+            |sql: &str| crate::slt::rows(&Engine::open().expect("opens").query(sql).expect(sql));
         for id in 1..=3 {
             fs::write(format!("{root}/raw/{id}.csv"), format!("id\n{id}\n")).expect("writes");
             std::thread::scope(|scope| {

@@ -2,7 +2,7 @@
 
 use swath::Engine;
 
-use crate::join_spill::{open, run, run_spilling};
+use super::join_spill::{open, run, run_spilling};
 use crate::slt::rows;
 
 #[test]

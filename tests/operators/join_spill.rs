@@ -2,7 +2,7 @@
 
 use swath::{AnswerStream, Engine, Handle, Params, Session};
 
-use crate::cli::swath_with_input;
+use crate::cli::one_shot::swath_with_input;
 use crate::slt::rows;
 
 /// Joins build on their left input, because nothing reorders them.

@@ -8,7 +8,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use swath::Engine;
 
-use super::slt::rows;
+use crate::slt::rows;
 
 /// Runs queries over files with a struct `s` that has a number `a` and a list `l` of structs.
 fn check(dir: &Path) {

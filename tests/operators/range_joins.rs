@@ -1,3 +1,5 @@
+//! Range joins and ASOF joins give the same rows as joins that filter all pairs.
+
 use swath::{Engine, Session};
 
 use crate::slt::rows;

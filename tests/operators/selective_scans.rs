@@ -1,3 +1,5 @@
+//! Our Parquet scan and hash join against plain plans.
+
 use swath::{Engine, Session};
 
 use crate::slt::rows;

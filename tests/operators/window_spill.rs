@@ -101,7 +101,7 @@ fn nested_keys_are_streamed() {
 
 #[test]
 fn a_frame_that_ends_before_a_null_key_has_all_its_peers() {
-    use crate::join_spill::{open, run};
+    use super::join_spill::{open, run};
 
     let low_memory =
         open("1GB", false, "SET datafusion.execution.batch_size = 16; SET swath.frugal = on");

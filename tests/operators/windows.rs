@@ -2,7 +2,7 @@
 
 use swath::{Engine, EngineBuilder, Session};
 
-use crate::oracle::{Random, rounds, seed};
+use crate::formats::oracle::{Random, rounds, seed};
 use crate::slt::rows;
 
 /// `id` is unique. All other columns have NULLs and ties, and some have extreme values.

@@ -1,3 +1,5 @@
+//! Optimized plans give the same results as plain ones.
+
 use std::collections::BTreeSet;
 
 use swath::{Engine, Handle, Params, Session};
@@ -226,7 +228,7 @@ fn optimized_and_plain_plans_return_the_same_results() {
     let dir = tempfile::tempdir().expect("a folder");
     tables(dir.path());
     let sessions: Vec<Session> =
-        crate::oracle::variations(&[(true, 2), (false, 2), (false, 1), (false, 17)], 2)
+        crate::formats::oracle::variations(&[(true, 2), (false, 2), (false, 1), (false, 17)], 2)
             .iter()
             .map(|&(plain, threads)| session(plain, threads))
             .collect();

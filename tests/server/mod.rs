@@ -54,7 +54,8 @@ fn check_sql_tests<D: DB + Send + 'static>(label: &str, connect: impl Fn(&Server
 
 #[test]
 fn statements_run_on_the_cluster() {
-    let builder = Engine::builder().cluster(crate::cluster::address()).expect("an address");
+    let builder =
+        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
     let server = start(builder.verify_local(1.0).expect("a cluster"));
     let mut client = flight::Client::connect(&server);
     let sql = "SELECT id, sum(value) FROM 'queries/seeds/pairs.csv' GROUP BY id ORDER BY id";

@@ -12,7 +12,7 @@ use parquet::schema::parser::parse_message_type;
 use parquet::schema::types::SchemaDescriptor;
 use swath::{Engine, OutputFormat};
 
-use crate::cli::swath;
+use crate::cli::one_shot::swath;
 use crate::support::with_slashes;
 
 /// A type, a string that is valid for it, and a condition on `$x` that fails for a plain string.

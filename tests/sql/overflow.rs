@@ -6,7 +6,7 @@ use std::fmt::Write;
 use datafusion::arrow::datatypes::i256;
 use swath::{Engine, ErrorKind, Session};
 
-use super::oracle::{Random, rounds, seed};
+use crate::formats::oracle::{Random, rounds, seed};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const ROW_COUNT: usize = 60;
@@ -160,7 +160,7 @@ impl Term {
 /// The values of one column, or `None` if the statement reports that it cannot compute them.
 fn query_column(session: &Session, sql: &str) -> Option<Vec<String>> {
     match session.query(sql) {
-        Ok(answer) => Some(super::slt::rows(&answer).concat()),
+        Ok(answer) => Some(crate::slt::rows(&answer).concat()),
         Err(error) => {
             assert_ne!(error.kind(), ErrorKind::Internal, "{sql}: {error}");
             None
@@ -222,7 +222,7 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
             try_result => try_result.unwrap_or_else(|error| panic!("{context}: {error}")),
         };
         let (mut ids, mut values, mut shown) = (Vec::new(), Vec::new(), Vec::new());
-        for (id, found) in super::slt::rows(&try_result).concat().into_iter().enumerate() {
+        for (id, found) in crate::slt::rows(&try_result).concat().into_iter().enumerate() {
             if found == "NULL" {
                 assert!(!term.must_fit(id, &types), "{context} of {:?} fails", rows[id]);
                 refused_count += 1;

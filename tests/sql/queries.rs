@@ -1,3 +1,5 @@
+//! The statements in `queries/`.
+
 use std::fs;
 
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};

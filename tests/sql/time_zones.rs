@@ -23,7 +23,7 @@ impl Fixture {
     fn run(&self, sql: &str) -> String {
         let sql = sql.replace('$', &self.directory.path().to_string_lossy());
         let answer = self.session.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
-        super::slt::rows(&answer).concat().join(", ")
+        crate::slt::rows(&answer).concat().join(", ")
     }
 }
 

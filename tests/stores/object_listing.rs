@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use swath::{Answer, Engine, ErrorCode};
 
 use super::objects::intercepted;
-use super::slt::rows;
+use crate::slt::rows;
 
 /// A bucket on a dedicated server, which records its requests.
 struct Bucket {

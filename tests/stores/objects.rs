@@ -1,3 +1,5 @@
+//! Object stores, over their real protocol.
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -141,9 +143,9 @@ fn same(sql: &str) {
     let remote_sql = sql.replace("'testdata/", "'s3://test/testdata/");
     assert_ne!(remote_sql, sql);
     let remote = engine().query(&remote_sql).expect("there");
-    let mut rows = super::slt::rows(&remote);
+    let mut rows = crate::slt::rows(&remote);
     rows.iter_mut().flatten().for_each(|text| *text = text.replace("s3://test/", ""));
-    assert_eq!(rows, super::slt::rows(&local));
+    assert_eq!(rows, crate::slt::rows(&local));
     let notes = |answer: &swath::Answer| -> Vec<String> {
         answer.notes().iter().map(|note| note.to_string().replace("s3://test/", "")).collect()
     };
@@ -314,7 +316,8 @@ fn statements_are_confined_to_directories_in_buckets() {
 fn executors_read_the_store_themselves() {
     let sql = "SELECT region, sum(amount) AS total FROM 's3://test/testdata/sales'
                GROUP BY region ORDER BY total DESC";
-    let cluster = Engine::builder().cluster(super::cluster::address()).expect("an address");
+    let cluster =
+        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
     let remote = with_store(cluster).build().expect("an engine").query(sql).expect("there");
     assert!(!remote.notes().iter().any(|note| note.kind == swath::NoteKind::RanHere));
     assert_eq!(remote.to_string(), engine().query(sql).expect("here").to_string());
@@ -364,7 +367,7 @@ fn the_bucket_is_the_one_that_the_statement_names() {
         .object_store_option("aws_bucket", "other")
         .object_store_option("AWS_BUCKET_NAME", "other");
     let answer = builder.build().expect("an engine").query("FROM 's3://test/one.csv'");
-    assert_eq!(super::slt::rows(&answer.expect("read")), [["1"]]);
+    assert_eq!(crate::slt::rows(&answer.expect("read")), [["1"]]);
 }
 
 /// Dropped connections lead to the correct result or to an error, never to wrong rows.
@@ -509,7 +512,7 @@ fn an_http_file_without_validators_is_not_cached() {
     let cache = tempfile::tempdir().expect("a folder");
     let engine = Engine::builder().cache_dir(cache.path()).build().expect("an engine");
     let sql = format!("SELECT count(*) FROM 'http://{address}/a%20b.csv' WHERE name = 'plain'");
-    let count = || super::slt::rows(&engine.query(&sql).expect("read"))[0][0].clone();
+    let count = || crate::slt::rows(&engine.query(&sql).expect("read"))[0][0].clone();
     assert_eq!(count(), "257142");
     assert_eq!(count(), "257142");
     let changed = many_rows().replace("plain", "other");
@@ -623,7 +626,7 @@ fn a_write_into_a_table_in_a_bucket_is_rejected() {
         std::fs::write(path, "{}").expect("written");
         engine.query(&format!("COPY (SELECT 1 AS n) TO 's3://test/{table}/data/k=1/x.csv'"))
     };
-    for (idx, (format, marker)) in super::table_formats::FORMATS.into_iter().enumerate() {
+    for (idx, (format, marker)) in crate::datasets::table_formats::FORMATS.into_iter().enumerate() {
         let error = copy(&format!("t{idx}"), marker).expect_err("a table").to_string();
         assert!(error.contains(&format!("the {format} table s3://test/t{idx}")), "{error}");
         assert!(!root.path().join(format!("test/t{idx}/data")).exists());
@@ -650,12 +653,12 @@ fn a_read_checks_few_parents_and_tolerates_denied_requests() {
 
 #[test]
 fn json_values_after_the_sample_widen_their_columns_or_get_a_note() {
-    use super::json::{LATE_ROW, rows_ending_with};
+    use crate::formats::json::{LATE_ROW, rows_ending_with};
     let last = format!("{LATE_ROW}\n{{\"user\":[1]}}");
     put("late/t.jsonl", rows_ending_with(&last).as_bytes());
     let sql = "SELECT sum(id)::VARCHAR, count(t.user) FROM 's3://test/late/t.jsonl' t";
     let answer = engine().query(sql).expect("a result");
-    assert_eq!(super::slt::rows(&answer), [["40495500.5", "9002"]]);
+    assert_eq!(crate::slt::rows(&answer), [["40495500.5", "9002"]]);
     let notes = format!("{:?}", answer.notes());
     assert!(notes.contains("key `extra`") && notes.contains("read as JSON strings"), "{notes}");
 }

@@ -8,7 +8,7 @@ use object_store::path::Path;
 use swath::{Engine, EngineBuilder};
 
 use super::mock_store::MockStore;
-use super::slt::rows;
+use crate::slt::rows;
 
 const MIB: u64 = 1 << 20;
 const TOTALS: &str = "SELECT count(*), sum(id), max(name) FROM '@'";

@@ -4,7 +4,7 @@ use std::fs;
 
 use swath::{CompactOptions, Engine};
 
-use super::table_formats::contents;
+use crate::datasets::table_formats::contents;
 
 const FORMATS: [&str; 2] = ["parquet", "delta"];
 
@@ -31,7 +31,7 @@ impl Lake {
 
     fn check(&self, sql: &str, expected: &str) {
         let answer = self.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
-        assert_eq!(super::slt::rows(&answer).concat().join(" "), expected, "{sql}");
+        assert_eq!(crate::slt::rows(&answer).concat().join(" "), expected, "{sql}");
     }
 
     /// The statement must fail and change no file. Returns the error.

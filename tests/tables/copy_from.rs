@@ -1,3 +1,5 @@
+//! COPY FROM loads files into tables.
+
 use swath::Engine;
 
 /// Runs a script in which `$` is a directory with these files, and checks the rows of the table `t`
@@ -11,7 +13,7 @@ fn check(files: &[(&str, &str)], script: &str, expected: Result<&str, &str>) {
     let sql = format!("CREATE TABLE t (id INTEGER, code VARCHAR); {script}; FROM t ORDER BY ALL");
     match (Engine::open().expect("an engine").query(&sql), expected) {
         (Ok(answer), Ok(expected)) => {
-            let rows: Vec<_> = super::slt::rows(&answer).iter().map(|row| row.join(" ")).collect();
+            let rows: Vec<_> = crate::slt::rows(&answer).iter().map(|row| row.join(" ")).collect();
             assert_eq!(rows.join(", "), expected, "{script}");
         }
         (Err(error), Err(part)) => assert!(error.to_string().contains(part), "{script}: {error}"),

@@ -12,13 +12,13 @@ use swath::{CompactOptions, Engine, ErrorCode};
 use crate::support::file_url;
 
 /// A table, written as `'T'` in statements.
-pub(super) struct Table {
+pub(crate) struct Table {
     directory: tempfile::TempDir,
     engine: Engine,
 }
 
 impl Table {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         Table { directory, engine: Engine::open().expect("an engine") }
     }
@@ -53,11 +53,11 @@ impl Table {
         table
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join("t").join(name)
     }
 
-    pub(super) fn commit_path(&self, version: u64) -> PathBuf {
+    pub(crate) fn commit_path(&self, version: u64) -> PathBuf {
         self.path(&format!("_delta_log/{version:020}.json"))
     }
 
@@ -65,14 +65,14 @@ impl Table {
         fs::read_to_string(self.commit_path(version)).expect("a commit")
     }
 
-    pub(super) fn query(&self, sql: &str) -> swath::Result<swath::Answer> {
+    pub(crate) fn query(&self, sql: &str) -> swath::Result<swath::Answer> {
         self.engine.query(&sql.replace("'T'", &format!("'{}'", self.path("").display())))
     }
 
     /// The values of the result, separated by spaces.
-    pub(super) fn run(&self, sql: &str) -> String {
+    pub(crate) fn run(&self, sql: &str) -> String {
         let answer = self.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
-        super::slt::rows(&answer).concat().join(" ")
+        crate::slt::rows(&answer).concat().join(" ")
     }
 
     /// Returns the numbers of removed and added files.
@@ -83,11 +83,15 @@ impl Table {
     }
 
     /// The statement must fail with a message that contains `expected`, and change no file.
-    pub(super) fn check_rejected(&self, sql: &str, expected: &str) -> ErrorCode {
-        let before = super::table_formats::contents(self.directory.path());
+    pub(crate) fn check_rejected(&self, sql: &str, expected: &str) -> ErrorCode {
+        let before = crate::datasets::table_formats::contents(self.directory.path());
         let error = self.query(sql).expect_err(sql);
         assert!(error.to_string().contains(expected), "{sql}: {error}");
-        assert_eq!(super::table_formats::contents(self.directory.path()), before, "{sql}");
+        assert_eq!(
+            crate::datasets::table_formats::contents(self.directory.path()),
+            before,
+            "{sql}"
+        );
         error.code()
     }
 }

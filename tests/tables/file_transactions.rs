@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use swath::{ErrorCode, NoteKind, Session};
 
-use crate::transactions::{code, open, run};
+use super::transactions::{code, open, run};
 
 const ROWS: &str = "SELECT id, (id * 10)::BIGINT AS n, id % 2 AS k FROM range(1, 5) t(id)";
 

@@ -23,7 +23,7 @@ impl Scratch {
     /// The values of the result, separated by spaces.
     fn query(&self, sql: &str) -> Result<String, Error> {
         let answer = self.1.query(&sql.replace('$', &self.0.path().to_string_lossy()))?;
-        Ok(super::slt::rows(&answer).concat().join(" "))
+        Ok(crate::slt::rows(&answer).concat().join(" "))
     }
 
     fn run(&self, sql: &str) -> String {

@@ -7,7 +7,7 @@ use std::path::Path;
 use parquet::file::metadata::ParquetMetaDataReader;
 use swath::{CompactOptions, CompactReport, Engine, ErrorKind, Handle};
 
-use crate::cli::swath;
+use crate::cli::one_shot::swath;
 use crate::support::with_slashes;
 
 fn run(sql: &str) {

@@ -110,7 +110,7 @@ fn files_do_not_depend_on_the_number_of_threads() {
             assert_eq!(number(&format!("SELECT count(s) FROM '{}'", path.display())), 14_000);
             let sorted = format!("FROM '{}' ORDER BY v", path.display());
             let result = Engine::open().expect("opens").query(&sorted).expect("reads");
-            super::slt::rows(&result)
+            crate::slt::rows(&result)
         });
         assert!(serial == parallel, "{extension}");
     }
@@ -388,7 +388,7 @@ fn run_in_dir(files: &[(&str, &str)], script: &str) -> String {
 
 fn outcome(engine: &Engine, script: &str, dir: &Path) -> String {
     match engine.query(&script.replace('$', &dir.to_string_lossy())) {
-        Ok(answer) => super::slt::rows(&answer).concat().join(" "),
+        Ok(answer) => crate::slt::rows(&answer).concat().join(" "),
         Err(error) => error.to_string(),
     }
 }

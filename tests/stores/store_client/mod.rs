@@ -105,5 +105,5 @@ impl Server {
 
 /// The first value of a result.
 fn value(engine: &swath::Engine, sql: &str) -> swath::Result<String> {
-    Ok(super::slt::rows(&engine.query(sql)?)[0][0].clone())
+    Ok(crate::slt::rows(&engine.query(sql)?)[0][0].clone())
 }

@@ -11,7 +11,7 @@ use object_store::ObjectStore;
 use object_store::memory::InMemory;
 use swath::Engine;
 
-use crate::mock_store::{Fault, MockStore};
+use crate::stores::mock_store::{Fault, MockStore};
 
 /// The bucket `s3://b`.
 #[derive(Clone, Default)]
@@ -27,7 +27,7 @@ impl Bucket {
     /// Runs a statement without faults. Returns its values, separated by spaces.
     fn run(&self, sql: &str) -> String {
         let answer = self.engine(|_| None).query(sql).unwrap_or_else(|error| panic!("{error}"));
-        super::slt::rows(&answer).concat().join(" ")
+        crate::slt::rows(&answer).concat().join(" ")
     }
 
     fn keys(&self) -> Vec<String> {

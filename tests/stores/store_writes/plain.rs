@@ -47,7 +47,11 @@ fn a_write_reports_the_rows_that_it_replaces() {
         (single.to_string(), ""),
         (single.to_string(), "replaced 1 row in 1 file with 1 row"),
     ] {
-        assert_eq!(crate::writes::replaced_note(&bucket.engine(|_| None), &sql), expected, "{sql}");
+        assert_eq!(
+            crate::writing::writes::replaced_note(&bucket.engine(|_| None), &sql),
+            expected,
+            "{sql}"
+        );
     }
 }
 

@@ -80,7 +80,7 @@ pub(super) const CASES: &[Workaround] = &[
                  were planned for the partitions of its probe side.",
         plain: ByHand {
             version: "55.0.0",
-            how: "remove `restore_properties` and run the tests in tests/cluster.rs",
+            how: "remove `restore_properties` and run the tests in tests/cluster/statements.rs",
         },
         ..DEFAULT
     },
@@ -92,7 +92,7 @@ pub(super) const CASES: &[Workaround] = &[
                  its own, which lacks the partitions of other tasks.",
         plain: ByHand {
             version: "55.0.0",
-            how: "remove `add_exchanges` and run the tests in tests/cluster_operators.rs",
+            how: "remove `add_exchanges` and run the tests in tests/cluster/operators.rs",
         },
         ..DEFAULT
     },
@@ -105,7 +105,7 @@ pub(super) const CASES: &[Workaround] = &[
         plain: ByHand {
             version: "55.0.0",
             how: "remove the limit from `in_one_partition` and run the tests in \
-                  tests/cluster_operators.rs",
+                  tests/cluster/operators.rs",
         },
         ..DEFAULT
     },
@@ -129,7 +129,7 @@ pub(super) const CASES: &[Workaround] = &[
                  metrics. The scheduler discards their status, and the job stalls.",
         plain: ByHand {
             version: "55.0.0",
-            how: "remove `isolate_constant_inputs` and run the tests in tests/cluster.rs",
+            how: "remove `isolate_constant_inputs` and run the tests in tests/cluster/statements.rs",
         },
         ..DEFAULT
     },
@@ -151,7 +151,7 @@ pub(super) const CASES: &[Workaround] = &[
         defect: "A serialized window call loses its FILTER, its IGNORE NULLS and its reversal.",
         plain: ByHand {
             version: "55.2.0",
-            how: "stop encoding `navigation::Options` in the codec and run the tests in tests/cluster.rs",
+            how: "stop encoding `navigation::Options` in the codec and run the tests in tests/cluster/statements.rs",
         },
         ..DEFAULT
     },
@@ -174,7 +174,7 @@ pub(super) const CASES: &[Workaround] = &[
                  call a function that only this codec knows.",
         plain: ByHand {
             version: "55.0.0",
-            how: "remove `BALLISTA_WITH_FUNCTIONS` and run the tests in tests/cluster.rs",
+            how: "remove `BALLISTA_WITH_FUNCTIONS` and run the tests in tests/cluster/statements.rs",
         },
         ..DEFAULT
     },

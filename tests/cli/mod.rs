@@ -1,0 +1,13 @@
+//! The command line and the shell.
+
+mod agent;
+mod charts;
+mod completion;
+mod diagnostics;
+mod duckdb_habits;
+mod first_steps;
+mod job_log;
+pub(crate) mod one_shot;
+mod scripts;
+#[cfg(unix)]
+mod shell;

@@ -1,0 +1,4 @@
+//! Statements on a Ballista cluster.
+
+mod operators;
+pub(crate) mod statements;

@@ -1,0 +1,12 @@
+//! Locations, and many files as one table.
+
+mod file_options;
+mod file_splits;
+#[cfg(unix)]
+mod hidden_files;
+mod partition_keys;
+#[cfg(unix)]
+mod roots;
+pub(crate) mod table_formats;
+mod trust;
+mod windows_paths;

@@ -1,0 +1,15 @@
+//! Reading each file format, and inferring types.
+
+pub(crate) mod archives;
+mod column_use;
+mod composed_reports;
+mod csv_rows;
+mod csv_shape;
+pub(crate) mod json;
+mod notation;
+pub(crate) mod oracle;
+mod parquet_statistics;
+mod parquet_types;
+mod reader_hints;
+mod spreadsheets;
+mod text_fields;

@@ -1,0 +1,11 @@
+//! Operators within whole statements, in memory and spilling.
+
+mod aggregate_spill;
+mod join_spill;
+mod many_threads;
+mod nested_scans;
+mod range_joins;
+mod selective_scans;
+mod sorts;
+mod window_spill;
+mod windows;

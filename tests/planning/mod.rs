@@ -1,0 +1,5 @@
+//! The plans of whole statements.
+
+mod constant_rows;
+mod plans;
+mod tpch_plans;

@@ -1,0 +1,5 @@
+//! The repository itself: its manual, its layers and its build.
+
+mod docs;
+mod layers;
+mod workspace;

@@ -1,0 +1,13 @@
+//! Rules of the language that are checked by enumeration. Single cases are in `testdata/slt`.
+
+mod casts;
+mod comparisons;
+mod expression_bounds;
+mod function_examples;
+mod logical_types;
+mod overflow;
+mod queries;
+mod regexp;
+mod shorthands;
+mod spellings;
+mod time_zones;

@@ -1,0 +1,11 @@
+//! Catalogs, Delta tables, changes of rows and transactions.
+
+mod catalog;
+mod change_files;
+mod copy_from;
+mod delta_maintenance;
+mod delta_read;
+mod delta_writes;
+mod file_transactions;
+mod table_kinds;
+mod transactions;
