@@ -21,7 +21,7 @@ use crate::console::parse_format;
 /// With no statement, swath starts an interactive shell, or reads SQL from stdin if that is not a
 /// terminal. Results go to stdout; errors, notes and progress go to stderr.
 #[derive(Debug, Clone, Parser)]
-#[command(name = "swath", version, max_term_width = 100)]
+#[command(name = "swath", version = crate::console::VERSION, max_term_width = 100)]
 pub(super) struct Args {
     /// SQL statements to run in order, or a subcommand and its arguments
     #[arg(value_name = "SQL")]

@@ -86,3 +86,11 @@ fn parquet_passes_through_a_pipe() {
     assert!(writer.wait().expect("ends").success());
     assert_eq!(output.stdout, b"a\n7\n", "{output:?}");
 }
+
+#[test]
+fn the_version_names_a_debug_build() {
+    let output = crate::support::isolated_swath().arg("--version").output().expect("swath runs");
+    let build = if cfg!(debug_assertions) { " (debug build)" } else { "" };
+    let expected = format!("swath {}{build}\n", env!("CARGO_PKG_VERSION"));
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+}

@@ -5,6 +5,7 @@
 
 mod agent;
 pub(crate) mod chart;
+mod debug_build;
 mod explain_html;
 pub(crate) mod inspect_queries;
 mod interrupt;
@@ -31,6 +32,7 @@ use swath_common::error::Result;
 use swath_engine::Params;
 use swath_output::{OutputFormat, TableOptions};
 
+pub(crate) use self::debug_build::VERSION;
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::open_transaction::OpenTransaction;
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};

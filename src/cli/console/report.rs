@@ -13,6 +13,7 @@ use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use swath_common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 use super::agent;
+use super::debug_build::take_reminder;
 use super::pager::terminal_width;
 use super::progress::ProgressForm;
 use super::snippet::SourceSnippet;
@@ -119,6 +120,12 @@ impl Report {
             say!("{}", self.paint("2", &summary));
         }
         self.time(elapsed);
+        if self.summary
+            && !self.hides_notes
+            && let Some(reminder) = take_reminder(elapsed)
+        {
+            say!("{}", self.paint("2", reminder));
+        }
     }
 
     /// Shows the notes that the settings do not hide.

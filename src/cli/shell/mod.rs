@@ -95,7 +95,7 @@ pub(crate) fn run(
     }
     print_line(&format!(
         "swath {}: SQL over files. Type .help for help, Ctrl-D to exit.",
-        env!("CARGO_PKG_VERSION")
+        crate::console::VERSION
     ));
     let mut outcome = match &files.rc {
         Some(rc) if rc.exists() => {
