@@ -1,3 +1,5 @@
+//! A sandbox that conceals hidden files and directories.
+
 use std::fs;
 use std::os::unix::fs::symlink;
 

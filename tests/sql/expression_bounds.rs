@@ -1,3 +1,5 @@
+//! Expressions that would exceed the limits of memory or time.
+
 use swath::{Engine, ErrorCode, SessionOptions};
 
 use crate::slt::rows;

@@ -243,3 +243,26 @@ fn convert(operands: Vec<(ArrayRef, Casts<'_>)>, state: &SessionState) -> Option
 fn schema_of(fields: Vec<Field>) -> Option<DFSchemaRef> {
     DFSchema::try_from(Schema::new(fields)).ok().map(Arc::new)
 }
+
+#[cfg(test)]
+mod tests {
+    use datafusion::execution::SessionStateBuilder;
+    use datafusion::logical_expr::{LogicalPlanBuilder, lit};
+
+    use super::*;
+
+    #[test]
+    fn only_equal_lists_become_equal_scans() -> Result<()> {
+        let list = |first: i64| {
+            let rows = (first..).take(FOLDED_ROWS_MIN).map(|value| vec![lit(value)]);
+            LogicalPlanBuilder::values(rows.collect())
+        };
+        let state = SessionStateBuilder::new().build();
+        for (first, are_equal) in [(0, true), (1, false)] {
+            let folded = fold_values(list(0)?.union(list(first)?.build()?)?.build()?, &state)?;
+            assert!(!has_long_values(&folded)?);
+            assert_eq!(folded.inputs()[0] == folded.inputs()[1], are_equal);
+        }
+        Ok(())
+    }
+}
