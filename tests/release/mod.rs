@@ -11,6 +11,8 @@ use crate::support::{isolated_swath, scratch_copy};
 mod api;
 mod cli;
 mod e084418;
+#[path = "761c8a5f/mod.rs"]
+mod r761c8a5f;
 #[path = "9045b2f4/mod.rs"]
 mod r9045b2f4;
 mod stored;

@@ -1,0 +1,1 @@
+CREATE MACRO area(width, height) AS width * height;

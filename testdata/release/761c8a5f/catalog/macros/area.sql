@@ -1,0 +1,1 @@
+CREATE MACRO area(side DOUBLE) AS side * side;

@@ -1,0 +1,1 @@
+CREATE MACRO lab.twice(x) AS 2 * x;

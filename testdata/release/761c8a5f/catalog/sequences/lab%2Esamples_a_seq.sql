@@ -1,0 +1,3 @@
+CREATE SEQUENCE lab.samples_a_seq INCREMENT BY 1 MINVALUE 1 MAXVALUE 9223372036854775807 START 1 NO CYCLE;
+-- owned by a column
+-- last value: 1

@@ -1,0 +1,3 @@
+CREATE SEQUENCE "public".orders_ticket_seq INCREMENT BY 10 MINVALUE 1 MAXVALUE 9223372036854775807 START 100 NO CYCLE;
+-- owned by a column
+-- last value: 110

@@ -1,0 +1,2 @@
+-- base directory: ..
+CREATE VIEW loaded AS FROM query_table('lake/');
