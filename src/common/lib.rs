@@ -17,7 +17,6 @@ pub mod logical_type;
 pub mod nested_types;
 pub mod nested_values;
 pub mod normalized_key;
-#[warn(missing_docs, reason = "`swath` re-exports from it")]
 pub mod notes;
 pub mod overlay;
 pub mod parallel;

@@ -26,6 +26,7 @@ use super::runner::{Runner, SessionParts};
 use super::runtime::batches::catch_panic;
 use super::runtime::executor::Executor;
 use super::runtime::handle::Handle;
+#[cfg(feature = "cluster")]
 use super::runtime::remote::Remote;
 use super::runtime::session_options::SessionOptions;
 use super::runtime::session_runtime::SessionRuntime;

@@ -254,7 +254,7 @@ pub fn macro_definitions() -> impl Iterator<Item = &'static str> {
 pub struct FunctionDoc {
     pub name: String,
     /// The heading that it appears under, such as "String".
-    pub(crate) category: &'static str,
+    pub category: &'static str,
     /// Such as `round(x [, decimals])`; alternative forms are joined with " or ".
     pub syntax: String,
     pub description: String,

@@ -30,6 +30,7 @@ pub fn hash_stamp(len: u64, version: impl Display) -> u64 {
     hash(format!("{len} {version}"))
 }
 
+#[cfg(feature = "delta")]
 pub(crate) fn is_version_1(part: &str) -> bool {
     !part.contains('~')
 }

@@ -132,6 +132,7 @@ impl DatasetTable {
     }
 
     /// Sets the total that EXPLAIN shows, for a dataset of the files that were not pruned.
+    #[cfg(any(feature = "delta", feature = "iceberg"))]
     pub(super) fn with_parquet_file_count(mut self, count: usize) -> Self {
         self.file_counts.0 = count;
         self

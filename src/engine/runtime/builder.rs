@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use datafusion::arrow::datatypes::DataType;
 use object_store::ObjectStore;
-use swath_common::error::{Error, Result};
+#[cfg(feature = "cluster")]
+use swath_common::error::Error;
+use swath_common::error::Result;
 use swath_dataset::listing::StorageContext;
 use swath_dataset::metadata_cache::MetadataCache;
 use swath_dataset::options::{OptionDoc, OptionValue, ReadOptions};

@@ -49,6 +49,7 @@ where
     }
 }
 
+/// An aggregate function from the closures that make, update, merge and finish its state.
 pub fn udaf<S: AggregateState, A: FunctionArgument, R: FunctionResult>(
     name: &str,
     init: impl Fn() -> S + Send + Sync + 'static,

@@ -73,6 +73,7 @@ impl<F: Fn() -> R + Send + Sync + 'static, R: FunctionResult> ScalarFunction<(R,
     }
 }
 
+/// A scalar function that calls a closure for each row.
 pub fn udf<Types: 'static, F: ScalarFunction<Types>>(
     name: &str,
     function: F,

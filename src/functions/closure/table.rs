@@ -29,6 +29,7 @@ pub struct ClosureTable {
 }
 
 impl ClosureTable {
+    /// A table function that calls `produce` with its arguments.
     pub fn new(
         name: &str,
         schema: SchemaRef,

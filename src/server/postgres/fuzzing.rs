@@ -165,7 +165,6 @@ fn check_round_trip(value: &ScalarValue, zone: Zone) {
 fn to_scalar(parameter: Param) -> Option<ScalarValue> {
     Some(match parameter {
         Param::Null => ScalarValue::Null,
-        Param::Input { .. } => return None,
         Param::Boolean(value) => value.into(),
         Param::Integer(value) => value.into(),
         Param::Text(text) => ScalarValue::Utf8(Some(text)),
@@ -202,6 +201,7 @@ fn to_scalar(parameter: Param) -> Option<ScalarValue> {
             let items: Vec<ScalarValue> = items.into_iter().map(typed).collect();
             ScalarValue::List(ScalarValue::new_list_nullable(&items, &item_type))
         }
+        _ => return None,
     })
 }
 

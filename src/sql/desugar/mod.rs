@@ -1,7 +1,7 @@
 //! Desugaring: replaces syntax that is shorthand for other syntax, before the binder runs.
 //!
 //! These rewrites know neither columns nor types; whatever depends on those belongs in the binder.
-//! They build nodes with [`build`], so they cannot fail to parse, and source spans survive.
+//! They build nodes with `ast::build`, so they cannot fail to parse, and source spans survive.
 //!
 //! ```text
 //! a ^ b, TRY(CAST(..))            power(a, b), TRY_CAST(..)
