@@ -1,8 +1,8 @@
 //! The binder: resolves the names and types of a statement, and builds its logical plan.
 //!
-//! `tables` first finds the locations that a statement reads, so that the engine can open them.
-//! [`bind`] then resolves each name once, in a [`scope::Scope`] that knows its columns and their
-//! types. It reads no data. See `docs/internals/binder.md`.
+//! [`crate::locations`] first finds the locations that a statement reads, so that the engine can
+//! open them. [`bind`] then resolves each name once, in a [`scope::Scope`] that knows its columns
+//! and their types. It reads no data. See `docs/internals/binder.md`.
 
 mod asof;
 mod columns;
