@@ -114,7 +114,12 @@ fn type_key(
     let KeyTyping { options, zone, .. } = typing;
     let (csv, mut note) = (&options.format.csv, None);
     let key = match options.types.get(&name.to_lowercase()) {
-        Some(data_type) if data_type.is_string() => None,
+        Some(data_type) if data_type.is_string() => {
+            // Using a key as a string must not change which of its values are missing.
+            let is_inferred = options.types_from_use.contains(&name.to_lowercase())
+                && !has_null_string(name, values, paths, typing);
+            is_inferred.then(|| partition_types::strings_with_nulls(values)).flatten()
+        }
         Some(data_type) => {
             let invalid = |value| invalid_value(name, value, data_type, paths);
             let rule = options.earlier_loads.as_ref().filter(|_| data_type.is_numeric());

@@ -125,6 +125,8 @@ pub struct ReadOptions {
     pub overridden_defaults: Option<BTreeSet<String>>,
     /// The columns whose entry in `types` is only a default.
     pub default_types: BTreeSet<String>,
+    /// The columns whose entry in `types` follows from how the statement uses them.
+    pub types_from_use: BTreeSet<String>,
     /// The types that inference may choose besides VARCHAR, if not all.
     pub type_candidates: Option<Vec<DataType>>,
     /// Whether `types` may name columns that the files lack.

@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, AsArray, Date32Array, Int64Array, UInt64Array, new_null_array,
+    ArrayRef, AsArray, Date32Array, Int64Array, StringViewArray, UInt64Array, new_null_array,
 };
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
@@ -62,6 +62,13 @@ pub(super) fn infer(values: &[&str]) -> Option<TypedKey> {
     }
     let key = infer_present(&present)?;
     Some(TypedKey { values: insert_nulls(&key.values, values)?, is_converted: key.is_converted })
+}
+
+/// The values as they are written, with NULL where [`infer`] has it; `None` if it has none.
+pub(super) fn strings_with_nulls(values: &[&str]) -> Option<TypedKey> {
+    infer(values).filter(|key| key.values.null_count() > 0)?;
+    let strings = values.iter().map(|value| (!is_null_word(value)).then_some(*value));
+    Some(TypedKey { values: Arc::new(strings.collect::<StringViewArray>()), is_converted: false })
 }
 
 fn without_null_words<'a>(values: &[&'a str]) -> Vec<&'a str> {

@@ -131,6 +131,7 @@ fn a_null_directory_is_missing_unless_the_key_has_strings() {
     check_rows(&["2024", "NULL"], &[], "0 2024, 1 -");
     check_rows(&["2024-01-01", "null"], &[], "0 2024-01-01, 1 -");
     check_rows(&["NULL"], &[], "0 -");
+    check_rows(&["01", "1", "NULL"], &[], "0 01, 1 1, 2 -");
     check_rows(&["a", "NULL"], &[], "0 a, 1 NULL");
     for format in ["parquet", "csv", "jsonl"] {
         let rows = "FROM (VALUES (0, '1'), (1, 'NULL'), (2, NULL)) v(n, k)";

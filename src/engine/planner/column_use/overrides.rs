@@ -86,6 +86,7 @@ impl TypeOverrides {
                 Override::Converted | Override::Counterpart(_) => continue,
             };
             options.types.insert(name.clone(), data_type);
+            options.types_from_use.insert(name.clone());
         }
     }
 }
