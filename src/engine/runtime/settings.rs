@@ -96,7 +96,7 @@ pub(crate) fn reset(name: &str, engine: &Inner) -> Option<SetVariable> {
 }
 
 /// Parses a value of `swath.max_scan_bytes`. `None` is no limit.
-pub(crate) fn parse_scan_limit(value: &str) -> crate::Result<Option<u64>> {
+pub(crate) fn parse_scan_limit(value: &str) -> Result<Option<u64>, Error> {
     match value.to_lowercase().as_str() {
         "off" | "none" => Ok(None),
         size => Ok(Some(swath_common::units::parse_bytes(size)? as u64)),
