@@ -154,37 +154,37 @@ fn one_thread() {
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn many_tasks() {
     check(2);
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn plain_plans() {
     check(3);
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn small_batches() {
     check(4);
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn on_a_cluster() {
     check(5);
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn from_a_store() {
     check(6);
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn frugal_plans() {
     check(7);
 }

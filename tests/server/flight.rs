@@ -95,7 +95,7 @@ impl DB for Client {
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn sql_tests() {
     super::check_sql_tests("flight_protocol", Client::connect);
 }

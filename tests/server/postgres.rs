@@ -178,7 +178,7 @@ fn show_scalar(text: &str, data_type: &DataType) -> String {
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/run runs it"]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn sql_tests() {
     super::check_sql_tests("postgres_protocol", Client::connect);
 }
