@@ -1,4 +1,4 @@
-//! Synthetic scans: scans that a rewrite puts in the place of a subplan.
+//! Synthetic scans: scans that a rewrite substitutes for a subplan.
 //!
 //! DataFusion compares scans by name and ignores their sources, and rules merge equal subplans. So
 //! within a statement, synthetic scans of different rows must have different names, and none may
