@@ -11,33 +11,26 @@ use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::nested_types::map_scalar_types;
 use swath_common::notes::{Counts, FileNote, NoteKind, Notes};
 use swath_common::time_zone::{UTC, in_time_zone};
-use swath_common::units::format_count;
 use swath_formats::FileLayout;
-use swath_formats::csv::Depth;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::source_file::SourceFile;
 use swath_output::partition;
 use swath_storage::object_store::shown;
 
 use super::duplicates::report_duplicates;
-use super::file_selection::{Deferred, INSPECTED_FILES_MAX};
+use super::file_selection::Deferred;
 use super::hive_partitions::{KeyTyping, Partitions};
 use super::layout_cache::Layouts;
-use super::limit::RowCounts;
 use super::metadata_cache::Entry;
 use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
+use super::sample::Sample;
 use super::snapshot::Snapshot;
-use super::unlisted::{add_placeholders, is_placeholder};
+use super::unlisted::add_placeholders;
 use super::{
     Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, hive_partitions, in_parallel,
     is_worth_caching, options_key, provider, schema_merge,
 };
-
-/// How many files are sampled in the middle and at the end as well.
-const DEEP_FILES_MAX: usize = 24;
-/// The size of the sample where requests are to be saved. It divides [`DEEP_FILES_MAX`].
-const SMALL_SAMPLE_FILES: usize = 4;
 
 impl Dataset {
     /// Inspects the files of a snapshot and merges their schemas. Blocks on I/O. Returns `None` if
@@ -64,25 +57,8 @@ impl Dataset {
         let known =
             Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
         let names = snapshot.file_names();
-        let is_quick_sample = request.selection.is_quick_sample();
-        let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
-        let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
-        let sample = is_partly_listed
-            .then(|| request.selection.fixed_sample(locations, files, SMALL_SAMPLE_FILES));
-        let depth = |idx: usize| match &sample {
-            Some(sample) if sample.contains(names[idx]) => Depth::Deep,
-            None if !is_quick_sample => depth_of(idx, names.len()),
-            _ => Depth::Head,
-        };
-        let is_sampled = |idx| depth(idx) == Depth::Deep;
-        let seen = request.selection.choose(files, |idx| match limit {
-            _ if is_partly_listed => is_sampled(idx),
-            _ if names.len() <= INSPECTED_FILES_MAX => true,
-            Some(_) => is_in_small_sample(idx, names.len()),
-            None => !chooses_by_path || is_sampled(idx),
-        });
-        // A file that is pruned by its path is not read, so no scan would confirm its layout.
-        let may_sample = request.selection.may_sample() && !chooses_by_path;
+        let (sample, seen) = Sample::choose(files, &partitions, limit, request);
+        let (depth, may_sample) = (|idx| sample.depth(idx), sample.allows_provisional);
         let inspect_at = |idx: usize| known.get_or_inspect(&files[idx], depth(idx), may_sample);
         let layouts = inspect_files(files, &seen, inspect_at, request.thread_count);
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
@@ -104,14 +80,13 @@ impl Dataset {
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
-        report_sampling(&seen, listed_count, notes);
+        sample.report(&seen, notes);
         for (name, layout) in &readable {
             layout.notes.iter().for_each(|note| notes.for_file(name).add_file_note(note));
         }
         // The sample is the same for every statement, so the types are too.
         let was_varchar = |key: &str| {
-            let sampled =
-                layouts.iter().enumerate().filter(|(idx, _)| is_quick_sample || is_sampled(*idx));
+            let sampled = layouts.iter().enumerate().filter(|(idx, _)| sample.contains(*idx));
             let mut sampled = sampled.filter_map(|(_, layout)| layout.as_ref().ok()).peekable();
             sampled.peek().is_some() && sampled.all(|layout| records_varchar_key(layout, key))
         };
@@ -128,10 +103,9 @@ impl Dataset {
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
-        // A load has compared its files already.
-        let fingerprints = match is_quick_sample || options.earlier_loads.is_some() {
-            true => Vec::new(),
-            false => report_duplicates(files, &seen, &known, &partitions.values, notes),
+        let fingerprints = match sample.compares_files {
+            true => report_duplicates(files, &seen, &known, &partitions.values, notes),
+            false => Vec::new(),
         };
         let inspected = files.iter().zip(&layouts).zip(fingerprints).enumerate();
         known.store(
@@ -192,20 +166,6 @@ impl Dataset {
             dataset.count_first_rows(limit);
         }
         Ok(Some(dataset))
-    }
-
-    /// Counts the rows of the files that a scan with a limit may read, unless all are inspected.
-    fn count_first_rows(&self, limit: usize) {
-        if self.files.iter().all(|file| file.is_seen) {
-            return;
-        }
-        let first = self.files.iter().position(|file| !is_placeholder(&file.source));
-        let is_needed = |(idx, file): &(usize, &DatasetFile)| {
-            file.is_seen && (Some(*idx) == first || self.selection.is_wanted(&file.source.name))
-        };
-        let files = self.files.iter().enumerate().filter(is_needed);
-        let files: Vec<&DatasetFile> = files.map(|(_, file)| file).collect();
-        self.selection.set_row_counts(self.id, RowCounts::count(self, &files, limit));
     }
 }
 
@@ -338,40 +298,6 @@ fn check_types_option(
         }
     }
     Ok(())
-}
-
-/// How thoroughly to inspect the file at a position. A sample of the files is inspected in the
-/// middle and at the end as well.
-fn depth_of(idx: usize, file_count: usize) -> Depth {
-    let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1);
-    if idx.is_multiple_of(stride) || idx + 1 == file_count { Depth::Deep } else { Depth::Head }
-}
-
-/// Whether a file is one of a few among those that [`depth_of`] samples.
-fn is_in_small_sample(idx: usize, file_count: usize) -> bool {
-    let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1) * (DEEP_FILES_MAX / SMALL_SAMPLE_FILES);
-    idx.is_multiple_of(stride) || idx + 1 == file_count
-}
-
-/// Reports how many files the schema was inferred from, if not from all.
-fn report_sampling(seen: &[bool], listed_count: usize, notes: &Notes) {
-    let count = seen.iter().filter(|seen| **seen).count();
-    if count == seen.len() {
-        return;
-    }
-    let (kind, unlisted) = match seen.len() - listed_count {
-        0 => ("files", String::new()),
-        1 => ("listed files", "; 1 directory was not listed".to_string()),
-        count => (
-            "listed files",
-            format!("; {} directories were not listed", format_count(count as u64)),
-        ),
-    };
-    let (count, total) = (format_count(count as u64), format_count(listed_count as u64));
-    let message = format!(
-        "schema inferred from {count} of {total} {kind}: those that are read, plus a sample{unlisted}"
-    );
-    notes.add(NoteKind::Layout, message);
 }
 
 /// Inspects the files for which `seen` is set, in parallel.

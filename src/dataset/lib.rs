@@ -33,6 +33,7 @@ mod partition_types;
 pub mod provider;
 pub(crate) mod pruning;
 pub mod row_ids;
+mod sample;
 pub mod schema_merge;
 pub mod snapshot;
 pub mod stray_value;

@@ -10,6 +10,7 @@ use swath_common::notes::Notes;
 use swath_formats::csv::reject::{OnError, Rejects};
 use swath_formats::{FilePart, ReadRequest};
 
+use super::unlisted::is_placeholder;
 use super::{Dataset, DatasetFile, REQUESTS_MAX, in_parallel};
 
 const BATCH_ROWS_MAX: usize = 8192;
@@ -62,6 +63,22 @@ impl RowCounts {
         }
         let growth = limit.div_ceil(row_count.max(1)).clamp(2, GROWTH_MAX);
         (file_count * growth).max(1)
+    }
+}
+
+impl Dataset {
+    /// Counts the rows of the files that a scan with a limit may read, unless all are inspected.
+    pub(super) fn count_first_rows(&self, limit: usize) {
+        if self.files.iter().all(|file| file.is_seen) {
+            return;
+        }
+        let first = self.files.iter().position(|file| !is_placeholder(&file.source));
+        let is_needed = |(idx, file): &(usize, &DatasetFile)| {
+            file.is_seen && (Some(*idx) == first || self.selection.is_wanted(&file.source.name))
+        };
+        let files = self.files.iter().enumerate().filter(is_needed);
+        let files: Vec<&DatasetFile> = files.map(|(_, file)| file).collect();
+        self.selection.set_row_counts(self.id, RowCounts::count(self, &files, limit));
     }
 }
 
