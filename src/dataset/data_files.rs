@@ -143,7 +143,7 @@ impl DataFileOpener {
             layout: layouts.get_or_inspect(&source, Depth::Head, false),
             source,
             is_seen: true,
-            partition_values: Vec::new(),
+            partition_values: Arc::default(),
             zone_map: None,
             statistics: OnceLock::new(),
         }))
@@ -163,7 +163,7 @@ impl DataFileOpener {
             Vec::from_iter(stored.map(|it| ColumnSpec::new(it.name(), it.data_type().clone())));
         let partitions = Partitions {
             fields: constants.iter().map(|idx| self.schema.field(*idx).clone()).collect(),
-            values: files.iter().map(|file| file.partition_values.clone()).collect(),
+            values: files.iter().map(|file| Arc::clone(&file.partition_values)).collect(),
             count: partition_count,
             ..Partitions::default()
         };

@@ -39,7 +39,7 @@ impl Dataset {
                 source: Arc::clone(source),
                 layout: Ok(layout),
                 is_seen: true,
-                partition_values: Vec::new(),
+                partition_values: Arc::default(),
                 zone_map: None,
                 statistics: OnceLock::new(),
             });
@@ -47,7 +47,7 @@ impl Dataset {
         let fields = schema.fields().iter();
         let columns: Vec<ColumnSpec> =
             fields.map(|field| ColumnSpec::new(field.name(), field.data_type().clone())).collect();
-        let values = vec![Vec::new(); files.len()];
+        let values = vec![Arc::default(); files.len()];
         let partitions = Partitions { values, ..Partitions::default() };
         Ok(Dataset {
             id,

@@ -25,14 +25,14 @@ pub(super) fn report_duplicates(
     files: &[Arc<SourceFile>],
     seen: &[bool],
     known: &Layouts<'_>,
-    values: &[Vec<ScalarValue>],
+    values: &[Arc<[ScalarValue]>],
     notes: &Notes,
 ) -> Vec<Option<u32>> {
     let mut fingerprints = vec![None; files.len()];
     let mut by_len: HashMap<(u64, &[ScalarValue]), Vec<usize>> = HashMap::new();
     for (idx, (file, values)) in files.iter().zip(values).enumerate() {
         if seen[idx] && !file.is_stream() {
-            by_len.entry((file.identity.len, values)).or_default().push(idx);
+            by_len.entry((file.identity.len, &values[..])).or_default().push(idx);
         }
     }
     let mut pairs: Vec<(&str, &str)> = Vec::new();

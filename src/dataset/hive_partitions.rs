@@ -15,7 +15,7 @@ use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::display::Values;
 use swath_common::values::parse::{LeadingZeros, has_leading_zero};
-use swath_output::{is_code, is_null_word, key_and_value, null_word_key};
+use swath_output::{is_code, is_null_partition_word, key_and_value, null_word_key};
 
 use super::options::ReadOptions;
 use super::partition_types::{self, TypedKey};
@@ -26,7 +26,7 @@ pub struct Partitions {
     /// One field for each key, in order of first appearance.
     pub fields: Vec<Field>,
     /// For each file one value for each field.
-    pub values: Vec<Vec<ScalarValue>>,
+    pub values: Vec<Arc<[ScalarValue]>>,
     /// The number of distinct combinations of values.
     pub count: usize,
     /// The keys for which [`Partitions::is_converted`] holds.
@@ -94,7 +94,7 @@ impl Partitions {
                 Error::internal(format!("cannot convert partition key `{name}`: {error}"))
             })?;
             for (values, value) in self.values.iter_mut().zip(typed) {
-                values[idx] = value;
+                Arc::make_mut(values)[idx] = value;
             }
             self.fields[idx] = Field::new(&name, data_type, true);
             self.converted.extend(key.is_converted.then_some(name));
@@ -153,11 +153,12 @@ fn has_null_string(key: &str, values: &[&str], paths: &[&str], typing: &KeyTypin
     let is_escaped = |name: &str| {
         null_word_key(name).is_none()
             && key_and_value(name).is_some_and(|(found_key, value)| {
-                found_key.eq_ignore_ascii_case(key) && value.as_deref().is_some_and(is_null_word)
+                found_key.eq_ignore_ascii_case(key)
+                    && value.as_deref().is_some_and(is_null_partition_word)
             })
     };
     let mut directories = paths.iter().flat_map(|path| path.rsplit('/').skip(1));
-    values.iter().copied().any(is_null_word)
+    values.iter().copied().any(is_null_partition_word)
         && ((typing.was_varchar)(key) || directories.any(is_escaped))
 }
 

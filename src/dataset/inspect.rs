@@ -140,7 +140,7 @@ impl Dataset {
                 source,
                 layout,
                 is_seen,
-                partition_values: values.clone(),
+                partition_values: Arc::clone(values),
                 statistics: OnceLock::new(),
                 zone_map: entry
                     .map(|entry| entry.zone_map)

@@ -116,7 +116,7 @@ pub struct DatasetFile {
     /// Whether it was inspected. If not, the layout is an error.
     pub is_seen: bool,
     /// The values of the partition columns.
-    pub partition_values: Vec<ScalarValue>,
+    pub partition_values: Arc<[ScalarValue]>,
     /// The zone map from an earlier scan.
     pub zone_map: Option<Arc<ZoneMap>>,
     /// The zone map as statistics over the columns of the table, computed on first use.

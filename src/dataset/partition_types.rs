@@ -19,7 +19,7 @@ use swath_common::notes::{FileNote, NoteKind, NoteTag};
 use swath_common::values::parse::{DateOrder, Notation, parse_date, parse_integer};
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_formats::text::type_inference::Evidence;
-use swath_output::{is_code, is_null_word};
+use swath_output::{is_code, is_null_partition_word};
 
 /// The distinct values of a key, in its type.
 pub(super) struct TypedKey {
@@ -67,12 +67,12 @@ pub(super) fn infer(values: &[&str]) -> Option<TypedKey> {
 /// The values as they are written, with NULL where [`infer`] has it; `None` if it has none.
 pub(super) fn strings_with_nulls(values: &[&str]) -> Option<TypedKey> {
     infer(values).filter(|key| key.values.null_count() > 0)?;
-    let strings = values.iter().map(|value| (!is_null_word(value)).then_some(*value));
+    let strings = values.iter().map(|value| (!is_null_partition_word(value)).then_some(*value));
     Some(TypedKey { values: Arc::new(strings.collect::<StringViewArray>()), is_converted: false })
 }
 
 fn without_null_words<'a>(values: &[&'a str]) -> Vec<&'a str> {
-    values.iter().copied().filter(|value| !is_null_word(value)).collect()
+    values.iter().copied().filter(|value| !is_null_partition_word(value)).collect()
 }
 
 /// One element for each of `values`: NULL for a null word, or else the next one of `present`.
@@ -80,7 +80,7 @@ fn insert_nulls(present: &ArrayRef, values: &[&str]) -> Option<ArrayRef> {
     let mut positions = 0_u64..;
     let indices: UInt64Array = values
         .iter()
-        .map(|value| if is_null_word(value) { None } else { positions.next() })
+        .map(|value| if is_null_partition_word(value) { None } else { positions.next() })
         .collect();
     take(present.as_ref(), &indices, None).ok()
 }
@@ -125,7 +125,7 @@ pub(super) fn declared<'a>(
     notation: &Notation,
 ) -> Result<TypedKey, &'a str> {
     let mut iso = ColumnSpec::new("", data_type.clone());
-    let null_words = values.iter().copied().filter(|value| is_null_word(value));
+    let null_words = values.iter().copied().filter(|value| is_null_partition_word(value));
     iso.null_words = Some(null_words.map(str::to_string).collect());
     let mut given = iso.clone();
     (given.order, given.notation) = (notation.order_of(data_type), notation.clone());

@@ -76,7 +76,8 @@ fn add_id_parts(
     has_filename: bool,
 ) -> Dataset {
     for (file, idx) in dataset.files.iter_mut().zip(indices) {
-        file.partition_values.push(ScalarValue::from((idx as u64) << POSITION_BITS));
+        let first_id = ScalarValue::from((idx as u64) << POSITION_BITS);
+        file.partition_values = file.partition_values.iter().cloned().chain([first_id]).collect();
     }
     dataset.partitions.fields.push(Field::new(FIRST_ROW_ID, DataType::UInt64, false));
     // Otherwise each file would be reported as a partition that was read.

@@ -59,7 +59,7 @@ impl Snapshot {
         if request.selection.is_quick_sample() {
             files = file_selection::sample_files(&files);
         }
-        let values = vec![Vec::new(); files.len()];
+        let values = vec![Arc::default(); files.len()];
         let partitions = Partitions { values, ..Partitions::default() };
         let mut snapshot = Snapshot { files, partitions, skipped };
         Snapshot::report_skipped(&snapshot.skipped, request.notes);

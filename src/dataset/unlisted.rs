@@ -39,9 +39,10 @@ pub(super) fn add_placeholders(
     let all = match has_partitions {
         // Placeholders lack the keys further down, which is not worth a note.
         true => hive_partitions::find(&snapshot.file_names(), &Notes::default()),
-        false => {
-            Partitions { values: vec![Vec::new(); snapshot.files.len()], ..Partitions::default() }
-        }
+        false => Partitions {
+            values: vec![Arc::default(); snapshot.files.len()],
+            ..Partitions::default()
+        },
     };
     let all = Partitions { count: snapshot.partitions.count, ..all };
     Some(Listed { names, partitions: std::mem::replace(&mut snapshot.partitions, all) })

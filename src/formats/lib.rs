@@ -300,6 +300,8 @@ pub struct FormatOptions {
     pub csv: CsvOptions,
     /// Options of workbooks.
     pub excel: excel::ExcelOptions,
+    /// Whether binary Parquet columns without a logical type are read as VARCHAR.
+    pub binary_as_string: bool,
     /// Whether inspection may return a provisional layout. The engine sets this, not the user.
     pub may_sample: bool,
 }

@@ -26,7 +26,7 @@ pub use self::encode::parquet_concat::{ParquetConcat, StoredRowGroup};
 pub use self::encode::parquet_template::ParquetTemplate;
 pub use self::encode::parquet_types::has_nanoseconds;
 pub use self::format::{Compression, FileOptions, OutputFormat, RowWriter};
-pub use self::partition::names::{is_code, is_null_word, key_and_value, null_word_key};
+pub use self::partition::names::{is_code, is_null_partition_word, key_and_value, null_word_key};
 pub use self::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile,
 };

@@ -203,7 +203,7 @@ impl DeltaTable {
             }
         }
         let opened = opener.open_file((location, &name), &opener.storage.objects, layouts)?;
-        let partition_values = file.partition_values.clone();
+        let partition_values = file.partition_values.as_slice().into();
         let opened = DatasetFile { partition_values, ..opened.ok_or_else(missing)? };
         Ok((opened, self.0.version.deleted_rows(file)?))
     }

@@ -137,9 +137,9 @@ impl VersionedTable for IcebergTable {
         let constants = self.common_partition_columns();
         let mut files = self.open_files(&data, &deletes, &DeleteBudget::unlimited())?;
         for (file, entry) in files.iter_mut().zip(&data) {
-            file.partition_values = self.find_constants(entry, &constants)?;
+            file.partition_values = self.find_constants(entry, &constants)?.into();
         }
-        let partitions = HashSet::<&Vec<_>>::from_iter(files.iter().map(|it| &it.partition_values));
+        let partitions = HashSet::<_>::from_iter(files.iter().map(|it| &it.partition_values));
         let partition_count = if constants.is_empty() { 0 } else { partitions.len() };
         Ok(self.0.opener.build_dataset(files, (self.0.columns.len(), &constants), partition_count))
     }
@@ -273,7 +273,7 @@ impl IcebergTable {
                     constants.push(idx);
                 }
             }
-            file.partition_values = self.find_constants(entry, &constants)?;
+            file.partition_values = self.find_constants(entry, &constants)?.into();
             groups.entry(constants).or_default().push(file);
         }
         let build = |(constants, files): (Vec<usize>, _)| {

@@ -114,7 +114,7 @@ impl DatasetTable {
         let mut dataset = dataset.clone();
         dataset.files.retain(|file| names.contains(&file.source.name));
         dataset.partitions.values =
-            dataset.files.iter().map(|it| it.partition_values.clone()).collect();
+            dataset.files.iter().map(|it| Arc::clone(&it.partition_values)).collect();
         DatasetTable::new(Arc::new(dataset))
     }
 
@@ -154,7 +154,7 @@ impl DatasetTable {
     }
 
     fn constants_of(&self, file: &DatasetFile) -> Vec<ScalarValue> {
-        let mut values = file.partition_values.clone();
+        let mut values = file.partition_values.to_vec();
         if self.dataset.options.filename {
             values.push(ScalarValue::Utf8View(Some(file.source.name.clone())));
         }
@@ -349,7 +349,7 @@ impl DatasetTable {
         let counts = self.dataset.notes.counts();
         if self.dataset.partitions.count > 0 {
             let distinct: HashSet<&[ScalarValue]> =
-                files.iter().map(|file| file.partition_values.as_slice()).collect();
+                files.iter().map(|file| &*file.partition_values).collect();
             Counts::bump(&counts.partitions_read, distinct.len() as u64);
         }
         let all: Vec<usize> = (0..self.dataset.schema.fields().len()).collect();

@@ -77,7 +77,7 @@ fn known_rows(file: &DatasetFile) -> Option<u64> {
 fn partition_of(dataset: &Dataset, file: &DatasetFile) -> Option<String> {
     let fields = dataset.partitions.fields.iter();
     let pairs: Vec<String> = fields
-        .zip(&file.partition_values)
+        .zip(&*file.partition_values)
         .map(|(field, value)| format!("{}={}", field.name(), hive_partitions::format_value(value)))
         .collect();
     (!pairs.is_empty()).then(|| pairs.join("/"))
@@ -97,8 +97,8 @@ pub fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFusionErro
     let mut found: Vec<(Vec<ScalarValue>, u64, u64)> = Vec::new();
     let mut positions = std::collections::HashMap::new();
     for file in &dataset.files {
-        let at = *positions.entry(file.partition_values.clone()).or_insert_with(|| {
-            found.push((file.partition_values.clone(), 0, 0));
+        let at = *positions.entry(&file.partition_values).or_insert_with(|| {
+            found.push((file.partition_values.to_vec(), 0, 0));
             found.len() - 1
         });
         found[at].1 += 1;

@@ -27,7 +27,7 @@ pub(super) async fn find_null_word_keys(
     {
         for file in &stored.files {
             let is_null = |key: &String| {
-                let mut values = stored.partitions.fields.iter().zip(&file.partition_values);
+                let mut values = stored.partitions.fields.iter().zip(&*file.partition_values);
                 values
                     .any(|(field, value)| field.name().eq_ignore_ascii_case(key) && value.is_null())
             };

@@ -30,7 +30,7 @@ use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::json::shape_of;
 use swath_formats::text::type_inference::Evidence;
 use swath_functions::cast::table::TypeClass;
-use swath_output::partition::names::{is_null_word, is_varchar_key};
+use swath_output::partition::names::{is_null_partition_word, is_varchar_key};
 use swath_output::{OutputFormat, is_embedded_json, is_formula};
 use swath_storage::object_store::shown;
 
@@ -151,7 +151,7 @@ pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> R
     };
     let partition = target.path.strip_prefix(&existing.directory).map(path_text);
     for (name, value) in keys_in(&format!("{}/", partition.unwrap_or_default())) {
-        let Some(value) = value.filter(|value| !is_null_word(value)) else { continue };
+        let Some(value) = value.filter(|value| !is_null_partition_word(value)) else { continue };
         let given = Field::new(&name, infer_key_type(&value).unwrap_or(DataType::Utf8View), true);
         let keys = [name];
         let fit = |stored: &Dataset| compare(&given, stored, &keys, target);

@@ -35,13 +35,13 @@ pub fn key_and_value(directory: &str) -> Option<(String, Option<String>)> {
 
 /// Whether a value is a word that some programs, such as DuckDB 1.4, write for a missing key. It is
 /// NULL unless the key has strings, which the reader of the dataset decides.
-pub fn is_null_word(value: &str) -> bool {
+pub fn is_null_partition_word(value: &str) -> bool {
     matches!(value, "NULL" | "null")
 }
 
 /// The lowercase key of a directory whose value is a null word without escapes.
 pub fn null_word_key(directory: &str) -> Option<String> {
-    directory.split_once('=').filter(|(_, value)| is_null_word(value))?;
+    directory.split_once('=').filter(|(_, value)| is_null_partition_word(value))?;
     key_and_value(directory).map(|(key, _)| key.to_ascii_lowercase())
 }
 
@@ -64,7 +64,7 @@ pub fn format(key: &str, value: Option<&str>) -> String {
     let value = match value {
         None => NULL_DIRECTORY.to_string(),
         // An escaped first character tells these strings from a missing value.
-        Some(text) if text == NULL_DIRECTORY || is_null_word(text) => {
+        Some(text) if text == NULL_DIRECTORY || is_null_partition_word(text) => {
             format!("%{:02X}{}", text.as_bytes()[0], &text[1..])
         }
         Some(text) => escape(text),

@@ -147,7 +147,7 @@ pub(super) fn find_lossy_move(dataset: &Dataset, rows: &RecordBatch) -> Option<S
 pub(super) fn find_stored_key_conflict(dataset: &Dataset) -> Option<String> {
     for file in &dataset.files {
         let Some(footer) = file.layout.as_ref().ok().and_then(|it| it.parquet()) else { continue };
-        for (key, value) in dataset.partitions.fields.iter().zip(&file.partition_values) {
+        for (key, value) in dataset.partitions.fields.iter().zip(&*file.partition_values) {
             let stored =
                 footer.schema.fields().iter().find(|it| is_same_name(it.name(), key.name()));
             if stored.is_some_and(|stored| has_other_values(footer, stored, value).unwrap_or(true))

@@ -301,7 +301,7 @@ impl FileTable for ChangedDirectory {
 
     fn convert_rows(&self, rows: RecordBatch) -> Result<RecordBatch> {
         let keys =
-            self.dataset.partitions.fields.iter().zip(&self.dataset.files[0].partition_values);
+            self.dataset.partitions.fields.iter().zip(&*self.dataset.files[0].partition_values);
         for (key, value) in keys.filter(|(key, _)| self.new.schema.index_of(key.name()).is_err()) {
             let name = key.name();
             if distinct(rows.column(rows.schema().index_of(name)?), &value.to_scalar()?)?
