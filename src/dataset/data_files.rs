@@ -54,7 +54,8 @@ impl DataFileOpener {
     ) -> Result<Self> {
         let mut options = request.options.clone();
         let overrides_types = !options.types.is_empty() || !options.types_in_order.is_empty();
-        if overrides_types || options.no_partitions || options.string_partitions {
+        let overrides_keys = options.no_partitions || options.path_keys.is_some();
+        if overrides_types || overrides_keys || options.string_partitions {
             let message = format!("the columns and types of the {format} table come from its log");
             return Err(Error::sql(message)
                 .with_code(ErrorCode::FeatureNotSupported)

@@ -13,7 +13,7 @@ use swath_formats::{FileColumn, FormatDetails, FormatOptions, Found, InputFormat
 use swath_storage::load_record::hash;
 use twox_hash::XxHash64;
 
-use super::hive_partitions::keys_in;
+use super::listing::LoadableFile;
 
 const BUFFER_LEN_BYTES: u64 = 256 * 1024;
 const SIGNATURE_LEN_BYTES: usize = 16;
@@ -31,14 +31,14 @@ impl Fingerprint {
     /// # Errors
     /// When the file cannot be read. Invalid content is left for its reader to report.
     pub fn read(
-        file: &Arc<SourceFile>,
+        LoadableFile { file, path_keys, .. }: &LoadableFile,
         options: &FormatOptions,
         commit_point: &CommitPoint,
     ) -> Result<Self> {
         let sheet = find_sheet(file, options).unwrap_or_default();
         // Equal files in different partitions have different rows.
         let mut hasher = XxHash64::with_seed(hash(&sheet));
-        for (key, value) in keys_in(&file.name) {
+        for (key, value) in path_keys.pairs(&file.name) {
             hasher.write(format!("{key}={}/", value.unwrap_or_default()).as_bytes());
         }
         let checksum = file.as_object().filter(|_| !file.is_small()).and_then(|it| it.checksum());

@@ -1,13 +1,14 @@
-//! Hive partitioning: directories named `key=value` become typed columns.
+//! Partition columns: the keys in the paths of a dataset (`super::path_keys`), with their types.
 //!
 //! Invariant: the keys and their types are inferred from all paths of a dataset, not only from
 //! those that a statement reads. A file whose path lacks a key has NULL for it, and a note reports
 //! that.
 
-use std::collections::{HashMap, HashSet};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::common::{HashMap, HashSet};
 use datafusion::scalar::ScalarValue;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::notes::{FileNote, NoteKind, Notes};
@@ -19,13 +20,14 @@ use swath_output::{is_code, is_null_partition_word, key_and_value, null_word_key
 
 use super::options::ReadOptions;
 use super::partition_types::{self, TypedKey};
+use super::path_keys::PathKeys;
 
 /// The partition columns of a dataset and each file's values.
 #[derive(Debug, Clone, Default)]
 pub struct Partitions {
     /// One field for each key, in order of first appearance.
     pub fields: Vec<Field>,
-    /// For each file one value for each field.
+    /// For each file one value for each field. The files of a partition share them.
     pub values: Vec<Arc<[ScalarValue]>>,
     /// The number of distinct combinations of values.
     pub count: usize,
@@ -34,6 +36,8 @@ pub struct Partitions {
     /// The keys that the files record as VARCHAR although their values look like integers or dates,
     /// each with that type. An operation that rejects strings can have it.
     pub alternatives: Vec<Field>,
+    /// Finds the keys of a path, as they are written.
+    pub path_keys: PathKeys,
 }
 
 /// What decides the types of partition keys, besides their values.
@@ -63,14 +67,38 @@ impl Partitions {
         typing: &KeyTyping<'_>,
         notes: &Notes,
     ) -> Result<()> {
+        if self.fields.is_empty() {
+            return Ok(());
+        }
+        // With one reference to each partition, its values are converted in place.
+        let (mut partitions, mut positions) = (Vec::with_capacity(self.count), HashMap::new());
+        let position_of = |values: Arc<[ScalarValue]>| {
+            *positions.entry(values.as_ptr()).or_insert_with(|| {
+                partitions.push(values);
+                partitions.len() - 1
+            })
+        };
+        let of_files: Vec<usize> = self.values.drain(..).map(position_of).collect();
+        drop(positions);
+        let result = self.convert_keys(&mut partitions, paths, typing, notes);
+        self.values.extend(of_files.into_iter().map(|idx| Arc::clone(&partitions[idx])));
+        result
+    }
+
+    fn convert_keys(
+        &mut self,
+        partitions: &mut [Arc<[ScalarValue]>],
+        paths: &[&str],
+        typing: &KeyTyping<'_>,
+        notes: &Notes,
+    ) -> Result<()> {
         for idx in 0..self.fields.len() {
             let name = self.fields[idx].name().clone();
-            let strings: Vec<Option<&str>> =
-                self.values.iter().map(|values| values[idx].try_as_str().flatten()).collect();
-            let distinct: HashSet<&str> = strings.iter().flatten().copied().collect();
+            let strings = partitions.iter().map(|values| values[idx].try_as_str().flatten());
+            let distinct: HashSet<&str> = strings.clone().flatten().collect();
             let mut distinct: Vec<&str> = distinct.into_iter().collect();
             distinct.sort_unstable();
-            let (key, note) = type_key(&name, &distinct, paths, typing)?;
+            let (key, note) = type_key(&name, &distinct, (paths, &self.path_keys), typing)?;
             let Some(key) = key else {
                 note.iter().for_each(|note| notes.add_file_note(note));
                 continue;
@@ -86,15 +114,16 @@ impl Partitions {
             }
             note.iter().for_each(|note| notes.add_file_note(note));
             let positions: HashMap<&str, usize> = distinct.iter().copied().zip(0..).collect();
-            let typed = strings.iter().map(|string| match string {
-                Some(string) => ScalarValue::try_from_array(&key.values, positions[string]),
-                None => ScalarValue::try_from(&data_type),
-            });
-            let typed = typed.collect::<Result<Vec<_>, _>>().map_err(|error| {
-                Error::internal(format!("cannot convert partition key `{name}`: {error}"))
-            })?;
-            for (values, value) in self.values.iter_mut().zip(typed) {
-                Arc::make_mut(values)[idx] = value;
+            let rows = Vec::from_iter(strings.map(|string| positions.get(string?).copied()));
+            drop(positions);
+            for (values, row) in partitions.iter_mut().zip(rows) {
+                let typed = match row {
+                    Some(row) => ScalarValue::try_from_array(&key.values, row),
+                    None => ScalarValue::try_from(&data_type),
+                };
+                Arc::make_mut(values)[idx] = typed.map_err(|error| {
+                    Error::internal(format!("cannot convert partition key `{name}`: {error}"))
+                })?;
             }
             self.fields[idx] = Field::new(&name, data_type, true);
             self.converted.extend(key.is_converted.then_some(name));
@@ -108,7 +137,7 @@ impl Partitions {
 fn type_key(
     name: &str,
     values: &[&str],
-    paths: &[&str],
+    (paths, path_keys): (&[&str], &PathKeys),
     typing: &KeyTyping<'_>,
 ) -> Result<(Option<TypedKey>, Option<FileNote>)> {
     let KeyTyping { options, zone, .. } = typing;
@@ -121,16 +150,19 @@ fn type_key(
             is_inferred.then(|| partition_types::strings_with_nulls(values)).flatten()
         }
         Some(data_type) => {
-            let invalid = |value| invalid_value(name, value, data_type, paths);
+            let invalid = |value| invalid_value(name, value, data_type, paths, path_keys);
             let rule = options.earlier_loads.as_ref().filter(|_| data_type.is_numeric());
             let code = values.iter().find(|it| is_code(it) && has_leading_zero(it.as_bytes()));
             match (rule.map(|earlier| earlier.leading_zeros(name)), code) {
                 (Some(LeadingZeros::Reject), Some(code)) => return Err(invalid(code)),
                 (Some(LeadingZeros::Report), Some(code)) => {
                     let message = format!(
-                        "directory {name}={code} is read as a number, without its leading zeros"
+                        "partition {name}={code} is read as a number, without its leading zeros"
                     );
                     note = Some(FileNote::new(NoteKind::Rounded, message).about([name]));
+                }
+                (Some(LeadingZeros::Reject | LeadingZeros::Report), None) => {
+                    note = partition_types::describe_lost_zero(name, values);
                 }
                 _ => {}
             }
@@ -162,20 +194,23 @@ fn has_null_string(key: &str, values: &[&str], paths: &[&str], typing: &KeyTypin
         && ((typing.was_varchar)(key) || directories.any(is_escaped))
 }
 
-fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -> Error {
-    let is_meant = |name: &str| {
-        key_and_value(name).is_some_and(|(found_key, found)| {
-            found_key.eq_ignore_ascii_case(key) && found.as_deref() == Some(value)
-        })
+fn invalid_value(
+    key: &str,
+    value: &str,
+    data_type: &DataType,
+    paths: &[&str],
+    path_keys: &PathKeys,
+) -> Error {
+    let has_value = |path: &&str| {
+        let mut pairs = path_keys.pairs(path);
+        pairs.any(|(name, found)| name.eq_ignore_ascii_case(key) && found.as_deref() == Some(value))
     };
-    let directory = paths.iter().find_map(|path| {
-        let mut directories = path.match_indices('/').map(|(end, _)| &path[..end]);
-        directories.find(|directory| directory.rsplit('/').next().is_some_and(is_meant))
-    });
+    let path = paths.iter().copied().find(has_value).unwrap_or(key);
+    let directory = path.match_indices('/').map(|(end, _)| &path[..=end]).find(has_value);
     let (value, sql_type) = (quote_literal(value), sql_type_name(data_type));
     Error::data(format!("cannot cast {value} to {sql_type} for partition key `{key}`"))
         .with_code(ErrorCode::InvalidTextRepresentation)
-        .at(Place::file(directory.unwrap_or(key)))
+        .at(Place::file(directory.unwrap_or(path).trim_end_matches('/')))
         .hint(format!(
             "to read the key as a string: hive_types => {{{}: 'VARCHAR'}}",
             quote_literal(key)
@@ -184,61 +219,55 @@ fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -
 
 /// Finds the partition keys in the paths of a dataset's files. They are VARCHAR until
 /// [`Partitions::assign_types`] is called.
-pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
-    let mut keys: Vec<String> = Vec::new();
-    // Names repeat across paths, so each is decoded once: to the index of its key, and of its
-    // value.
-    let mut decoded: HashMap<&str, Option<(usize, usize)>> = HashMap::new();
-    let mut strings: Vec<Option<String>> = vec![None];
-    let mut string_ids: HashMap<Option<String>, usize> = HashMap::from([(None, 0)]);
-    let mut decode = |name: &str| {
-        let (key, value) = key_and_value(name).filter(|(key, _)| !key.is_empty())?;
-        // Keys match case-insensitively, as column names do.
-        let known = keys.iter().position(|known| known.eq_ignore_ascii_case(&key));
-        let key = known.unwrap_or_else(|| {
-            keys.push(key);
-            keys.len() - 1
-        });
-        let id = string_ids.entry(value).or_insert_with_key(|value| {
-            strings.push(value.clone());
-            strings.len() - 1
-        });
-        Some((key, *id))
-    };
-    // For each path and key, the value of the innermost directory with that key.
-    let mut found: Vec<Vec<Option<usize>>> = Vec::with_capacity(paths.len());
-    for path in paths {
-        let mut ids = Vec::new();
-        for name in path.rsplit_once('/').map_or("", |(directories, _)| directories).split('/') {
-            if name.contains('=')
-                && let Some((key, id)) = *decoded.entry(name).or_insert_with(|| decode(name))
-            {
-                ids.resize(ids.len().max(key + 1), None);
-                ids[key] = Some(id);
-            }
-        }
-        found.push(ids);
+pub(crate) fn find(paths: &[&str], path_keys: &PathKeys, notes: &Notes) -> Partitions {
+    let mut found = Partitions { path_keys: path_keys.clone(), ..Partitions::default() };
+    let mut outside = read_values(paths, &mut found);
+    // The first paths lack keys that later ones have.
+    if found.values.first().is_some_and(|values| values.len() < found.fields.len()) {
+        outside = read_values(paths, &mut found);
     }
-    found.iter_mut().for_each(|ids| ids.resize(keys.len(), None));
-    report_outsiders(paths, &found, &keys, notes);
-    let found: Vec<Vec<usize>> =
-        found.into_iter().map(|ids| ids.into_iter().map(|id| id.unwrap_or(0)).collect()).collect();
-    let value = |id: &usize| ScalarValue::Utf8View(strings[*id].clone());
-    let values = found.iter().map(|ids| ids.iter().map(value).collect()).collect();
-    let count = if keys.is_empty() { 0 } else { found.iter().collect::<HashSet<_>>().len() };
-    let fields = keys.iter().map(|key| Field::new(key, DataType::Utf8View, true)).collect();
-    Partitions { fields, values, count, ..Partitions::default() }
+    report_outsiders(&outside, paths.len(), &found.fields, notes);
+    found
 }
 
-/// The decoded `key=value` directories of a path, without the file name.
+/// Sets the values of each path, for the keys that are known by then. Returns the paths that lack
+/// one of those.
+fn read_values<'a>(paths: &[&'a str], found: &mut Partitions) -> Vec<&'a str> {
+    let Partitions { fields, values, count, path_keys, .. } = found;
+    let (mut distinct, mut outside) = (HashSet::<Arc<[ScalarValue]>>::new(), Vec::new());
+    let mut row: Vec<Option<ScalarValue>> = vec![None; fields.len()];
+    *values = Vec::with_capacity(paths.len());
+    for group in paths.chunk_by(|a, b| path_keys.deciding_part(a) == path_keys.deciding_part(b)) {
+        for (key, value) in path_keys.pairs(group[0]) {
+            let value = Some(ScalarValue::Utf8View(value.map(Cow::into_owned)));
+            // Keys match case-insensitively, as column names do.
+            match fields.iter().position(|known| known.name().eq_ignore_ascii_case(&key)) {
+                Some(idx) => row[idx] = value,
+                None => {
+                    fields.push(Field::new(key, DataType::Utf8View, true));
+                    row.push(value);
+                }
+            }
+        }
+        if row.iter().any(Option::is_none) {
+            outside.extend_from_slice(group);
+        }
+        let taken = row.iter_mut().map(|it| it.take().unwrap_or(ScalarValue::Utf8View(None)));
+        let shared = distinct.get_or_insert(taken.collect());
+        values.extend(std::iter::repeat_n(Arc::clone(shared), group.len()));
+    }
+    *count = if fields.is_empty() { 0 } else { distinct.len() };
+    outside
+}
+
+/// The decoded `key=value` directories of a path. Writers know no other keys.
 pub fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
-    let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
-    directories.split('/').filter_map(key_and_value).filter(|(key, _)| !key.is_empty()).collect()
+    PathKeys::default().keys_in(path)
 }
 
 /// Whether a path has a `key=value` directory with this key.
 pub fn has_key(path: &str, key: &str) -> bool {
-    keys_in(path).iter().any(|(name, _)| name.eq_ignore_ascii_case(key))
+    PathKeys::default().has_key(path, key)
 }
 
 /// A partition value as results display it.
@@ -248,22 +277,15 @@ pub fn format_value(value: &ScalarValue) -> String {
     formatted.unwrap_or_else(|| value.to_string())
 }
 
-fn report_outsiders(paths: &[&str], found: &[Vec<Option<usize>>], keys: &[String], notes: &Notes) {
-    let outside: Vec<&str> = paths
-        .iter()
-        .zip(found)
-        .filter(|(_, ids)| ids.contains(&None))
-        .map(|(path, _)| *path)
-        .collect();
+fn report_outsiders(outside: &[&str], file_count: usize, keys: &[Field], notes: &Notes) {
     if let Some(first) = outside.first() {
         // It also concerns statements that do not use the keys: such a file is often a stray copy.
         notes.add(
             NoteKind::Layout,
             format!(
-                "{} of {} files are outside the partition directories {}; their missing keys are NULL (first: {first})",
+                "{} of {file_count} files are outside the partition directories {}; their missing keys are NULL (first: {first})",
                 outside.len(),
-                paths.len(),
-                keys.iter().map(|key| format!("{key}=")).collect::<Vec<_>>().join("/"),
+                keys.iter().map(|key| format!("{}=", key.name())).collect::<Vec<_>>().join("/"),
             ),
         );
     }
@@ -275,7 +297,7 @@ mod tests {
 
     fn check(paths: &[&str], expected: &str) {
         let (notes, options) = (Notes::default(), ReadOptions::default());
-        let mut partitions = find(paths, &notes);
+        let mut partitions = find(paths, &PathKeys::default(), &notes);
         let typing =
             KeyTyping { options: &options, zone: None, was_varchar: &|key| key.starts_with('s') };
         partitions.assign_types(paths, &typing, &notes).expect("no type is given");
@@ -305,6 +327,26 @@ mod tests {
         check(&["k=a%20b/a", "k=__HIVE_DEFAULT_PARTITION__/a"], "k VARCHAR: a b, NULL; 0");
         check(&["t/k=1/a", "t/root.csv"], "k BIGINT: 1, NULL; 1");
         check(&["a/b.csv", "x=1.csv"], ": , ; 0");
+    }
+
+    #[test]
+    fn a_lost_zero_is_reported_unless_the_key_is_part_of_a_date() {
+        let keys = [("fips", 1), ("admin", 1), ("h", 0), ("orderMonth", 0), ("utc-hour", 0)];
+        for (key, note_count) in keys {
+            check(&[&format!("{key}=06/a")], &format!("{key} BIGINT*: 6; {note_count}"));
+        }
+        check(&["k=0/a", "k=10/a"], "k BIGINT: 0, 10; 0");
+    }
+
+    #[test]
+    fn the_files_of_a_partition_share_their_values() {
+        let paths = ["a/k=1/a", "a/k=1/b", "a/k=2/j=3/a", "b/K=1/a"];
+        let (notes, options) = (Notes::default(), ReadOptions::default());
+        let mut partitions = find(&paths, &PathKeys::default(), &notes);
+        let typing = KeyTyping { options: &options, zone: None, was_varchar: &|_| false };
+        partitions.assign_types(&paths, &typing, &notes).expect("no type is given");
+        assert_eq!(Vec::from_iter(partitions.values.iter().map(Arc::strong_count)), [3, 3, 1, 3]);
+        check(&paths, "k BIGINT, j BIGINT: 1 NULL, 1 NULL, 2 3, 1 NULL; 1");
     }
 
     #[test]

@@ -28,8 +28,8 @@ use super::sample::Sample;
 use super::snapshot::Snapshot;
 use super::unlisted::add_placeholders;
 use super::{
-    Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, hive_partitions, in_parallel,
-    is_worth_caching, options_key, provider, schema_merge,
+    Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, in_parallel, is_worth_caching,
+    options_key, provider, schema_merge,
 };
 
 impl Dataset {
@@ -45,7 +45,7 @@ impl Dataset {
         let OpenRequest { locations, options, notes, .. } = request;
         let Deferred { unlisted, limit } = request.selection.take_deferred(request.id);
         let listed_count = snapshot.files.len();
-        let listed = add_placeholders(&mut snapshot, unlisted, !options.no_partitions);
+        let listed = add_placeholders(&mut snapshot, unlisted);
         let is_partly_listed = listed.is_some();
         let mut partitions = std::mem::take(&mut snapshot.partitions);
         let files = &snapshot.files;
@@ -253,7 +253,7 @@ fn check_unpartitioned_files(
         }
         let outsider = files.iter().find(|(name, layout)| {
             layout.columns.iter().any(|column| is_key(&column.name))
-                && !hive_partitions::has_key(name, key)
+                && !partitions.path_keys.has_key(name, key)
         });
         if let Some((name, _)) = outsider {
             let error =

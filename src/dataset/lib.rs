@@ -30,6 +30,7 @@ pub mod metadata_cache;
 mod null_columns;
 pub mod options;
 mod partition_types;
+pub mod path_keys;
 pub mod provider;
 pub(crate) mod pruning;
 pub mod row_ids;

@@ -19,6 +19,7 @@ use swath_formats::{FileColumn, FormatOptions, InputFormat};
 use swath_storage::table_format::TableFormat;
 
 use super::earlier_loads::EarlierLoads;
+use super::path_keys::PathTemplate;
 use super::subset::FileSubset;
 
 /// No record can be longer: offsets within one have 32 bits.
@@ -142,8 +143,10 @@ pub struct ReadOptions {
     pub filename: bool,
     /// Adds the column `file_row_number`.
     pub file_row_number: bool,
-    /// `hive_partitioning => false` switches partition columns off.
+    /// `hive_partitioning => false` ignores `key=value` directories.
     pub no_partitions: bool,
+    /// The template that finds further partition keys in paths.
+    pub path_keys: Option<Arc<PathTemplate>>,
     /// `hive_types_autocast => false` reads partition keys as VARCHAR.
     pub string_partitions: bool,
     /// `schema => 'first'`: the columns of the first file alone.
@@ -240,7 +243,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 45] = [
+pub const OPTIONS: [OptionDoc; 46] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -317,6 +320,11 @@ pub const OPTIONS: [OptionDoc; 45] = [
         "Add a file_row_number column that counts the rows of each file from 0 [false]",
     ),
     any("hive_partitioning", "BOOL", "Read key=value directory names as columns [true]"),
+    any(
+        "path_keys",
+        "TEXT",
+        "Template that reads parts of paths as partition keys, such as {model}/{day}.csv",
+    ),
     any("hive_types_autocast", "BOOL", "Infer the types of partition keys [true]"),
     any(
         "version",
@@ -390,6 +398,11 @@ impl ReadOptions {
     /// Whether reading the location as plain files would ignore what the user asked for.
     pub(crate) fn requires_log(&self) -> bool {
         self.table_format.is_some() || self.as_of.is_some()
+    }
+
+    /// The keys of `path_keys` by which a directory can be pruned before it is listed.
+    pub fn template_directory_keys(&self) -> impl Iterator<Item = &str> {
+        self.path_keys.iter().flat_map(|template| template.directory_keys())
     }
 
     /// Turns the options that are set so far into defaults, which later ones override.
@@ -606,6 +619,7 @@ impl ReadOptions {
                     Some(CellRange::parse(text(name, value)?).ok_or_else(invalid)?);
             }
             "fill_merged" => self.format.excel.fills_merged = flag(name, value)?,
+            "path_keys" => self.path_keys = Some(PathTemplate::parse(text(name, value)?)?.into()),
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,
             // swath always reads this way. The option is accepted for compatibility with DuckDB.
             "union_by_name" => {

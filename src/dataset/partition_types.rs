@@ -16,10 +16,19 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use swath_common::notes::{FileNote, NoteKind, NoteTag};
-use swath_common::values::parse::{DateOrder, Notation, parse_date, parse_integer};
+use swath_common::units::quote_literal;
+use swath_common::values::parse::{
+    DateOrder, Notation, has_leading_zero, parse_date, parse_integer,
+};
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_formats::text::type_inference::Evidence;
 use swath_output::{is_code, is_null_partition_word};
+
+const DATE_PARTS: [&str; 10] =
+    ["quarter", "month", "week", "day", "hour", "minute", "mm", "dd", "hh", "hr"];
+/// Further names of date parts. They spare a key the note on its zeros, but never decide its type.
+const OTHER_DATE_PARTS: &str = "d date dom dow dt dy h m mi min mn mnth mo mon mth q qtr sec \
+    second ss w wk ww y year yr yy dia giorno heure hora jour mes mese mois monat stunde woche";
 
 /// The distinct values of a key, in its type.
 pub(super) struct TypedKey {
@@ -32,9 +41,7 @@ impl TypedKey {
     /// Whether this is a key such as `month=01`. It is usually written from a formatted date, and
     /// must stay usable as a number.
     pub(super) fn is_date_part(&self, name: &str, values: &[&str]) -> bool {
-        const PARTS: [&str; 10] =
-            ["quarter", "month", "week", "day", "hour", "minute", "mm", "dd", "hh", "hr"];
-        let is_part = |word: &str| PARTS.iter().any(|part| part.eq_ignore_ascii_case(word));
+        let is_part = |word: &str| DATE_PARTS.iter().any(|part| part.eq_ignore_ascii_case(word));
         *self.values.data_type() == DataType::Int64
             && name.split('_').any(is_part)
             && values.iter().all(|value| value.len() == "01".len())
@@ -139,15 +146,17 @@ pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> O
         None => {
             let stray = find_stray(&without_null_words(values))?;
             let message = format!(
-                "directory {name}={stray} does not match the type of the others; `{name}` is read as VARCHAR"
+                "partition {name}={stray} does not match the type of the others; `{name}` is read as VARCHAR"
             );
             FileNote::tagged(NoteKind::Layout, NoteTag::ReadAsString, message)
         }
         Some(DataType::Int64) => {
             let mut unpadded = values.iter().filter_map(|value| value.strip_prefix('0'));
-            let short = unpadded.find(|short| values.contains(short))?;
+            let Some(short) = unpadded.find(|short| values.contains(short)) else {
+                return describe_lost_zero(name, values);
+            };
             let message = format!(
-                "directories {name}=0{short} and {name}={short} are read as the same number"
+                "partitions {name}=0{short} and {name}={short} are read as the same number"
             );
             FileNote::new(NoteKind::Layout, message)
         }
@@ -157,13 +166,31 @@ pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> O
                 notation.moment(value.as_bytes(), DateOrder::Iso).is_some_and(|found| !found.zoned)
             })?;
             let message = format!(
-                "directory {name}={local} has no time zone, unlike others; its value is taken as UTC"
+                "partition {name}={local} has no time zone, unlike others; its value is taken as UTC"
             );
             FileNote::new(NoteKind::Widened, message)
         }
         Some(_) => return None,
     };
     Some(note.about([name]))
+}
+
+/// The note for a key such as `state=06` that is read as a number, unless it names a date part.
+pub(super) fn describe_lost_zero(name: &str, values: &[&str]) -> Option<FileNote> {
+    let is_date_part = |word: &str| {
+        let mut long = DATE_PARTS.into_iter().filter(|part| part.len() > "mm".len());
+        long.any(|part| word.starts_with(part) || word.ends_with(part))
+            || DATE_PARTS.into_iter().chain(OTHER_DATE_PARTS.split(' ')).any(|part| part == word)
+    };
+    if name.to_lowercase().split(|c: char| !c.is_alphabetic()).any(is_date_part) {
+        return None;
+    }
+    let code = values.iter().find(|value| has_leading_zero(value.as_bytes()))?;
+    let message = format!(
+        "partition {name}={code} is read as a number, without its leading zero; to keep it: hive_types => {{{}: 'VARCHAR'}}",
+        quote_literal(name)
+    );
+    Some(FileNote::new(NoteKind::Rounded, message).about([name]))
 }
 
 /// The first of the few values that keep a key from having a type.

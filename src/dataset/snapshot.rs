@@ -14,6 +14,7 @@ use swath_storage::table_format::{Table, TableFormat};
 
 use super::hive_partitions::Partitions;
 use super::listing::{Listing, SkipReason, Skipped};
+use super::path_keys::PathKeys;
 use super::{OpenRequest, file_selection, hive_partitions};
 
 /// The files of a table at one moment.
@@ -28,7 +29,7 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    /// Lists the locations and derives Hive partitions from the paths.
+    /// Lists the locations and derives partitions from the paths.
     ///
     /// # Errors
     /// When a location matches no file, cannot be listed, or is part of a table with a log.
@@ -59,14 +60,12 @@ impl Snapshot {
         if request.selection.is_quick_sample() {
             files = file_selection::sample_files(&files);
         }
-        let values = vec![Arc::default(); files.len()];
-        let partitions = Partitions { values, ..Partitions::default() };
-        let mut snapshot = Snapshot { files, partitions, skipped };
-        Snapshot::report_skipped(&snapshot.skipped, request.notes);
-        if !request.options.no_partitions {
-            snapshot.partitions = hive_partitions::find(&snapshot.file_names(), request.notes);
-        }
-        Ok(snapshot)
+        Snapshot::report_skipped(&skipped, request.notes);
+        let names = Vec::from_iter(files.iter().map(|file| file.name.as_str()));
+        let source = (request.locations, request.storage);
+        let keys = PathKeys::new(&request.options, source, names.iter().copied(), request.notes)?;
+        let partitions = hive_partitions::find(&names, &keys, request.notes);
+        Ok(Snapshot { files, partitions, skipped })
     }
 
     /// The names of the files, as the user knows them.

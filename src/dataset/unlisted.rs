@@ -28,7 +28,6 @@ pub(super) struct Listed {
 pub(super) fn add_placeholders(
     snapshot: &mut Snapshot,
     placeholders: Vec<Arc<SourceFile>>,
-    has_partitions: bool,
 ) -> Option<Listed> {
     if placeholders.is_empty() {
         return None;
@@ -36,14 +35,9 @@ pub(super) fn add_placeholders(
     let names = snapshot.files.iter().map(|file| file.name.clone()).collect();
     snapshot.files.extend(placeholders);
     snapshot.files.sort_by(|a, b| a.name.cmp(&b.name));
-    let all = match has_partitions {
-        // Placeholders lack the keys further down, which is not worth a note.
-        true => hive_partitions::find(&snapshot.file_names(), &Notes::default()),
-        false => Partitions {
-            values: vec![Arc::default(); snapshot.files.len()],
-            ..Partitions::default()
-        },
-    };
+    // Placeholders lack the keys further down, which is not worth a note.
+    let (keys, notes) = (&snapshot.partitions.path_keys, Notes::default());
+    let all = hive_partitions::find(&snapshot.file_names(), keys, &notes);
     let all = Partitions { count: snapshot.partitions.count, ..all };
     Some(Listed { names, partitions: std::mem::replace(&mut snapshot.partitions, all) })
 }

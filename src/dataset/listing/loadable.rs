@@ -19,6 +19,7 @@ use super::file_entry::EntryBuilder;
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::options::ReadOptions;
+use crate::path_keys::PathKeys;
 use crate::snapshot::Snapshot;
 
 const LOGGED_TABLE: &str = "a table with a log, such as Delta Lake";
@@ -29,6 +30,8 @@ pub struct LoadableFile {
     pub address: PathBuf,
     /// It has no fingerprint until the file is read.
     pub entry: FileEntry,
+    /// Finds the keys that are part of its fingerprint.
+    pub path_keys: PathKeys,
 }
 
 /// Lists the files in path order. There may be none. The load writes to the directories `target`
@@ -83,6 +86,10 @@ pub fn list_loadable(
         listing.skipped.retain(|entry| entry.reason != SkipReason::NotData);
         Snapshot::report_skipped(&listing.skipped, notes);
         listing.notes.into_iter().for_each(|(kind, message)| notes.add(kind, message));
+        let names = listing.files.iter().map(|file| file.name.as_str());
+        // The query gives the notes, for the new files only.
+        let keys =
+            PathKeys::new(options, (location, storage), names, &Notes::default())?.with_hive();
         let mut entries = None;
         for file in listing.files {
             let name = Path::new(&file.name);
@@ -94,7 +101,8 @@ pub fn list_loadable(
                 let root = find_root(&location[0], &address, storage);
                 EntryBuilder::new(base.as_deref(), root, &options.format.excel)
             });
-            files.push(LoadableFile { entry: entries.build(&file, &address), file, address });
+            let entry = entries.build(&file, &address);
+            files.push(LoadableFile { file, address, entry, path_keys: keys.clone() });
         }
     }
     files.sort_by(|one, other| one.file.name.cmp(&other.file.name));

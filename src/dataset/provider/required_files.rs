@@ -18,7 +18,6 @@ use swath_storage::object_store::Scope;
 
 use super::DatasetTable;
 use crate::DatasetFile;
-use crate::hive_partitions::has_key;
 use crate::unlisted::is_placeholder;
 
 /// What a filter says about the files below a directory. AND is the minimum and OR the maximum.
@@ -119,9 +118,10 @@ impl DatasetTable {
         // A filter that fails here, such as one on `filename`, is left to the files.
         let holds = self.decides_by_path(filter).then(|| evaluate(state, filter, keys));
         let Some(Ok(holds)) = holds else { return vec![Verdict::Included; directories.len()] };
-        let columns = filter.column_refs();
+        let (columns, path_keys) = (filter.column_refs(), &self.dataset.partitions.path_keys);
         let verdict = |(directory, holds): (&&DatasetFile, Option<bool>)| {
-            if !columns.iter().all(|column| has_key(&directory.source.name, &column.name)) {
+            if !columns.iter().all(|column| path_keys.has_key(&directory.source.name, &column.name))
+            {
                 Verdict::Undecided
             } else if holds == Some(true) {
                 Verdict::Included

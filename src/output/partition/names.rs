@@ -4,6 +4,7 @@
 //! (`true` and `True`, a timestamp with `T` or a space). So Parquet files record which keys were
 //! strings, and new rows join an existing directory with the same value.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,8 +29,13 @@ const VARCHAR_KEYS: &str = "swath.varchar_partition_keys";
 
 /// The key and the value of a directory named `key=value`; NULL is `None`.
 pub fn key_and_value(directory: &str) -> Option<(String, Option<String>)> {
+    decode_name(directory).map(|(key, value)| (key.into_owned(), value.map(Cow::into_owned)))
+}
+
+/// [`key_and_value`], which copies only what has escapes.
+pub fn decode_name(directory: &str) -> Option<(Cow<'_, str>, Option<Cow<'_, str>>)> {
     let (key, value) = directory.split_once('=')?;
-    let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    let decoded = |text| percent_decode_str(text).decode_utf8_lossy();
     Some((decoded(key), (value != NULL_DIRECTORY).then(|| decoded(value))))
 }
 

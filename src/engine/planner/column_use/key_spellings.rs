@@ -10,7 +10,6 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Case, Expr, LogicalPlan, cast, lit, try_cast};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
-use swath_dataset::hive_partitions::keys_in;
 
 use super::InferredColumn;
 use crate::planner::lineage::{Origin, StringOperand, Usage};
@@ -74,7 +73,7 @@ fn spellings_of(
         let key = keys.get(origin)?;
         let position = origin.column.checked_sub(key.dataset.columns.len())?;
         for file in &key.dataset.files {
-            let mut pairs = keys_in(&file.source.name).into_iter();
+            let mut pairs = key.dataset.partitions.path_keys.keys_in(&file.source.name).into_iter();
             let pair = pairs.rfind(|(name, _)| name.eq_ignore_ascii_case(key.name()));
             let Some(text) = pair.and_then(|(_, text)| text) else { continue };
             let value = file.partition_values.get(position)?.clone();

@@ -195,7 +195,7 @@ impl NewFiles {
         let thread_count =
             if is_remote { REQUESTS_MAX } else { self.executor.runtime.thread_count() };
         let format = &self.format;
-        let read = |at: usize| Fingerprint::read(&files[chosen[at]].file, format, commit_point);
+        let read = |at: usize| Fingerprint::read(&files[chosen[at]], format, commit_point);
         for (idx, found) in chosen.iter().zip(in_parallel(chosen.len(), thread_count, read)) {
             let found = found.ok_or_else(|| Error::internal("reading a file failed"))??;
             let listed = &mut self.files[*idx].entry;

@@ -114,6 +114,9 @@ impl Location {
         if options.as_of.is_some() {
             return Err(cannot_modify(&self.shown, "it is a fixed version of a table"));
         }
+        if options.path_keys.is_some() {
+            return Err(cannot_modify(&self.shown, "its partition keys come from `path_keys`"));
+        }
         if options.first_schema || options.no_partitions || options.ignore_table_log {
             return Err(cannot_modify(&self.shown, "its options hide columns or a table log"));
         }
