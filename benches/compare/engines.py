@@ -288,6 +288,8 @@ def polars(question, tables, threads, session, **options):
             import pyarrow  # noqa: F401
 
     def scan(path):
+        if question.polars_takes_paths:
+            return path
         if is_parquet(path):
             return polars.scan_parquet(files(path), hive_partitioning="/*/" in path or None, **options)
         if path.endswith(".xlsx"):

@@ -16,6 +16,8 @@ class Question:
     # For a statement that writes files: their directory, and DuckDB's query that checks them.
     output: str | None = None
     check: str | None = None
+    # Whether `polars` scans the files itself, instead of being given frames.
+    polars_takes_paths: bool = False
 
     def uses(self, tables):
         """The tables that the statement names."""

@@ -3,10 +3,10 @@
 
     python3 -m venv /tmp/peers
     /tmp/peers/bin/pip install duckdb chdb polars datafusion pyarrow tpchgen-cli duckdb-cli duckdb-extension-tpcds
-    /tmp/peers/bin/pip install fastexcel xlsxwriter
+    /tmp/peers/bin/pip install fastexcel xlsxwriter pandas
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
-Suites: analyst, bi, clickbench, everyday, h2o, 1brc, nested, statements, telemetry, tpcds, tpch,
+Suites: analyst, bi, clickbench, everyday, h2o, 1brc, layouts, nested, statements, telemetry, tpcds, tpch,
 wide (16 columns), small (10,000 files), writing. Those named NAME-held-out have queries that are not tuned for.
 The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
 The data is made once. Answers are compared before times are shown.
@@ -267,6 +267,8 @@ def main():
         arguments.timeout = arguments.timeout or 60
     if arguments.suite.startswith("statements"):
         arguments.mode = "process"
+    if arguments.suite.startswith("layouts"):
+        arguments.form = "mixed"
     title, questions, tables = load_suite(arguments)
     start_engines = deployments.ENGINES.get(arguments.suite, local_engines)
     with start_engines(arguments, questions, tables) as running:
