@@ -4,6 +4,7 @@ mod file_options;
 mod file_splits;
 #[cfg(unix)]
 mod hidden_files;
+mod layouts;
 mod partition_keys;
 #[cfg(unix)]
 mod roots;
