@@ -317,7 +317,10 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     }
     // `FROM stdin` on a terminal would wait for input that the user does not expect to type.
     if !sql_from_stdin && !std::io::stdin().is_terminal() {
-        builder = builder.stdin(std::io::stdin());
+        builder = match crate::console::platform::process::duplicate_stdin() {
+            Ok(file) => builder.stdin_file(file),
+            Err(_) => builder.stdin(std::io::stdin()),
+        };
     }
     builder.build()
 }

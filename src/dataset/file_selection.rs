@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use swath_common::error::{Error, Result};
-use swath_formats::json::{Confirmation, unconfirmed};
+use swath_formats::json::{Confirmation, Samples, unconfirmed};
 use swath_formats::source_file::SourceFile;
 use swath_storage::object_store::{Scope, is_url};
 
@@ -85,6 +85,7 @@ struct Inner {
     may_sample: bool,
     /// The datasets of this attempt that have provisional layouts, by their numbers.
     provisional: HashMap<u64, ProvisionalDataset>,
+    json_samples: Arc<Samples>,
 }
 
 #[derive(Debug, Default)]
@@ -103,6 +104,11 @@ impl FileSelection {
     pub(super) fn may_sample(&self) -> bool {
         let inner = self.0.lock();
         inner.may_sample && !inner.all
+    }
+
+    /// The JSON streams and objects of which only the start is inspected.
+    pub fn json_samples(&self) -> Arc<Samples> {
+        Arc::clone(&self.0.lock().json_samples)
     }
 
     pub fn forbid_provisional_layouts(&self) {

@@ -59,7 +59,11 @@ impl Dataset {
         let names = snapshot.file_names();
         let (sample, seen) = Sample::choose(files, &partitions, limit, request);
         let (depth, may_sample) = (|idx| sample.depth(idx), sample.allows_provisional);
-        let inspect_at = |idx: usize| known.get_or_inspect(&files[idx], depth(idx), may_sample);
+        let json_samples = request.selection.json_samples();
+        let inspect_at = |idx: usize| {
+            let layout = known.get_or_inspect(&files[idx], depth(idx), may_sample)?;
+            json_samples.track(&files[idx], layout, &options.format)
+        };
         let layouts = inspect_files(files, &seen, inspect_at, request.thread_count);
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
         request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());

@@ -1,7 +1,8 @@
 //! Stray values: finds the first of the few values that made a column VARCHAR.
 //!
 //! Inference keeps no positions, so the column is read again with the type of its other values
-//! until the reader reports a mismatch. This happens only when a message needs the position.
+//! until the reader reports a mismatch. This happens only when a message needs the position. Of a
+//! stream, only what has been read already is searched, because reading on waits for its writer.
 
 use std::sync::Arc;
 
@@ -14,7 +15,6 @@ use swath_common::logical_type::LogicalType;
 use swath_common::notes::Notes;
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
-use swath_formats::compression::Compression;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::{OnError, Reject, Rejects};
 use swath_formats::source_file::SourceFile;
@@ -24,9 +24,6 @@ use swath_storage::object_store::shown;
 use super::{Dataset, DatasetFile, provider};
 
 const BATCH_ROWS: usize = 8192;
-
-/// How much of a stream is searched. It grows in steps, because reading waits for the writer.
-const STREAM_HEAD_LENS_BYTES: [usize; 5] = [16 << 10, 64 << 10, 1 << 20, 4 << 20, 16 << 20];
 
 /// A value that does not have the type of the other values of its column.
 #[derive(Debug, Clone)]
@@ -55,22 +52,16 @@ impl StrayValue {
 
 impl Dataset {
     /// The first value of a column that does not fit its [`ColumnSpec::majority`]. Blocks on I/O.
-    ///
-    /// A stream is not consumed, but nothing is found in one that has been.
     pub fn find_stray_value(&self, column: &ColumnSpec) -> Option<StrayValue> {
         let majority = majority_of(column)?;
         self.files_to_search(column).find_map(|file| {
             let layout = file.layout.as_ref().ok()?;
-            match file.source.is_stream() {
-                true => search_stream(&file.source, layout, &majority),
-                false => search_file(&file.source, layout, &majority, &|_| true),
-            }
+            search_file(&file.source, layout, &majority, &|_| true)
         })
     }
 
     /// The first value of a column that `is_wanted` and is not a `data_type` in the notation of
-    /// SQL. A string type stands for an ENUM without labels. Streams are not searched. Blocks on
-    /// I/O.
+    /// SQL. A string type stands for an ENUM without labels. Blocks on I/O.
     pub fn find_invalid_value(
         &self,
         column: &ColumnSpec,
@@ -83,12 +74,12 @@ impl Dataset {
         if data_type.is_string() {
             strict.conversion.logical_type = Some(Box::new(LogicalType::Enum(Vec::new())));
         }
-        self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
+        self.files_to_search(column).find_map(|file| {
             search_file(&file.source, file.layout.as_ref().ok()?, &strict, is_wanted)
         })
     }
 
-    /// A file, other than a stream, that has a string in a VARCHAR column. The line is known if the
+    /// A file that has a string in a VARCHAR column. The line is known if the
     /// string is the first stray value of that file. Blocks on I/O until `commit_point` is closed.
     pub fn find_string(
         &self,
@@ -101,15 +92,16 @@ impl Dataset {
             cast(batch.column(0), &DataType::Utf8View)
                 .is_ok_and(|values| values.as_string_view().iter().any(|value| value == Some(text)))
         };
-        self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
+        self.files_to_search(column).find_map(|file| {
             let layout = file.layout.as_ref().ok().filter(|_| commit_point.check().is_ok())?;
             let row_groups: Vec<Option<usize>> = match layout.parquet() {
                 Some(footer) => (0..footer.metadata.num_row_groups()).map(Some).collect(),
                 None => vec![None],
             };
+            let (received, _) = file.source.receive(0).ok()?;
             let open = |row_group: Option<usize>| {
                 let part = FilePart { row_group, ..FilePart::default() };
-                layout.format.reader().open(&file.source, layout, part, &request).ok()
+                layout.format.reader().open(&received, layout, part, &request).ok()
             };
             let batches = row_groups.into_iter().map_while(open).flatten().map_while(Result::ok);
             let mut batches = batches.take_while(|_| commit_point.check().is_ok());
@@ -185,22 +177,6 @@ fn is_sampled_as_string(file: &DatasetFile, column: &ColumnSpec) -> bool {
     })
 }
 
-fn search_stream(
-    stream: &Arc<SourceFile>,
-    layout: &FileLayout,
-    majority: &ColumnSpec,
-) -> Option<StrayValue> {
-    STREAM_HEAD_LENS_BYTES.into_iter().find_map(|len| {
-        let mut head = stream.head(len).ok()?;
-        // A value that is cut off could be taken for the stray one.
-        if head.len() == len && layout.compression == Compression::None {
-            head.truncate(head.iter().rposition(|byte| *byte == b'\n')? + 1);
-        }
-        let head = SourceFile::from_bytes(stream.name.clone(), head.into());
-        search_file(&head, layout, majority, &|_| true)
-    })
-}
-
 /// The first value that does not fit `spec` and `is_wanted`.
 fn search_file(
     file: &Arc<SourceFile>,
@@ -209,11 +185,12 @@ fn search_file(
     is_wanted: &dyn Fn(&str) -> bool,
 ) -> Option<StrayValue> {
     layout.position_of_column(spec)?;
+    let file = &file.receive(0).ok()?.0;
     let mut layout = layout.clone();
     match &mut layout.details {
         FormatDetails::Csv(csv) => csv.on_error = OnError::Reject,
         FormatDetails::Excel(sheet) => sheet.on_error = OnError::Reject,
-        FormatDetails::Json(json) => json.on_error = OnError::Reject,
+        FormatDetails::Json(json) => (json.on_error, json.samples) = (OnError::Reject, None),
         FormatDetails::None | FormatDetails::Parquet(_) => return None,
     }
     let rejects = Arc::new(Rejects::listed());

@@ -119,6 +119,8 @@ fn value_len(text: &str) -> usize {
 
 /// Reads a line of a UTF-8 file, which may be compressed. Line numbers start at 1.
 fn read_line(path: &str, line_number: usize) -> Option<String> {
+    // Opening a named pipe would wait for another writer.
+    let path = Some(Path::new(path)).filter(|path| path.is_file())?;
     let mut file = BufReader::new(File::open(path).ok()?);
     let compression = Compression::detect(file.fill_buf().ok()?);
     let text = compression.decode(Box::new(file)).ok()?;

@@ -25,6 +25,38 @@ pub fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::Result<
     }
 }
 
+/// Writes all bytes at an offset. On Windows, this moves the cursor of the file.
+pub fn write_all_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
+    }
+    #[cfg(windows)]
+    {
+        use std::os::windows::fs::FileExt;
+        let mut written = 0;
+        while written < bytes.len() {
+            match file.seek_write(&bytes[written..], offset + written as u64)? {
+                0 => return Err(io::ErrorKind::WriteZero.into()),
+                count => written += count,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The free space of the file system of a directory, where that is known.
+#[cfg(unix)]
+pub fn available_bytes(directory: &Path) -> Option<u64> {
+    let found = rustix::fs::statvfs(directory).ok()?;
+    Some(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
+#[cfg(windows)]
+pub fn available_bytes(_directory: &Path) -> Option<u64> {
+    None
+}
+
 /// Advises the system that a range will be read soon.
 #[cfg(target_os = "linux")]
 pub fn read_ahead(file: &File, range: &Range<u64>) {

@@ -40,7 +40,7 @@ use swath_common::platform::paths::{
     canonicalize, from_file_url, is_share_or_device, path_text, strip_home, with_slashes,
 };
 use swath_common::units::format_count;
-use swath_formats::source_file::{Identity, SourceFile, StreamSource};
+use swath_formats::source_file::{Identity, OpenStreams, SourceFile, StreamSource};
 use swath_output::commit::{DirectoryChanges, JournalState, check_partition_spelling};
 use swath_storage::object_store::{self, Objects};
 use swath_storage::sandbox::Sandbox;
@@ -119,6 +119,7 @@ pub struct Listing {
     pub(super) unlisted: Vec<Arc<SourceFile>>,
     remote: RemoteAccess,
     directories: DirectoryStates,
+    streams: Option<Arc<OpenStreams>>,
     sandbox: Sandbox,
     /// The changes of the transaction, if there is one.
     staged: DirectoryChanges,
@@ -144,6 +145,7 @@ impl Listing {
             staged: self.staged.clone(),
             keeps_all: self.keeps_all,
             is_fork: true,
+            streams: self.streams.clone(),
             ..Listing::default()
         }
     }
@@ -274,6 +276,8 @@ pub struct StorageContext {
     pub home: Option<PathBuf>,
     /// The stream that `stdin` reads.
     pub stdin: Option<Arc<StreamSource>>,
+    /// The streams that the statement has opened, if there is a statement.
+    pub streams: Option<Arc<OpenStreams>>,
     /// The allowed directories.
     pub sandbox: Sandbox,
     /// The object stores for URLs.
@@ -334,6 +338,7 @@ fn list_consistently(
         let (sandbox, remote) = (storage.sandbox.clone(), remote.clone());
         let staged = storage.directory_changes();
         let mut listing = Listing { sandbox, remote, staged, keeps_all, ..Listing::default() };
+        listing.streams.clone_from(&storage.streams);
         let listed = list_once(locations, storage, &mut listing);
         if !listing.directories.are_unchanged() {
             continue;
@@ -373,7 +378,7 @@ fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listi
         if is_stdin(location)
             && let Some(stdin) = &storage.stdin
         {
-            listing.select(SourceFile::stream(STDIN, Arc::clone(stdin)), Named::Explicitly)?;
+            listing.select_stream(STDIN, || Ok(Arc::clone(stdin)))?;
         } else {
             for pattern in expand_braces(location)? {
                 walk_pattern(&pattern, storage, listing)?;

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use swath_common::error::Result;
-use swath_formats::source_file::SourceFile;
+use swath_formats::source_file::{SourceFile, StreamSource};
 use swath_formats::{InputFormat, read_content_head};
 use swath_storage::archive::is_archive_name;
 
@@ -31,11 +31,7 @@ impl Listing {
         if self.keeps_all {
             return self.add(file);
         }
-        // Parquet is read from its end, so a stream of it is copied first.
-        let file = match file.is_stream() {
-            true => file.seekable_if(|head| head.starts_with(b"PAR1"))?.unwrap_or(file),
-            false => file,
-        };
+        let file = file.resolve_stream()?;
         let name = file_name(&file.name);
         let verdict = match named {
             Named::Explicitly => Verdict::Read,
@@ -66,6 +62,19 @@ impl Listing {
             Verdict::Read => self.add(file)?,
         }
         Ok(())
+    }
+
+    /// Selects a stream, which is opened unless the statement has done so already.
+    pub(super) fn select_stream(
+        &mut self,
+        name: &str,
+        open: impl FnOnce() -> Result<Arc<StreamSource>>,
+    ) -> Result<()> {
+        let stream = match &self.streams {
+            Some(streams) => streams.get_or_open(name.as_ref(), open)?,
+            None => open()?,
+        };
+        self.select(SourceFile::stream(name, stream), Named::Explicitly)
     }
 
     /// Selects a file from a flat list of paths, if its relative path matches the steps.

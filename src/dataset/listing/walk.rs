@@ -405,7 +405,9 @@ fn special_file(at: &Path, name: String, named: Named<'_>, listing: &mut Listing
         listing.skip(name, SkipReason::SpecialFile);
         return Ok(());
     }
-    let file = listing.sandbox.open(at).map_err(|error| Error::io("open", &name, &error))?;
-    let stream = Arc::new(StreamSource::new(Box::new(file)));
-    listing.select(SourceFile::stream(name, stream), Named::Explicitly)
+    let sandbox = listing.sandbox.clone();
+    listing.select_stream(&name, || {
+        let file = sandbox.open(at).map_err(|error| Error::io("open", &name, &error))?;
+        Ok(Arc::new(StreamSource::new(Box::new(file))))
+    })
 }

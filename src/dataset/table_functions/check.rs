@@ -87,7 +87,7 @@ pub fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowError> {
 /// # Errors
 /// None that a user can cause.
 pub fn findings_table(dataset: &Dataset, thread_count: usize) -> Result<RecordBatch, ArrowError> {
-    // Before the pass, which consumes a stream.
+    // Before the pass, which may discard the spool of a stream.
     let strays: Vec<Reject> =
         dataset.columns.iter().filter_map(|column| find_stray(dataset, column)).collect();
     let rejects = pass(dataset, thread_count);

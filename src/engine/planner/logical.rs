@@ -67,7 +67,7 @@ impl Planner<'_> {
     /// they use its columns. `None` if that does not matter.
     pub(crate) fn for_enclosing_queries(&self) -> Option<Self> {
         self.inputs.inferred.as_ref()?;
-        let quiet = Planner { pipes: self.pipes.clone(), ..self.quiet() };
+        let quiet = self.quiet();
         quiet.executor.files.select_all();
         Some(quiet)
     }

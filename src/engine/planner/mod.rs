@@ -61,7 +61,7 @@ use self::column_use::{Inputs, TypeOverrides};
 use self::logical::desugar_statement;
 use self::materialized_view::MaterializedViews;
 use self::nested::{Inherited, StartNested};
-use self::open::{OpenPipes, Registered};
+use self::open::Registered;
 use self::opener::DatasetOpener;
 use self::resolve::Resolver;
 use self::statement::Statement;
@@ -168,7 +168,6 @@ pub(super) struct Planner<'a> {
     /// Columns of the target. A field of a text file with the name of one can get its type before
     /// any assignment is known, if an operation needs that.
     pub(super) expected_columns: Vec<Field>,
-    pipes: OpenPipes,
     /// Set if the statement is a COPY INTO.
     pub(super) load: Option<load_source::LoadSource>,
     pub(super) views: MaterializedViews,
@@ -196,7 +195,6 @@ impl<'a> Planner<'a> {
             copied_columns: None,
             has_target: false,
             expected_columns: Vec::new(),
-            pipes: OpenPipes::default(),
             load: None,
             views: MaterializedViews::default(),
             lists_columns_only: false,

@@ -6,14 +6,12 @@ use std::sync::Arc;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
-use parking_lot::Mutex;
 use swath_common::error::{Error, Result};
 use swath_dataset::Dataset;
 use swath_dataset::file_selection::ScanHints;
-use swath_dataset::listing::{StorageContext, is_stdin};
+use swath_dataset::listing::is_stdin;
 use swath_dataset::options::ReadOptions;
 use swath_dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
-use swath_dataset::subset::FileSubset;
 use swath_formats::InputFormat;
 use swath_formats::csv::reject::OnError;
 use swath_sql::ast::inspect::text_in;
@@ -29,10 +27,6 @@ use super::opener::SourceUse;
 use super::{Planner, Request};
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::runtime::allocations::spawn_blocking;
-
-/// The named pipes that an attempt has opened, by location. Opening one again, to bind the
-/// statement with other types, would lose what was read of it.
-pub(super) type OpenPipes = Arc<Mutex<HashMap<Vec<String>, Arc<FileSubset>>>>;
 
 /// A table that is open for one statement.
 pub(crate) struct OpenTable {
@@ -112,13 +106,12 @@ impl<'a> Planner<'a> {
         request: Request<'_>,
     ) -> Result<Registered<'a>> {
         let join_keys = NamedJoinKeys::find(statement);
-        // A sample of the files is not enough for stdin, which cannot be read twice, or for a
+        // A sample of the files is not enough for stdin, which may prevent a restart, or for a
         // NATURAL join, whose keys depend on all columns.
         if reads_stdin(&self.inputs.sources) || join_keys.has_natural_join {
             self.executor.files.select_all();
         }
-        let has_pipe = reads_pipe(&self.inputs.sources);
-        if has_pipe {
+        if reads_pipe(&self.inputs.sources) {
             self.executor.files.forbid_provisional_layouts();
         }
         // A column takes the case of an earlier column of the same name.
@@ -138,13 +131,6 @@ impl<'a> Planner<'a> {
             let table = match source.purpose {
                 Purpose::Answer => self.open_nested_statement(&source, request).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
-                Purpose::Read if has_pipe && source.options.subset.is_none() => {
-                    source.options.subset = self.pipes.lock().get(&source.locations).cloned();
-                    let table =
-                        self.open_source(&mentioned, &source, &spelling, scan_hints).await?;
-                    self.remember_pipe(&source, &table);
-                    table
-                }
                 Purpose::Read => {
                     self.open_source(&mentioned, &source, &spelling, scan_hints).await?
                 }
@@ -156,14 +142,6 @@ impl<'a> Planner<'a> {
             tables.push(table);
         }
         Registered::new(self.catalog.context(), tables)
-    }
-
-    fn remember_pipe(&self, source: &Source, table: &OpenTable) {
-        let Some(files) = table.as_dataset().map(|table| &table.dataset().files) else { return };
-        if files.iter().any(|file| file.source.is_stream()) {
-            let files = files.iter().map(|file| Arc::clone(&file.source)).collect();
-            self.pipes.lock().insert(source.locations.clone(), files);
-        }
     }
 
     /// The rows of a materialized view, after bringing them up to date.
@@ -274,12 +252,7 @@ fn reads_stdin(sources: &[Source]) -> bool {
     sources.iter().flat_map(|source| &source.locations).any(|location| is_stdin(location))
 }
 
-/// Whether a source is standard input, and a second attempt could not read it again.
-pub(crate) fn has_consumed_stdin(sources: &[Source], storage: &StorageContext) -> bool {
-    reads_stdin(sources) && storage.stdin.as_ref().is_some_and(|stdin| stdin.is_consumed())
-}
-
-/// Whether a source is a named pipe or a device, which a second attempt could not read again.
+/// Whether a source is a named pipe or a device.
 pub(crate) fn reads_pipe(sources: &[Source]) -> bool {
     let is_pipe = |location: &String| {
         std::fs::metadata(location).is_ok_and(|found| !found.is_file() && !found.is_dir())

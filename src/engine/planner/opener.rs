@@ -1,7 +1,7 @@
 //! The dataset opener: turns a source into a table, with what earlier reads of the session found.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::{MemTable, TableProvider};
@@ -11,7 +11,7 @@ use swath_common::error::{Error, Place, Result, TypeMismatch};
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::scan_budget::ScanBudget;
 use swath_dataset::file_selection::ScanHints;
-use swath_dataset::listing::StorageContext;
+use swath_dataset::listing::{STDIN, StorageContext};
 use swath_dataset::options::ReadOptions;
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::schema_merge::{TypeMismatches, format_widening_note};
@@ -22,12 +22,12 @@ use swath_dataset::table_log::TableLog;
 use swath_dataset::{Dataset, LayoutCache, OpenRequest};
 use swath_formats::csv::dialect::Ragged;
 use swath_formats::csv::reject::OnError;
-use swath_formats::source_file::SourceFile;
+use swath_formats::source_file::{OpenStreams, SourceFile};
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::types::type_names;
 use swath_storage::table_format::TableFormat;
 
-use super::open::has_consumed_stdin;
+use super::open::reads_pipe;
 use crate::runtime::executor::Executor;
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::shared::Inner;
@@ -59,11 +59,16 @@ struct ObservedMismatch {
     column: String,
     text: String,
     file: Option<SourceFile>,
+    /// Set for a named pipe, which has other values in the next statement.
+    streams: Option<Weak<OpenStreams>>,
 }
 
 impl ObservedMismatch {
     /// Whether the file is unchanged, as far as that is known.
-    fn is_current(&self) -> bool {
+    fn is_current(&self, storage: &StorageContext) -> bool {
+        if let Some(streams) = &self.streams {
+            return storage.streams.as_ref().is_some_and(|it| Arc::as_ptr(it) == streams.as_ptr());
+        }
         let Some((file, path)) = self.file.as_ref().and_then(|file| Some((file, file.path()?)))
         else {
             return true;
@@ -80,14 +85,14 @@ impl DatasetOpener {
     }
 
     /// The values that earlier attempts found not to fit the inferred types of a source.
-    fn known_mismatches(&self, source: &Source) -> TypeMismatches {
+    fn known_mismatches(&self, source: &Source, storage: &StorageContext) -> TypeMismatches {
         let mut mismatches = TypeMismatches::new();
         let known = self.mismatches.lock();
         for observed in known
             .get(&source_key(source))
             .into_iter()
             .flatten()
-            .filter(|observed| observed.is_current())
+            .filter(|observed| observed.is_current(storage))
         {
             mismatches.entry(observed.column.clone()).or_default().push(observed.text.clone());
         }
@@ -99,17 +104,19 @@ impl DatasetOpener {
         &self,
         error: &Error,
         sources: &[Source],
+        streams: &Arc<OpenStreams>,
         engine: &Inner,
     ) -> Option<FileNote> {
         let mismatch = error.type_mismatch()?;
         let source = sources.iter().find(|source| source.id == mismatch.dataset)?;
-        if has_consumed_stdin(std::slice::from_ref(source), &engine.options.storage) {
+        if !streams.are_rereadable() {
             return None;
         }
         let observed = ObservedMismatch {
             column: mismatch.column.to_lowercase(),
             text: mismatch.text.clone(),
             file: store_mismatch(error, source, mismatch, engine),
+            streams: reads_pipe(std::slice::from_ref(source)).then(|| Arc::downgrade(streams)),
         };
         let mut known = self.mismatches.lock();
         known.entry(source_key(source)).or_default().push(observed);
@@ -183,7 +190,7 @@ impl DatasetOpener {
                 Purpose::MaterializedView => &StorageContext::default(),
                 _ => &executor.storage,
             },
-            mismatches: &self.known_mismatches(source),
+            mismatches: &self.known_mismatches(source, &executor.storage),
             spelling,
             mentioned,
             hints: usage.hints,
@@ -258,7 +265,10 @@ impl DatasetOpener {
             let len_bytes = dataset.files.iter().map(|file| file.source.identity.len).sum();
             budget.charge(len_bytes, dataset.files.len())?;
         }
-        Ok(dataset_table(source.purpose, dataset, thread_count)?)
+        let table = dataset_table(source.purpose, dataset, thread_count)?;
+        // `check` would list the request for a longer sample among its findings.
+        executor.files.json_samples().check()?;
+        Ok(table)
     }
 }
 
@@ -313,7 +323,7 @@ fn store_mismatch(
         engine.options.storage.objects.find(path).ok().flatten().map(SourceFile::object)
     } else {
         let local = |metadata| SourceFile::local(String::new(), path.into(), &metadata);
-        std::fs::metadata(path).map(local).ok()
+        std::fs::metadata(path).ok().filter(|found| found.is_file() && path != STDIN).map(local)
     };
     if let (Some(file), Some(cache)) = (&file, &engine.options.cache) {
         let options = swath_dataset::options_key(&source.options);

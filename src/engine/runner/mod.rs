@@ -31,7 +31,7 @@ use super::runtime::cancel::Cancellation;
 use super::runtime::executor::Executor;
 use super::runtime::handle::Handle;
 use super::runtime::planning_timeout::PlanningTimer;
-use super::runtime::sampling::hold_until_confirmed;
+use super::runtime::sampling::prepare_delivery;
 use super::runtime::session_runtime::SessionRuntime;
 use super::runtime::shared::done;
 use super::runtime::watchdog::{memory_exceeded, run_watchdog};
@@ -223,8 +223,8 @@ impl Runner {
             let finished = AnswerStream::finished(schema, kind, ready, &planner.executor);
             return Ok(finished.with_types(types));
         };
-        let batches = planner.executor.execute(plan, Arc::clone(&schema)).await?;
-        let mut batches = hold_until_confirmed(batches, planner.executor.files.clone());
+        let deliver = prepare_delivery(&plan, &planner.executor);
+        let mut batches = deliver(planner.executor.execute(plan, Arc::clone(&schema)).await?);
         // Errors that a retry can cure come before the first batch.
         let first = batches.next().await.transpose()?;
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);

@@ -2,14 +2,16 @@
 //!
 //! A statement runs again only after a transient error (a changed file, a conflict with another
 //! writer, a lost cluster job), or when inference was too narrow: a
-//! value does not fit the type of its column, or a provisional JSON layout is not confirmed.
+//! value does not fit the type of its column, or the start of a JSON file lacks a key.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::notes::{FileNote, NoteTag, Notes};
 use swath_dataset::file_selection::FileSelection;
+use swath_formats::source_file::OpenStreams;
 use swath_optimizer::logical::tie_break::Ties;
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
@@ -17,7 +19,6 @@ use swath_sql::statement::table_names::as_location;
 
 use super::Runner;
 use crate::planner::column_use::TypeOverrides;
-use crate::planner::open::{has_consumed_stdin, reads_pipe};
 use crate::planner::statement::Statement;
 use crate::results::answer::AnswerStream;
 use crate::runtime::batches::catch_panic;
@@ -51,7 +52,10 @@ impl Runner {
         let (mut change_count, mut conflict_count) = (0, 0);
         let files = FileSelection::new(self.may_sample(&statement));
         let overrides = TypeOverrides::default();
+        let streams = OpenStreams::new(self.session.runtime.temp_directory());
+        let json_samples = files.json_samples();
         loop {
+            json_samples.begin_attempt();
             let notes = Notes::default();
             for note in &widened {
                 notes.add_file_note(note);
@@ -67,6 +71,7 @@ impl Runner {
                 ..Executor::new(&self.session.runtime)
             };
             let mut planner = self.planner(executor);
+            planner.executor.storage.streams = Some(Arc::clone(&streams));
             let options = &self.session.runtime.engine().options;
             if options.has_fatal_notes {
                 options.allowed_notes.iter().for_each(|kind| planner.executor.notes.allow(*kind));
@@ -98,11 +103,14 @@ impl Runner {
                     continue;
                 }
             }
+            if streams.are_rereadable() && json_samples.extend_after(&error) {
+                overrides.clear();
+                planner.executor.cancellation.handle.watch(None);
+                continue;
+            }
+            let error = json_samples.add_hint(error);
             let is_conflict = error.is_conflict();
-            if error.is_transient()
-                && !has_consumed_stdin(&planner.inputs.sources, &planner.executor.storage)
-                && !reads_pipe(&planner.inputs.sources)
-            {
+            if error.is_transient() && streams.are_rereadable() {
                 if is_conflict && conflict_count < CONFLICTS_MAX {
                     conflict_count += 1;
                     drop(planner);
@@ -120,6 +128,7 @@ impl Runner {
             match self.session.opener.record_mismatch(
                 &error,
                 &planner.inputs.sources,
+                &streams,
                 self.session.runtime.engine(),
             ) {
                 Some(note) if widened.len() < WIDENINGS_MAX => {

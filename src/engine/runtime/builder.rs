@@ -189,10 +189,19 @@ impl EngineBuilder {
         self
     }
 
-    /// Supplies the bytes that `FROM stdin` reads. They can be read once.
+    /// Supplies the bytes that `FROM stdin` reads. They are copied as they are read, in memory and
+    /// then in the spill directory, so that they can be read again.
     #[must_use]
     pub fn stdin(mut self, reader: impl std::io::Read + Send + 'static) -> Self {
         self.storage.stdin = Some(Arc::new(StreamSource::new(Box::new(reader))));
+        self
+    }
+
+    /// The same for a pipe or a file. A regular file needs no copy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stdin_file(mut self, file: std::fs::File) -> Self {
+        self.storage.stdin = Some(Arc::new(StreamSource::from_file(file)));
         self
     }
 

@@ -29,6 +29,7 @@ use super::cancel::Cancellation;
 use super::handle::{Handle, Running};
 use super::planning_timeout::PlanningTimer;
 use super::remote::Remote;
+use super::sampling::announce_scans;
 use super::session_runtime::SessionRuntime;
 
 /// The runtime state of one attempt. Cheap to clone.
@@ -143,6 +144,7 @@ impl Executor {
         physical: Arc<dyn ExecutionPlan>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         self.check_scan(&physical)?;
+        announce_scans(&physical, self);
         let progress = RemoteProgress::default();
         let context = self.runtime.task_context();
         self.cancellation.handle.watch(Some(Running {

@@ -13,6 +13,7 @@ pub(super) mod planning_timeout;
 pub(super) mod read_set;
 pub(super) mod remote;
 pub(super) mod sampling;
+mod scanned_files;
 pub(super) mod session_options;
 pub(super) mod session_runtime;
 pub(super) mod settings;

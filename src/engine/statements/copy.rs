@@ -14,7 +14,7 @@ use super::copied_record::CopiedRecord;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::read_set::ReadSet;
-use crate::runtime::sampling::{fail_unless_confirmed, hold_until_confirmed};
+use crate::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
 use crate::runtime::shared::blocking;
 use crate::table::definition::Definition;
 use crate::table::files::copy_constraints::{open_existing, stage_checked};
@@ -92,13 +92,11 @@ impl PlannedWrite {
     pub(super) async fn stage(self, planner: &Planner<'_>) -> Result<StagedWrite> {
         let PlannedWrite { target, schema, plan, existing } = self;
         planner.executor.timer.check()?;
-        let (rows, files) = (
-            planner.executor.execute_lazily(plan, Arc::clone(&schema)),
-            planner.executor.files.clone(),
-        );
-        let rows = match target.is_pipe() {
-            true => hold_until_confirmed(rows, files),
-            false => fail_unless_confirmed(rows, files),
+        let deliver = target.is_pipe().then(|| prepare_delivery(&plan, &planner.executor));
+        let rows = planner.executor.execute_lazily(plan, Arc::clone(&schema));
+        let rows = match deliver {
+            Some(deliver) => deliver(rows),
+            None => fail_unless_confirmed(rows, planner.executor.files.clone()),
         };
         stage_checked(planner, target, existing.as_ref(), schema, rows).await
     }

@@ -33,8 +33,6 @@ pub(super) struct RefusedValues {
     /// The options that rewrite the target, if the query can take part in that.
     rewrite_options: Option<String>,
     inputs: Vec<ReadDataset>,
-    /// The stray values in streams, which cannot be searched after they are read.
-    in_streams: Vec<Origin>,
 }
 
 /// A value in a VARCHAR column of an input.
@@ -46,23 +44,7 @@ struct Origin {
 }
 
 impl RefusedValues {
-    /// Blocks if an input is a stream.
-    pub(super) fn new<'a>(
-        target: &Target,
-        directory: &Directory,
-        read_set: &ReadSet,
-        guarded: impl Iterator<Item = &'a Field>,
-    ) -> Self {
-        let (inputs, mut in_streams) = (read_set.datasets(), Vec::new());
-        for stored in guarded {
-            for (input, column) in find_candidates(&inputs, stored) {
-                if is_stream(input) {
-                    let searched = with_majority(column, stored);
-                    let value = input.dataset.find_stray_value(&searched);
-                    in_streams.extend(value.map(|value| Origin::new(input, column, value)));
-                }
-            }
-        }
+    pub(super) fn new(target: &Target, directory: &Directory, read_set: &ReadSet) -> Self {
         let is_plain_append = directory.options.if_exists == IfExists::Append
             && !target.is_insert
             && target.existing.as_ref().is_some_and(|it| it.directory == target.path);
@@ -70,8 +52,7 @@ impl RefusedValues {
             target: shown(&target.path.to_string_lossy()),
             rewrite_options: is_plain_append
                 .then(|| super::format_rewrite_options(&directory.keys)),
-            inputs,
-            in_streams,
+            inputs: read_set.datasets(),
         }
     }
 
@@ -119,15 +100,12 @@ impl RefusedValues {
                 ColumnBuilder::new(majority.clone()).push(text.as_bytes(), true).is_ok()
             })
         };
-        let in_files = find_candidates(&self.inputs, stored).into_iter();
-        let found = in_files.filter(|(input, _)| !is_stream(input)).find_map(|(input, column)| {
+        find_candidates(&self.inputs, stored).into_iter().find_map(|(input, column)| {
             let searched = with_majority(column, stored);
             let located = input.dataset.find_string(&searched, text, commit_point)?;
             let cause = is_usual(column).then(|| input.dataset.find_stray_value(column));
             Some(Origin::new(input, column, cause.flatten().unwrap_or(located)))
-        });
-        let is_cause = |origin: &&Origin| origin.value.text == text || is_usual(&origin.column);
-        found.or_else(|| self.in_streams.iter().find(is_cause).cloned())
+        })
     }
 }
 
@@ -146,10 +124,6 @@ pub(super) fn refusal_error(target: &str, cause: &str, stored: &Field) -> Error 
     .with_code(ErrorCode::DatatypeMismatch)
 }
 
-fn is_stream(input: &ReadDataset) -> bool {
-    input.dataset.files.iter().any(|file| file.source.is_stream())
-}
-
 /// The VARCHAR columns from which the values of a stored column may come, the most likely first.
 fn find_candidates<'a>(
     inputs: &'a [ReadDataset],
@@ -158,8 +132,9 @@ fn find_candidates<'a>(
     let has_name = |column: &ColumnSpec| column.name.eq_ignore_ascii_case(stored.name());
     let mut candidates = Vec::new();
     for input in inputs {
-        let len: u64 = input.dataset.files.iter().map(|file| file.source.identity.len).sum();
-        let is_small = len <= SEARCHED_LEN_MAX_BYTES && !is_stream(input);
+        let files = input.dataset.files.iter().filter_map(|file| file.source.receive(0).ok());
+        let len: u64 = files.map(|(file, _)| file.identity.len).sum();
+        let is_small = len <= SEARCHED_LEN_MAX_BYTES;
         for column in input.dataset.columns.iter().filter(|column| is_string(&column.data_type)) {
             if is_small || has_name(column) || column.majority.is_some() {
                 candidates.push((input, column));

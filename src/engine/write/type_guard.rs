@@ -137,9 +137,7 @@ pub(super) async fn plan_type_guard(
     if columns.is_empty() {
         return None;
     }
-    let _paused = planner.executor.timer.pause();
-    let guarded = columns.iter().map(|column| &column.stored);
-    let refused = RefusedValues::new(target, directory, read_set, guarded);
+    let refused = RefusedValues::new(target, directory, read_set);
     Some(TypeGuard { columns, refused })
 }
 

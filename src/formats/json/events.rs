@@ -63,6 +63,13 @@ impl Events {
         self.counts.keys().any(|(event, _)| *event == Event::DuplicateKey)
     }
 
+    /// Whether a value was skipped or converted that a longer sample may have a place for.
+    pub(super) fn has_unsampled_values(&self) -> bool {
+        self.counts.keys().any(|(event, _)| {
+            matches!(event, Event::LateKey | Event::ScalarAsString | Event::NestedAsString)
+        })
+    }
+
     /// Moves the events to the notes of the statement. One note serves all files. `uncounted_lines`
     /// gives the number of lines before the one that the reader took for the first.
     pub(super) fn report(

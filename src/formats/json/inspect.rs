@@ -1,12 +1,10 @@
 //! JSON inspection: finds the columns of a file.
 //!
 //! Any object may have a key or a type that no earlier one had, so a local file is inspected
-//! completely, unless its scan will do that (see `provisional`). A stream cannot be read twice and
-//! an object would be downloaded twice, so of those only the start is inspected, and the reader
-//! reports what that sample lacked.
+//! completely, unless its scan will do that (see `provisional`). A stream may be endless and an
+//! object would be downloaded twice, so of those only the start is inspected (see `samples`).
 
 use std::collections::HashSet;
-use std::io::Cursor;
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Place, Result};
@@ -151,18 +149,22 @@ fn sample_local_file(
     Ok(Some(Findings { members, is_sample: false, is_provisional: true, checkpoints }))
 }
 
-/// Inspects the head of a stream, which is kept in memory for its reader.
+/// Inspects the start of a stream, and whatever else has been read of it.
 fn sample_stream(
     file: &Arc<SourceFile>,
     compression: Compression,
     options: &CsvOptions,
 ) -> Result<Findings> {
-    let (mut len, limits) = (SAMPLE_LEN_BYTES, record_options(options));
+    let limits = record_options(options);
+    let reads_all = options.sample_rows == Some(usize::MAX);
+    let mut wanted = if reads_all { u64::MAX } else { SAMPLE_LEN_BYTES as u64 };
     loop {
-        let head = file.head(len)?;
-        let is_sample = head.len() == len;
-        let (input, _) =
-            open_text(Box::new(Cursor::new(head)), &file.name, compression, options.encoding)?;
+        let (head, is_whole) = file.receive(wanted)?;
+        if is_whole {
+            return find(&head, compression, options, Depth::Deep);
+        }
+        let len = head.identity.len;
+        let (input, _) = open_text(head.read_all()?, &file.name, compression, options.encoding)?;
         let mut records = Records::new(input, &file.name, limits, Position::default(), u64::MAX);
         let (mut observer, mut record_count) = (Observer::new(options), 0);
         let observed = observe_records(&mut records, &mut observer, |count, _| {
@@ -171,7 +173,8 @@ fn sample_stream(
         });
         // The head ends at an arbitrary byte. The reader reports an error that has another cause,
         // unless it leaves no record to infer columns from.
-        let is_final = !is_sample || record_count == 0 && len > limits.len_max_bytes;
+        let is_spool_full = len < wanted;
+        let is_final = record_count == 0 && (is_spool_full || len > limits.len_max_bytes as u64);
         if let Err(error) = observed {
             let is_invalid = error.code() == ErrorCode::BadFileFormat && !records.is_exhausted();
             if is_final
@@ -181,10 +184,14 @@ fn sample_stream(
                 return Err(error);
             }
         }
-        if is_final || record_count >= options.sample_rows.unwrap_or(1) {
-            return Ok(Findings { members: observer.finish(), is_sample, ..Findings::default() });
+        if is_final || is_spool_full || record_count >= options.sample_rows.unwrap_or(1) {
+            return Ok(Findings {
+                members: observer.finish(),
+                is_sample: true,
+                ..Findings::default()
+            });
         }
-        len = len.saturating_mul(4);
+        wanted = len.saturating_mul(4);
     }
 }
 

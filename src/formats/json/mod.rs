@@ -6,6 +6,7 @@
 //!   -> inspect, chunks, observe (keys and types)  ->  layout with shapes and checkpoints
 //!   -> reader, decode (requested columns)         ->  batches
 //!   -> provisional (confirms a layout that was inferred from the start of a file)
+//!   -> samples (inspects more of a stream or an object whose start lacks a key)
 //! ```
 //!
 //! Invariant: scalars are inferred and parsed by the same rules as CSV values, so `3.75` in an
@@ -23,6 +24,7 @@ mod provisional;
 mod read_ahead;
 mod reader;
 mod records;
+mod samples;
 mod shape;
 #[cfg(test)]
 mod tests;
@@ -42,6 +44,7 @@ pub use self::observe::shape_of;
 pub use self::provisional::{Confirmation, unconfirmed};
 use self::read_ahead::ReadAhead;
 use self::records::{Position, RecordOptions};
+pub use self::samples::Samples;
 pub use self::shape::{Member, Shape};
 use super::compression::Compression;
 use super::csv::Depth;
@@ -160,13 +163,17 @@ pub struct JsonLayout {
     /// Set if the layout is provisional.
     #[serde(skip)]
     pub(super) confirmation: Option<Arc<Confirmation>>,
+    /// Set if the layout is a sample, and its scans can ask for a longer one.
+    #[serde(skip)]
+    pub samples: Option<Arc<Samples>>,
 }
 
 impl JsonLayout {
     fn new(file: &SourceFile, findings: inspect::Findings, options: &CsvOptions) -> Self {
         JsonLayout {
             members: findings.members,
-            is_stream: file.is_stream(),
+            is_stream: file.is_piped(),
+            samples: None,
             is_sample: findings.is_sample,
             checkpoints: findings.checkpoints,
             encoding: options.encoding,
@@ -218,6 +225,7 @@ impl JsonLayout {
             is_sample: _,
             checkpoints: _,
             confirmation: _,
+            samples: _,
         } = self;
         format!("{encoding:?} {on_error:?} {record_len_max_bytes} {all_varchar}")
     }

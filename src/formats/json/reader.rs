@@ -22,7 +22,7 @@ use super::decode::{Basis, Context, Decoder, Mismatch, ObjectDecoder};
 use super::provisional::{Verifier, unconfirmed};
 use super::records::{Next, Position, RecordOptions, Records, excerpt};
 use super::tokenizer::Value;
-use super::{JsonLayout, open_text, with_read_ahead};
+use super::{JsonLayout, Samples, open_text, with_read_ahead};
 use crate::compression::Compression;
 use crate::csv::Split;
 use crate::csv::decode::ColumnSpec;
@@ -59,6 +59,7 @@ pub(super) fn open(
     };
     let records = Records::new(input, &file.name, options, from, end);
     let mut reader = JsonReader::new(records, layout, request);
+    reader.samples = layout.samples.clone().map(|samples| (samples, Arc::clone(file)));
     reader.verifier = Verifier::new(layout, &reader.policy.specs, from.offset, end)?;
     if reader.verifier.is_some() && from.offset > 0 {
         reader.uncounted = Some((Arc::clone(file), from.offset));
@@ -90,6 +91,10 @@ struct JsonReader {
     rows_before: i64,
     /// Set while a provisional layout is being confirmed.
     verifier: Option<Verifier>,
+    /// Set if a longer sample of the file can be asked for.
+    samples: Option<(Arc<Samples>, Arc<SourceFile>)>,
+    /// How many valid records have been read.
+    record_count: usize,
     /// The number of top-level keys in the layout.
     key_count: usize,
     /// The file and the offset at which reading began, if the line number there is not known.
@@ -132,6 +137,8 @@ impl JsonReader {
             policy,
             rows_before: 0,
             verifier: None,
+            samples: None,
+            record_count: 0,
             key_count: layout.members.len(),
             uncounted: None,
         }
@@ -168,6 +175,11 @@ impl JsonReader {
             }
             verifier.check_types()?;
         }
+        if let Some((samples, file)) = &self.samples
+            && self.context.events.has_unsampled_values()
+        {
+            samples.require(file, self.record_count)?;
+        }
         let batch = self.finish_batch(kept);
         let (name, notes) = (self.records.file_name(), &self.policy.request.notes);
         let batch = batch.map_err(|error| Error::data(error.to_string()).at(Place::file(name)))?;
@@ -183,6 +195,7 @@ impl JsonReader {
     /// Appends the current record to the columns; returns false if its row is rejected.
     #[inline]
     fn decode_record(&mut self) -> Result<bool> {
+        self.record_count += 1;
         let (records, context) = (&self.records, &mut self.context);
         let (record, mut is_kept) = (records.record(), true);
         match records.holds_values() {
@@ -199,6 +212,11 @@ impl JsonReader {
             }
             decoder.push(value, records, context);
             if !context.mismatches.is_empty() {
+                if let Some((samples, file)) = &self.samples
+                    && self.policy.specs[idx].guessed
+                {
+                    samples.require(file, self.record_count)?;
+                }
                 is_kept &= self.policy.handle_mismatches(idx, value, records, context)?;
             }
         }

@@ -6,8 +6,10 @@
 //! longer exist.
 
 mod open_file;
+mod private_copy;
 mod read;
 mod small_files;
+mod spool;
 mod stream;
 mod version;
 
@@ -21,10 +23,10 @@ use swath_storage::object_store::Object;
 use swath_storage::sandbox::Sandbox;
 
 pub(crate) use self::open_file::OpenFile;
+use self::private_copy::PrivateCopy;
+pub(crate) use self::private_copy::SPOOL_MEMORY_MAX_BYTES;
 use self::small_files::CachedContents;
-use self::stream::PrivateCopy;
-pub(crate) use self::stream::SPOOL_MEMORY_MAX_BYTES;
-pub use self::stream::StreamSource;
+pub use self::stream::{OpenStreams, StreamSource};
 pub use self::version::Identity;
 use self::version::now_ns;
 use super::archive::{Entry, Member};
@@ -176,7 +178,7 @@ impl SourceFile {
         }
     }
 
-    /// Whether the bytes can be read only once, sequentially.
+    /// Whether the bytes can be read only sequentially, and their number is not known.
     pub fn is_stream(&self) -> bool {
         matches!(self.bytes, Backing::Stream(_))
     }
@@ -222,16 +224,5 @@ mod tests {
         let error = io::copy(&mut reader, &mut io::sink()).expect_err("the read must fail");
         assert!(error.to_string().contains("changed while it was read"), "{error}");
         assert!(source.open().is_err());
-    }
-
-    #[test]
-    fn a_stream_is_sniffed_and_then_read_once() {
-        let stream = Arc::new(StreamSource::new(Box::new(io::Cursor::new(b"abcdef".to_vec()))));
-        let source = Arc::new(SourceFile::stream("stdin", stream));
-        assert_eq!(source.head(3).expect("head"), b"abc");
-        let mut all = String::new();
-        source.read_all().expect("reader").read_to_string(&mut all).expect("text");
-        assert_eq!(all, "abcdef");
-        assert!(source.read_all().is_err());
     }
 }

@@ -12,7 +12,7 @@ use swath_common::platform::files::{read_ahead, read_exact_at};
 use swath_common::platform::identity::Inode;
 use swath_storage::object_store::{Object, ObjectReader};
 
-use super::stream::PrivateCopy;
+use super::private_copy::PrivateCopy;
 use super::{Backing, Identity, SourceFile};
 
 /// A read of an object up to this length is usually followed by others nearby.

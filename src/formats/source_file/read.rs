@@ -14,19 +14,15 @@ use super::{Backing, OpenFile, SourceFile};
 const OBJECT_HEAD_LENS_BYTES: [u64; 2] = [64 * 1024 + 1, 260 * 1024];
 
 impl SourceFile {
-    /// Returns up to `len_max` bytes from the start. A stream buffers them for its reader.
+    /// Returns up to `len_max` bytes from the start.
     ///
     /// # Errors
     /// When the file cannot be read.
     pub fn head(self: &Arc<Self>, len_max: usize) -> Result<Vec<u8>> {
         match &self.bytes {
-            Backing::Stream(stream) => match stream.copy.get() {
-                Some(copy) => copy.head(len_max),
-                None => stream.head(len_max).map_err(|error| Error::io("read", &self.name, &error)),
-            },
-            Backing::Member(member) => {
+            Backing::Stream(_) | Backing::Member(_) => {
                 let (len, mut head) = (len_max as u64, Vec::new());
-                let read = member.read_from(&self.name, 0, len)?.take(len).read_to_end(&mut head);
+                let read = self.read_range(0, len)?.take(len).read_to_end(&mut head);
                 read.map_err(|error| Error::io("read", &self.name, &error))?;
                 Ok(head)
             }
@@ -76,10 +72,10 @@ impl SourceFile {
         }
     }
 
-    /// Reads the bytes in `start..end` sequentially.
+    /// Reads the bytes in `start..end` sequentially, or all bytes of a stream.
     ///
     /// # Errors
-    /// When the file cannot be opened, or is a stream that has already been read.
+    /// When the file cannot be opened.
     pub fn read_range(self: &Arc<Self>, start: u64, end: u64) -> Result<Box<dyn Read + Send>> {
         self.read_split(start, end, end)
     }
@@ -95,16 +91,8 @@ impl SourceFile {
         likely_end: u64,
         end: u64,
     ) -> Result<Box<dyn Read + Send>> {
-        if let Backing::Stream(stream) = &self.bytes
-            && let Some(copy) = stream.copy.get()
-        {
-            return copy.read_all();
-        }
         match &self.bytes {
-            Backing::Stream(stream) => stream.take().ok_or_else(|| {
-                Error::sql(format!("{} can be read only once per statement", self.name))
-                    .hint("save it to a file first")
-            }),
+            Backing::Stream(stream) => Ok(stream.reader(&self.name)),
             _ if self.is_small() && self.load_if_small()?.is_some() => {
                 let file = Arc::clone(self);
                 Ok(Box::new(CachedReader { file, position: start, end }))

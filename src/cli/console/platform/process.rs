@@ -8,6 +8,16 @@ pub(crate) const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "v
 /// interpret the path.
 pub(crate) const PATH_ARGUMENT: &str = if cfg!(windows) { "\"%SWATH_FILE%\"" } else { "\"$0\"" };
 
+/// Another handle to standard input.
+pub(crate) fn duplicate_stdin() -> std::io::Result<std::fs::File> {
+    let stdin = std::io::stdin();
+    #[cfg(unix)]
+    let handle = std::os::fd::AsFd::as_fd(&stdin);
+    #[cfg(windows)]
+    let handle = std::os::windows::io::AsHandle::as_handle(&stdin);
+    Ok(handle.try_clone_to_owned()?.into())
+}
+
 /// Runs the command with as much stack and as many open files as it would have on Linux.
 pub(crate) fn run_main(main: impl FnOnce() -> ExitCode + Send + Copy + 'static) -> ExitCode {
     const STACK_LEN_BYTES: usize = 8 << 20;

@@ -115,13 +115,6 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             column.name(),
             column.read_call(&DataType::Float64, "")
         ),
-        Inference::MostlyTyped(_) if has(Use::Typed) || usage.is_cast(column.origin) => {
-            // A cast may fail later, when a stream can no longer be searched.
-            if column.dataset.files.iter().any(|file| file.source.is_stream()) {
-                column.stray_value();
-            }
-            return;
-        }
         Inference::AsWritten { inferred, sorts_differently }
             if *sorts_differently && has(Use::Ordered)
                 || column.is_compared_as(inferred, usage) =>

@@ -239,8 +239,8 @@ impl FieldUse<'_> {
         let is_parsed = is_number
             || matches!(to, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..))
             || *to == DataType::Time64(TimeUnit::Nanosecond);
-        // A value that does not fit must not fail the scan if its row is dropped. A stream cannot
-        // be searched for it later.
+        // A value that does not fit must not fail the scan if its row is dropped. A long stream
+        // cannot be searched for it later.
         let is_stream = self.column.dataset.files.iter().any(|file| file.source.is_stream());
         let is_useful = match field_type.is_string() {
             true => is_parsed && self.is_always_assigned,

@@ -1,0 +1,51 @@
+//! How a plan consumes each of its files. That decides how much of a stream is spooled, and how
+//! much of a sampled JSON file is inspected after a restart.
+
+use std::sync::Arc;
+
+use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::physical_plan::execution_plan::EmissionType;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use swath_formats::file_source::FilePlan;
+
+/// What the operators above a scan do with its rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Consumption {
+    /// They are passed on as they come.
+    Pipelined,
+    /// The same until a limit is reached.
+    Limited,
+    /// An operator takes all of them before it returns any.
+    Blocking,
+}
+
+/// The streams and the sampled files of a plan, once for each of their scans.
+pub(super) fn find_unfinished_inputs(
+    plan: &Arc<dyn ExecutionPlan>,
+) -> Vec<(&FilePlan, Consumption)> {
+    let (mut found, mut pending) = (Vec::new(), vec![(plan, Consumption::Pipelined)]);
+    while let Some((node, above)) = pending.pop() {
+        let consumption = match node.pipeline_behavior() {
+            EmissionType::Final => Consumption::Blocking,
+            _ if node.fetch().is_some() => Consumption::Limited,
+            _ => above,
+        };
+        pending.extend(node.children().into_iter().map(|child| (child, consumption)));
+        let source = node.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
+        let Some(scan) = source.and_then(|it| it.downcast_ref::<FileScanConfig>()) else {
+            continue;
+        };
+        let files = scan.file_groups.iter().flat_map(|group| group.files());
+        for file in files.filter_map(|file| file.extension::<FilePlan>()) {
+            if file.file.is_stream() || is_sampled(file) {
+                found.push((file, consumption));
+            }
+        }
+    }
+    found
+}
+
+pub(super) fn is_sampled(file: &FilePlan) -> bool {
+    file.layout.json().is_some_and(|json| json.samples.is_some())
+}
