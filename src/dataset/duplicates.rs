@@ -1,21 +1,36 @@
 //! Duplicate file detection: warns when two files of a dataset have identical content.
 //!
 //! Files are compared by length, then by a checksum of their first and last bytes, and only then
-//! byte by byte.
+//! byte by byte. Files without rows are not duplicates, and neither are the small numbered parts of
+//! one table, which can be equal by chance.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::scalar::ScalarValue;
 use swath_common::error::Result;
-use swath_common::notes::{NoteKind, Notes};
+use swath_common::notes::NoteKind;
 use swath_common::units::format_counted;
+use swath_formats::FileLayout;
 use swath_formats::source_file::SourceFile;
 
+use super::copies::read_first_rows;
 use super::layout_cache::Layouts;
+use super::{OpenRequest, in_parallel};
 
 /// Files up to this size are compared byte by byte if their fingerprints are equal.
 const COMPARED_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
+/// With how many earlier files of the same fingerprint a file is compared.
+const COMPARISONS_MAX: usize = 8;
+/// The search ends with this many pairs.
+const PAIRS_MAX: usize = 100;
+/// Fewer checksums are not worth a thread.
+const FILES_PER_THREAD_MIN: usize = 256;
+/// A dataset of fewer files is not taken for a table that was split into small parts.
+const PARTS_MIN: usize = 5;
+const SMALL_CSV_DATA_MAX_BYTES: u64 = 1024;
+const SMALL_PARQUET_ROWS_MAX: u64 = 100;
+/// For the formats that repeat or pad their metadata.
+const SMALL_LEN_MAX_BYTES: u64 = 4096;
 
 /// Reports files of one location that have the same content, so their rows are counted twice.
 ///
@@ -23,59 +38,111 @@ const COMPARED_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
 /// files that it compared.
 pub(super) fn report_duplicates(
     files: &[Arc<SourceFile>],
-    seen: &[bool],
+    layouts: &[Result<Arc<FileLayout>>],
     known: &Layouts<'_>,
     values: &[Arc<[ScalarValue]>],
-    notes: &Notes,
+    request: &OpenRequest<'_>,
 ) -> Vec<Option<u32>> {
-    let mut fingerprints = vec![None; files.len()];
-    let mut by_len: HashMap<(u64, &[ScalarValue]), Vec<usize>> = HashMap::new();
-    for (idx, (file, values)) in files.iter().zip(values).enumerate() {
-        if seen[idx] && !file.is_stream() {
-            by_len.entry((file.identity.len, &values[..])).or_default().push(idx);
+    let is_chance = |one: usize, other: usize| {
+        let layout = layouts[one].as_ref();
+        layout.is_ok_and(|it| may_be_equal_by_chance(&files[one], it, &files[other], files.len()))
+    };
+    // The files of a partition share one allocation of its values.
+    let group_of = |idx: usize| (values[idx].as_ptr().addr(), files[idx].identity.len);
+    let readable = (0..files.len()).filter(|idx| layouts[*idx].is_ok() && !files[*idx].is_stream());
+    let groups = find_groups(readable.map(|idx| (group_of(idx), idx)).collect());
+    let suspects =
+        groups.into_iter().filter(|it| !it[1..].iter().all(|idx| is_chance(it[0], *idx)));
+    let suspects: Vec<usize> = suspects.flatten().collect();
+    let thread_count = request.thread_count.min(suspects.len() / FILES_PER_THREAD_MIN);
+    let prints = in_parallel(suspects.len(), thread_count, |at| {
+        let file = &files[suspects[at]];
+        match file.as_object() {
+            // The metadata of an object identifies its content, so nothing is read.
+            Some(object) => object.content_fingerprint(),
+            None => known.fingerprint(file).or_else(|| fingerprint(file).ok()),
         }
+    });
+    let (mut fingerprints, mut keyed) = (vec![None; files.len()], Vec::new());
+    for (idx, print) in suspects.into_iter().zip(prints.into_iter().map(Option::flatten)) {
+        fingerprints[idx] = print.filter(|_| files[idx].as_object().is_none());
+        keyed.extend(print.map(|print| ((group_of(idx), print), idx)));
     }
-    let mut pairs: Vec<(&str, &str)> = Vec::new();
-    for alike in by_len.values().filter(|alike| alike.len() > 1) {
-        let mut seen: HashMap<u32, Vec<&Arc<SourceFile>>> = HashMap::new();
-        for &idx in alike {
-            let file = &files[idx];
-            let print = match file.as_object() {
-                // The metadata of an object identifies its content, so nothing is read.
-                Some(object) => object.content_fingerprint(),
-                None => {
-                    let print = known.fingerprint(file).or_else(|| fingerprint(file).ok());
-                    fingerprints[idx] = print;
-                    print
-                }
-            };
-            let Some(print) = print else { continue };
-            let earlier = seen.entry(print).or_default();
-            if let Some(duplicate) =
-                earlier.iter().find(|duplicate| known.are_duplicates(duplicate, file))
-            {
-                pairs.push((&duplicate.name, &file.name));
-            } else {
-                earlier.push(file);
-            }
+    let (groups, mut pairs) = (find_groups(keyed), Vec::new());
+    for group in &groups {
+        let has_rows = |layout: &Arc<FileLayout>| has_rows(&files[group[0]], layout);
+        if pairs.len() == PAIRS_MAX || !layouts[group[0]].as_ref().is_ok_and(has_rows) {
+            continue;
         }
+        let found = group.iter().enumerate().filter_map(|(at, &copy)| {
+            let mut earlier = group[..at.min(COMPARISONS_MAX)].iter().copied();
+            let original = earlier
+                .find(|&it| !is_chance(it, copy) && known.are_duplicates(&files[it], &files[copy]));
+            Some((&files[original?].name, &files[copy].name))
+        });
+        pairs.extend(found.take(PAIRS_MAX - pairs.len()));
     }
-    pairs.sort_unstable();
     if let Some((first, second)) = pairs.first() {
-        let more = match pairs.len() - 1 {
+        let bound = if pairs.len() == PAIRS_MAX { "at least " } else { "" };
+        let more = match pairs.len() as u64 - 1 {
             0 => String::new(),
-            count => {
-                format!(", and {} more", format_counted(count as u64, "pair"))
-            }
+            count => format!(", and {bound}{} more", format_counted(count, "pair")),
         };
-        notes.add(
-            NoteKind::Duplicate,
-            format!(
-                "{first} and {second} have the same content, so their rows are counted twice{more}"
-            ),
+        let message = format!(
+            "{first} and {second} have the same content, so their rows are counted twice{more}"
         );
+        request.notes.add(NoteKind::Duplicate, message);
     }
     fingerprints
+}
+
+/// The groups of two or more positions that have the same key, in the order of their first ones.
+fn find_groups<K: Ord>(mut keyed: Vec<(K, usize)>) -> Vec<Vec<usize>> {
+    keyed.sort_unstable();
+    let groups = keyed.chunk_by(|a, b| a.0 == b.0).filter(|group| group.len() > 1);
+    let mut groups = Vec::from_iter(groups.map(|it| Vec::from_iter(it.iter().map(|it| it.1))));
+    groups.sort_unstable();
+    groups
+}
+
+/// False only if a file is known to have no rows.
+pub(super) fn has_rows(file: &Arc<SourceFile>, layout: &FileLayout) -> bool {
+    match layout.parquet() {
+        Some(parquet) => parquet.row_count() > 0,
+        None => !matches!(read_first_rows(file, layout, &[]), Ok(None)),
+    }
+}
+
+/// Whether two files of the same length are small parts of a table of `file_count` files, with
+/// names that one writer has generated.
+pub(super) fn may_be_equal_by_chance(
+    file: &SourceFile,
+    layout: &FileLayout,
+    other: &SourceFile,
+    file_count: usize,
+) -> bool {
+    let len = file.identity.len;
+    let is_small = match (layout.csv(), layout.parquet()) {
+        (Some(csv), _) => len.saturating_sub(csv.data_start) <= SMALL_CSV_DATA_MAX_BYTES,
+        (_, Some(parquet)) => parquet.row_count() <= SMALL_PARQUET_ROWS_MAX,
+        _ => len <= SMALL_LEN_MAX_BYTES,
+    };
+    is_small && file_count >= PARTS_MIN && is_same_series(&file.name, &other.name)
+}
+
+/// Whether two paths differ only in numbers, hexadecimal IDs and the values of Hive partitions.
+fn is_same_series(one: &str, other: &str) -> bool {
+    fn fixed_parts(path: &str) -> impl Iterator<Item = &str> {
+        let names = path.split('/').map(|name| name.split_once('=').map_or(name, |(key, _)| key));
+        let words = names.flat_map(|name| name.split(['-', '_', '.']));
+        words.map(|word| match word.len() >= 4 && word.bytes().all(|it| it.is_ascii_hexdigit()) {
+            true => "",
+            false => word.trim_matches(|c: char| c.is_ascii_digit()),
+        })
+    }
+    let shared_len = one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+    let start = one.as_bytes()[..shared_len].iter().rposition(|it| *it == b'/').unwrap_or(0);
+    fixed_parts(&one[start..]).eq(fixed_parts(&other[start..]))
 }
 
 /// A checksum of the first and last bytes of a file.
@@ -85,8 +152,13 @@ pub(super) fn fingerprint(file: &Arc<SourceFile>) -> Result<u32> {
     let mut part = vec![0; len as usize];
     let mut crc = flate2::Crc::new();
     let starts = [0, file.identity.len - len];
+    let must_open = file.path().is_some() && file.in_memory(&(0..len)).is_none();
+    let open = must_open.then(|| file.open()).transpose()?;
     for start in starts.into_iter().take(if len < PART_LEN_BYTES { 1 } else { 2 }) {
-        file.read_at(&mut part, start)?;
+        match &open {
+            Some(open) => open.read_exact_at(&mut part, start)?,
+            None => file.read_at(&mut part, start)?,
+        }
         crc.update(&part);
     }
     Ok(crc.sum())
@@ -111,4 +183,26 @@ pub(super) fn same_content(a: &Arc<SourceFile>, b: &Arc<SourceFile>) -> bool {
         start += count as u64;
     }
     true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_names_are_one_series_and_those_of_copies_are_not() {
+        for (one, other, expected) in [
+            ("t/9.csv", "t/10000.csv", true),
+            ("t/é1.csv", "t/é22.csv", true),
+            ("t/part-0-0a1f-beef.csv", "t/part-1-77c2-1234.csv", true),
+            ("t/k=a/0.csv", "t/k=b/0.csv", true),
+            ("t/é.csv", "t/è.csv", false),
+            ("t/p1.csv", "t/p1 (1).csv", false),
+            ("t/p1.csv", "t/p1_2.csv", false),
+            ("t/p1.csv", "t/old/p1.csv", false),
+            ("t/p-1.csv", "t/p-latest.csv", false),
+        ] {
+            assert_eq!(is_same_series(one, other), expected, "{other}");
+        }
+    }
 }

@@ -108,7 +108,7 @@ impl Dataset {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
         let fingerprints = match sample.compares_files {
-            true => report_duplicates(files, &seen, &known, &partitions.values, notes),
+            true => report_duplicates(files, &layouts, &known, &partitions.values, request),
             false => Vec::new(),
         };
         let inspected = files.iter().zip(&layouts).zip(fingerprints).enumerate();

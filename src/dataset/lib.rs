@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
+mod copies;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 mod data_files;
 mod declared;
@@ -180,6 +181,9 @@ impl Dataset {
         loop {
             let snapshot = Snapshot::from_listing(&request)?;
             if let Some(dataset) = Dataset::from_snapshot(snapshot, &request)? {
+                if !request.selection.is_quick_sample() {
+                    copies::report_copies(&dataset);
+                }
                 return Ok(dataset);
             }
             request.selection.list_all_directories(request.id);

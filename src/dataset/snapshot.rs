@@ -54,6 +54,7 @@ impl Snapshot {
         if let Some(format) = request.options.format.format {
             listing.skip_other_formats(format, request.locations);
         }
+        listing.report_uncommitted(request.notes);
         let Listing { mut files, mut skipped, notes, .. } = listing;
         notes.into_iter().for_each(|(kind, message)| request.notes.add(kind, message));
         skipped.retain(|entry| entry.reason != SkipReason::NotData);

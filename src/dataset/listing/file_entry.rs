@@ -65,7 +65,7 @@ impl<'a> EntryBuilder<'a> {
 }
 
 /// A name without the extensions of its compression and its format, which a conversion changes.
-fn strip_extensions(name: &str) -> &str {
+pub(crate) fn strip_extensions(name: &str) -> &str {
     let name = Compression::strip_extension(name);
     match name.rsplit_once('.') {
         Some((stem, end)) if InputFormat::is_known_extension(&end.to_ascii_lowercase()) => stem,

@@ -83,6 +83,7 @@ pub fn list_loadable(
         if let Some(format) = options.format.format {
             listing.skip_other_formats(format, location);
         }
+        listing.report_uncommitted(notes);
         listing.skipped.retain(|entry| entry.reason != SkipReason::NotData);
         Snapshot::report_skipped(&listing.skipped, notes);
         listing.notes.into_iter().for_each(|(kind, message)| notes.add(kind, message));

@@ -24,6 +24,7 @@ mod select;
 mod skip;
 mod suggest;
 mod tables;
+mod uncommitted;
 mod walk;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -48,6 +49,7 @@ use swath_storage::table_format::TableFormat;
 
 use self::archive::PendingArchive;
 use self::braces::expand_braces;
+pub(crate) use self::file_entry::strip_extensions;
 pub use self::loadable::{LoadableFile, canonical_address, list_loadable};
 use self::pattern::Named;
 pub(super) use self::remote::{Deferral, RemoteAccess};

@@ -17,6 +17,7 @@ use super::skip::{
     SkipReason, Verdict, classify, classify_match, extension, file_name, has_data_extension,
     why_hidden,
 };
+use super::uncommitted::is_commit_marker;
 use super::{Listing, Skipped, tables};
 use crate::{REQUESTS_MAX, in_parallel};
 
@@ -99,7 +100,12 @@ impl Listing {
         let is_archive = is_archive_name(path) && file.identity.len > 0;
         matches.retain(|found| is_archive || found.rest.is_empty());
         matches.sort_by_key(|found| (found.skip, found.rest.len()));
-        let Some(best) = matches.first() else { return Ok(()) };
+        let Some(best) = matches.first() else {
+            if is_commit_marker(file_name(path)) {
+                self.skip(file.name.clone(), SkipReason::NotData);
+            }
+            return Ok(());
+        };
         match best.skip {
             Some(SkipReason::Hidden) => self.skip(file.name.clone(), why_hidden(path)),
             Some(reason) => self.skip(file.name.clone(), reason),

@@ -22,6 +22,7 @@ use super::pattern::{Named, Step, compile, has_glob, match_path};
 use super::skip::{
     SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
 };
+use super::uncommitted::is_commit_marker;
 use super::{Listing, StorageContext, core_count, remote, resolve, tables};
 use crate::in_parallel;
 
@@ -147,6 +148,8 @@ fn follow(
                 if !glob.matches(name) {
                     if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
                         listing.skip(path_text(&next), SkipReason::OtherCase);
+                    } else if is_commit_marker(name) {
+                        listing.skip(path_text(&next), SkipReason::NotData);
                     }
                 } else if !listing.keeps_all && glob.skips(name, || entry.is_dir()) {
                     skip_hidden(&next, name, rest, listing);

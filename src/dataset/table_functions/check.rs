@@ -13,13 +13,12 @@ use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, ErrorCode, Place};
 use swath_common::notes::{NoteKind, NoteTag, ScopedNote};
 use swath_common::sql_type::sql_type_name;
-use swath_formats::compression::Compression;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::{Reject, Rejects};
 use swath_formats::{ReadRequest, Wanted};
 
 use super::files::{numbers, strings};
-use crate::duplicates::{fingerprint, same_content};
+use crate::duplicates::{fingerprint, has_rows, may_be_equal_by_chance, same_content};
 use crate::{Dataset, DatasetFile, provider};
 
 const BATCH_ROWS: usize = 8192;
@@ -154,32 +153,27 @@ fn find_stray(dataset: &Dataset, column: &ColumnSpec) -> Option<Reject> {
     Some(Reject { file, line, position, column, reason, ..Reject::default() })
 }
 
-/// Whether a file is known to hold no more than a header.
-fn is_without_rows(file: &DatasetFile) -> bool {
-    let Ok(layout) = &file.layout else { return false };
-    match (layout.csv(), layout.parquet()) {
-        (Some(csv), _) => {
-            layout.compression == Compression::None && csv.data_start >= file.source.identity.len
-        }
-        (_, Some(parquet)) => parquet.metadata.file_metadata().num_rows() == 0,
-        _ => false,
-    }
-}
-
 /// Files with the same content in different partitions. Their rows differ, but the copy may still
 /// be a mistake.
 fn find_duplicates_across_partitions(dataset: &Dataset) -> Vec<Reject> {
     let mut by_print: HashMap<(u64, u32), Vec<&DatasetFile>> = HashMap::new();
     let mut duplicates = Vec::new();
     let in_partitions = dataset.files.iter().filter(|file| !file.partition_values.is_empty());
-    for file in in_partitions.filter(|file| !is_without_rows(file)) {
-        let Ok(print) = fingerprint(&file.source) else { continue };
+    for file in in_partitions {
+        let (Ok(layout), Ok(print)) = (&file.layout, fingerprint(&file.source)) else { continue };
         let alike = by_print.entry((file.source.identity.len, print)).or_default();
         let duplicate = alike.iter().find(|other| {
             other.partition_values != file.partition_values
                 && same_content(&other.source, &file.source)
         });
         match duplicate {
+            Some(other)
+                if may_be_equal_by_chance(
+                    &file.source,
+                    layout,
+                    &other.source,
+                    dataset.files.len(),
+                ) || !has_rows(&file.source, layout) => {}
             Some(duplicate) => duplicates.push(Reject {
                 file: file.source.name.clone(),
                 reason: format!("same content as {}, in another partition", duplicate.source.name),
