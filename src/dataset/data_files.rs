@@ -22,7 +22,7 @@ use super::hive_partitions::Partitions;
 use super::layout_cache::Layouts;
 use super::listing::StorageContext;
 use super::options::ReadOptions;
-use super::provider::{FILE_ROW_NUMBER, FILENAME, table_schema};
+use super::provider::{FILE_ROW_NUMBER, table_schema};
 use super::{Dataset, DatasetFile, LayoutCache, OpenRequest, REQUESTS_MAX, in_parallel};
 
 /// Runs work that opens files, which does not count as planning time.
@@ -64,7 +64,7 @@ impl DataFileOpener {
         }
         options.report_ignored(&[InputFormat::Parquet].into(), request.notes);
         let has = |name: &str| columns.iter().any(|it| it.name().eq_ignore_ascii_case(name));
-        options.filename &= !has(FILENAME);
+        options.resolve_filename(has)?;
         options.file_row_number &= !has(FILE_ROW_NUMBER);
         let added = table_schema(&[], &Partitions::default(), &options);
         columns.extend(added.fields().iter().map(|field| field.as_ref().clone()));

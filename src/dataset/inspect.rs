@@ -127,7 +127,9 @@ impl Dataset {
             .name_columns(request.id, columns.iter().map(|column| column.name.clone()));
         let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
         // A column of that name in the files takes precedence.
-        options.filename &= !has(provider::FILENAME);
+        let is_key =
+            |name: &str| partitions.fields.iter().any(|it| it.name().eq_ignore_ascii_case(name));
+        options.resolve_filename(|name| has(name) || is_key(name))?;
         options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
         let schema = provider::table_schema(&columns, &partitions, &options);
         let counts = notes.counts();

@@ -13,6 +13,7 @@ use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::units::unique_names;
 use swath_formats::csv::dialect::{Ragged, one_byte};
+use swath_formats::csv::reader::RECORD_LEN_MAX_BYTES;
 use swath_formats::csv::reject::OnError;
 use swath_formats::excel::{CellRange, SheetChoice};
 use swath_formats::{FileColumn, FormatOptions, InputFormat};
@@ -20,6 +21,7 @@ use swath_storage::table_format::TableFormat;
 
 use super::earlier_loads::EarlierLoads;
 use super::path_keys::PathTemplate;
+use super::provider::FILENAME;
 use super::subset::FileSubset;
 
 /// No record can be longer: offsets within one have 32 bits.
@@ -61,6 +63,7 @@ impl OptionValue {
             "BOOL" => match text {
                 "true" => OptionValue::Flag(true),
                 "false" => OptionValue::Flag(false),
+                _ if option.name == FILENAME => OptionValue::Text(text.to_string()),
                 _ => return Err(fail()),
             },
             "LINES" | "ROWS" | "BYTES" | "NUMBER" => {
@@ -141,6 +144,8 @@ pub struct ReadOptions {
     pub earlier_loads: Option<Arc<EarlierLoads>>,
     /// Adds the column `filename`.
     pub filename: bool,
+    /// The name of that column, as in `filename => 'source'`.
+    pub filename_alias: Option<String>,
     /// Adds the column `file_row_number`.
     pub file_row_number: bool,
     /// `hive_partitioning => false` ignores `key=value` directories.
@@ -217,9 +222,10 @@ const fn some(name: &'static str, value: &'static str, help: &'static str) -> Op
 }
 
 /// Other names for options, most of them DuckDB's.
-const SYNONYMS: [(&str, &str); 15] = [
+const SYNONYMS: [(&str, &str); 17] = [
     ("sep", "delim"),
     ("delimiter", "delim"),
+    ("separator", "delim"),
     ("null", "nullstr"),
     ("column_names", "names"),
     ("decimal_separator", "decimal"),
@@ -227,6 +233,7 @@ const SYNONYMS: [(&str, &str); 15] = [
     ("timestamp_format", "timestampformat"),
     ("strict_mode", "strict"),
     ("maximum_line_size", "max_line_size"),
+    ("maximum_sample_files", "files_to_sniff"),
     ("dtypes", "types"),
     ("column_types", "types"),
     ("hive_types", "types"),
@@ -243,7 +250,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 46] = [
+pub const OPTIONS: [OptionDoc; 56] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -295,6 +302,22 @@ pub const OPTIONS: [OptionDoc; 46] = [
         "ROWS",
         "Number of rows to sample for type inference; -1 for all [start, middle and end of the file]",
     ),
+    some(
+        "new_line",
+        "TEXT",
+        "Line ending: \\r, or \\n and \\r\\n, which each accept both [detected]",
+    ),
+    some("maximum_object_size", "BYTES", "Raises max_line_size, the maximum size of an object"),
+    some(
+        "maximum_depth",
+        "NUMBER",
+        "Objects and arrays at this depth are read as JSON strings; columns have depth 1 [-1]",
+    ),
+    some(
+        "binary_as_string",
+        "BOOL",
+        "Read binary columns without a logical type as VARCHAR [false]",
+    ),
     some("auto_type_candidates", "LIST", "Types that inference may choose, besides VARCHAR [all]"),
     some(
         "sheet",
@@ -313,7 +336,11 @@ pub const OPTIONS: [OptionDoc; 46] = [
         "WORD",
         "Which columns to read: union (those of all files) or first (those of the first file) [union]",
     ),
-    any("filename", "BOOL", "Add a filename column with the path of each file [false]"),
+    any(
+        "filename",
+        "BOOL",
+        "Add a filename column with the path of each file; a string gives it another name [false]",
+    ),
     any(
         "file_row_number",
         "BOOL",
@@ -376,6 +403,24 @@ pub const OPTIONS: [OptionDoc; 46] = [
         "BOOL",
         "Accepted for compatibility; the keys of objects are always columns [true]",
     ),
+    any("parallel", "BOOL", "Accepted for compatibility; results do not depend on threads"),
+    any("buffer_size", "BYTES", "Accepted for compatibility; buffers grow as needed"),
+    any(
+        "files_to_sniff",
+        "NUMBER",
+        "Accepted for compatibility; every file that is read is inspected",
+    ),
+    any("can_have_nan", "BOOL", "Accepted for compatibility; statistics always allow for NaN"),
+    any(
+        "map_inference_threshold",
+        "NUMBER",
+        "Accepted for compatibility if it is -1; objects are never inferred as MAP",
+    ),
+    any(
+        "field_appearance_threshold",
+        "NUMBER",
+        "Accepted for compatibility if it is 0; rare keys are always kept",
+    ),
     some("ignore_errors", "BOOL", "DuckDB's name for on_error => 'reject' [false]"),
     some("null_padding", "BOOL", "DuckDB's name for ragged => 'pad' [false]"),
 ];
@@ -403,6 +448,27 @@ impl ReadOptions {
     /// The keys of `path_keys` by which a directory can be pruned before it is listed.
     pub fn template_directory_keys(&self) -> impl Iterator<Item = &str> {
         self.path_keys.iter().flat_map(|template| template.directory_keys())
+    }
+
+    /// The name of the column that `filename` adds.
+    pub(crate) fn filename_column(&self) -> &str {
+        self.filename_alias.as_deref().unwrap_or(FILENAME)
+    }
+
+    /// Lets a column of the table take precedence over the one that `filename` adds.
+    ///
+    /// # Errors
+    /// When the user chose the name, and so expects paths in that column.
+    pub(crate) fn resolve_filename(&mut self, has_column: impl Fn(&str) -> bool) -> Result<()> {
+        if let Some(alias) = self.filename_alias.as_deref().filter(|it| has_column(it)) {
+            return Err(Error::sql(format!(
+                "column `{alias}` in option `filename` already exists"
+            ))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint("choose another name for the column of paths"));
+        }
+        self.filename &= !has_column(self.filename_column());
+        Ok(())
     }
 
     /// Turns the options that are set so far into defaults, which later ones override.
@@ -562,7 +628,41 @@ impl ReadOptions {
             "ignore_errors" if flag(name, value)? => csv.on_error = OnError::Reject,
             "null_padding" if flag(name, value)? => csv.ragged = Ragged::Pad,
             "ignore_errors" | "null_padding" => {}
-            "allow_moved_paths" | "auto_detect" => _ = flag(name, value)?,
+            "new_line" => {
+                csv.newline = match text(name, value)? {
+                    "\n" | "\r\n" | r"\n" | r"\r\n" => Some(b'\n'),
+                    "\r" | r"\r" => Some(b'\r'),
+                    _ => return Err(wrong(name, r"'\n', '\r\n' or '\r'", value)),
+                };
+            }
+            "maximum_object_size" => match value {
+                OptionValue::Number(len @ 1..) => {
+                    let known = csv.record_len_max_bytes.unwrap_or(RECORD_LEN_MAX_BYTES);
+                    csv.record_len_max_bytes = Some(known.max(RECORD_LEN_LIMIT.min(*len) as usize));
+                }
+                _ => return Err(wrong(name, "a number of bytes", value)),
+            },
+            "maximum_depth" => match value {
+                OptionValue::Number(depth @ (-1 | 1..)) => {
+                    csv.nesting_max = usize::try_from(depth - 1).ok();
+                }
+                _ => return Err(wrong(name, "a depth from 1, or -1 for all", value)),
+            },
+            "binary_as_string" => self.format.binary_as_string = flag(name, value)?,
+            "allow_moved_paths" | "auto_detect" | "can_have_nan" | "parallel" => {
+                flag(name, value)?;
+            }
+            "buffer_size" | "files_to_sniff" => match value {
+                OptionValue::Number(_) => {}
+                _ => return Err(wrong(name, "a number", value)),
+            },
+            "map_inference_threshold" | "field_appearance_threshold" => {
+                let off = if canonical == "map_inference_threshold" { -1 } else { 0 };
+                if *value != OptionValue::Number(off) {
+                    return Err(wrong(name, &off.to_string(), value)
+                        .hint("objects are never inferred as MAP; remove the option"));
+                }
+            }
             "records" => match value {
                 OptionValue::Flag(true) => {}
                 OptionValue::Text(word) if ["auto", "true"].contains(&word.as_str()) => {}
@@ -579,7 +679,12 @@ impl ReadOptions {
                     return Err(wrong(name, wanted, value));
                 }
             },
-            "filename" => self.filename = flag(name, value)?,
+            "filename" => match value {
+                OptionValue::Text(alias) if !alias.is_empty() => {
+                    (self.filename, self.filename_alias) = (true, Some(alias.clone()));
+                }
+                _ => (self.filename, self.filename_alias) = (flag(name, value)?, None),
+            },
             "file_row_number" => self.file_row_number = flag(name, value)?,
             "version" | "timestamp" if self.as_of.is_some() => {
                 return Err(Error::sql("only one of `version` and `timestamp` can be specified")

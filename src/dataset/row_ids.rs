@@ -85,7 +85,7 @@ fn add_id_parts(
     dataset.options.file_row_number = true;
     let mut schema = append_column(&dataset.schema, FIRST_ROW_ID, DataType::UInt64);
     if has_filename {
-        dataset.options.filename = true;
+        (dataset.options.filename, dataset.options.filename_alias) = (true, None);
         schema = append_column(&schema, FILENAME, DataType::Utf8View);
     }
     Dataset { schema: append_column(&schema, POSITION, DataType::Int64), ..dataset }

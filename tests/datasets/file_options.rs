@@ -60,6 +60,40 @@ fn inference_chooses_among_the_candidates() {
 }
 
 #[test]
+fn the_column_of_paths_can_have_any_unused_name() {
+    let dir = with_file("a.json", "{\"filename\": 1}\n");
+    for function in ["read_json", "read_json_objects"] {
+        let table = format!("{function}('@/a.json', filename = 'src')");
+        check(&dir, &format!("SELECT right(src, 6) FROM {table} WHERE src LIKE '%n'"), "a.json");
+    }
+    check(&dir, "SELECT filename FROM read_json('@/a.json', filename = 'src')", "1");
+    check_error(&dir, "FROM read_json('@/a.json', filename = 'FileName')", "already exists");
+}
+
+#[test]
+fn line_endings_and_the_depth_of_json_can_be_set() {
+    let dir = with_file("a.csv", "p,q\r1,x\ny\r2,z\r");
+    check(&dir, r"SELECT length(q) FROM read_csv('@/a.csv', new_line = '\r')", "3\n1");
+    check_error(&dir, "FROM read_csv('@/a.csv', new_line = ';')", "must be");
+    let dir = with_file("a.json", r#"{"p":{"q":[1,2]}}"#);
+    for (depth, column, expected) in
+        [(1, "p", r#"{"q":[1,2]}"#), (2, "p.q", "[1,2]"), (-1, "p.q[2]", "2")]
+    {
+        let table = format!("read_json('@/a.json', maximum_depth = {depth})");
+        check(&dir, &format!("SELECT {column} FROM {table}"), expected);
+    }
+}
+
+#[test]
+fn tuning_options_change_no_result() {
+    let dir = with_file("a.json", "{\"p\": 1}\n");
+    let options = "maximum_object_size = 4000000000, parallel = false, buffer_size = 1, \
+        maximum_sample_files = -1, map_inference_threshold = -1, field_appearance_threshold = 0";
+    check(&dir, &format!("FROM read_json('@/a.json', {options})"), "1");
+    check_error(&dir, "FROM read_json('@/a.json', map_inference_threshold = 5)", "must be -1");
+}
+
+#[test]
 fn json_is_read_as_records() {
     let dir = with_file("a.json", "{\"p\": 1}\n");
     check(&dir, "SELECT p FROM read_json('@/a.json', records = true)", "1");

@@ -3,6 +3,7 @@
 mod notation;
 mod recognition;
 mod selection;
+mod source_layouts;
 
 use std::fs;
 use std::path::Path;

@@ -82,7 +82,7 @@ pub(super) fn file_fields(columns: &[ColumnSpec]) -> Vec<Field> {
 fn partition_fields(partitions: &Partitions, options: &ReadOptions) -> Vec<FieldRef> {
     let mut fields: Vec<FieldRef> = partitions.fields.iter().cloned().map(Arc::new).collect();
     if options.filename {
-        fields.push(Arc::new(Field::new(FILENAME, DataType::Utf8View, false)));
+        fields.push(Arc::new(Field::new(options.filename_column(), DataType::Utf8View, false)));
     }
     fields
 }

@@ -53,8 +53,8 @@ pub(crate) enum Content {
 pub(crate) struct ContentTable {
     pub content: Content,
     pub files: Arc<[Arc<SourceFile>]>,
-    /// Whether JSON values have a `filename` column.
-    pub has_filename: bool,
+    /// The name of the column of paths, if JSON values have one.
+    pub filename: Option<String>,
     /// Whether lines that are not JSON are skipped.
     pub skips_invalid: bool,
     pub notes: Notes,
@@ -62,19 +62,19 @@ pub(crate) struct ContentTable {
 
 impl TableProvider for ContentTable {
     fn schema(&self) -> SchemaRef {
-        let filename = Field::new(FILENAME, DataType::Utf8View, true);
+        let filename = |name: &str| Field::new(name, DataType::Utf8View, true);
         let content = match self.content {
             Content::Text => DataType::Utf8View,
             Content::Blob => DataType::BinaryView,
             Content::Json(_) => {
                 let mut fields = vec![Field::new("json", DataType::Utf8View, true)];
-                fields.extend(self.has_filename.then_some(filename));
+                fields.extend(self.filename.as_deref().map(filename));
                 return Arc::new(Schema::new(fields));
             }
         };
         let instant = DataType::Timestamp(TimeUnit::Microsecond, Some(UTC.into()));
         Arc::new(Schema::new(vec![
-            filename,
+            filename(FILENAME),
             Field::new(CONTENT, content, true),
             Field::new("size", DataType::Int64, true),
             Field::new("last_modified", instant, true),
@@ -207,8 +207,8 @@ impl ContentScan {
                 is_wanted = send(self.batch(row_count, |name| {
                     let names = std::iter::repeat_n(&file.name, row_count);
                     let column = match name {
-                        FILENAME => StringViewArray::from_iter_values(names),
-                        _ => values.clone(),
+                        "json" => values.clone(),
+                        _ => StringViewArray::from_iter_values(names),
                     };
                     Ok(Arc::new(column))
                 }));

@@ -93,7 +93,10 @@ impl ListedFunction {
             Kind::Content(content) => Arc::new(ContentTable {
                 content,
                 files: files.into(),
-                has_filename: request.options.filename,
+                filename: request
+                    .options
+                    .filename
+                    .then(|| request.options.filename_column().into()),
                 skips_invalid: request.options.format.csv.on_error == OnError::Reject,
                 notes: request.notes.clone(),
             }),

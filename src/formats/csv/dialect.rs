@@ -150,6 +150,10 @@ pub struct CsvOptions {
     pub escape: Option<Option<u8>>,
     /// `comment`.
     pub comment: Option<Option<u8>>,
+    /// The last byte of `new_line`.
+    pub newline: Option<u8>,
+    /// `maximum_depth`, less the level of the record: how many levels a JSON column may have.
+    pub nesting_max: Option<usize>,
     /// `header`.
     pub header: Option<bool>,
     /// `skip`: lines before the header.

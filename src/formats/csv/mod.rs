@@ -81,6 +81,7 @@ impl FileFormat for CsvFormat {
 
     fn takes_option(&self, name: &str) -> bool {
         !matches!(name, "sheet" | "range" | "fill_merged" | "format" | "records")
+            && !matches!(name, "binary_as_string" | "maximum_depth" | "maximum_object_size")
     }
 
     fn detect(&self, _head: &[u8], _name: &str) -> Detection {

@@ -143,7 +143,9 @@ impl FileFormat for ExcelFormat {
     fn takes_option(&self, name: &str) -> bool {
         const OF_DELIMITED_TEXT: [&str; 8] =
             ["delim", "quote", "escape", "comment", "encoding", "ragged", "strict", "null_padding"];
-        !matches!(name, "format" | "records") && !OF_DELIMITED_TEXT.contains(&name)
+        !matches!(name, "format" | "records" | "new_line")
+            && !matches!(name, "binary_as_string" | "maximum_depth" | "maximum_object_size")
+            && !OF_DELIMITED_TEXT.contains(&name)
     }
 
     /// The extension alone is not enough, because many programs export CSV as `.xls`.

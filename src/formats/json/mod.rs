@@ -86,7 +86,7 @@ impl FileFormat for JsonFormat {
     }
 
     fn takes_option(&self, name: &str) -> bool {
-        const OPTIONS: [&str; 13] = [
+        const OPTIONS: [&str; 15] = [
             "all_varchar",
             "auto_type_candidates",
             "dateformat",
@@ -95,6 +95,8 @@ impl FileFormat for JsonFormat {
             "ignore_errors",
             "max_line_size",
             "max_rejects",
+            "maximum_depth",
+            "maximum_object_size",
             "nullstr",
             "on_error",
             "records",

@@ -35,6 +35,7 @@ struct Context {
     notation: Notation,
     null_words: Vec<String>,
     unescaper: Unescaper,
+    nesting_max: usize,
 }
 
 impl Context {
@@ -43,6 +44,7 @@ impl Context {
             notation: json_notation(&options.notation),
             null_words: options.null_words.clone().unwrap_or_default(),
             unescaper: Unescaper::default(),
+            nesting_max: options.nesting_max.unwrap_or(NESTING_MAX).min(NESTING_MAX),
         }
     }
 }
@@ -54,7 +56,7 @@ impl Observer {
 
     /// Adds an object; returns false if there are more than [`COLUMNS_MAX`] keys.
     pub(super) fn observe(&mut self, record: Value<'_>) -> bool {
-        self.columns.observe(record, NESTING_MAX, COLUMNS_MAX, &mut self.context)
+        self.columns.observe(record, self.context.nesting_max, COLUMNS_MAX, &mut self.context)
     }
 
     /// Adds a record that is the value of the only column.
@@ -62,7 +64,7 @@ impl Observer {
         if self.columns.members.is_empty() {
             self.columns.add_member(VALUE_COLUMN);
         }
-        self.columns.members[0].values.observe(record, NESTING_MAX, &mut self.context);
+        self.columns.members[0].values.observe(record, self.context.nesting_max, &mut self.context);
     }
 
     pub(super) fn finish(self) -> Vec<Member> {
@@ -78,8 +80,11 @@ pub(super) struct ColumnObserver {
 
 impl ColumnObserver {
     pub(super) fn new(null_words: Vec<String>) -> Self {
-        let context =
-            Context { notation: Notation::default(), null_words, unescaper: Unescaper::default() };
+        let context = Context {
+            notation: Notation::default(),
+            null_words,
+            ..Context::new(&CsvOptions::default())
+        };
         ColumnObserver { context, values: ValueObserver::default() }
     }
 
@@ -101,7 +106,8 @@ pub fn shape_of(json: &str, options: &CsvOptions) -> Shape {
     let (mut tape, mut observer) = (Tape::default(), ValueObserver::default());
     match tape.parse(text.as_bytes()) {
         Ok(len) if len == json.len() => {
-            observer.observe(tape.root(text.as_bytes()), NESTING_MAX, &mut Context::new(options));
+            let mut context = Context::new(options);
+            observer.observe(tape.root(text.as_bytes()), context.nesting_max, &mut context);
         }
         _ => observer.scalars.evidence.force_text(),
     }

@@ -82,6 +82,10 @@ impl FileFormat for ParquetFormat {
         }
     }
 
+    fn takes_option(&self, name: &str) -> bool {
+        name == "binary_as_string"
+    }
+
     fn detect(&self, head: &[u8], name: &str) -> Detection {
         if head.starts_with(b"PAR1") || head.starts_with(b"PARE") {
             Detection::Signature

@@ -44,7 +44,7 @@ pub(super) fn sniff_dialect(
     file_name: &str,
 ) -> (Dialect, Option<usize>) {
     let options = &directives.options;
-    let newline = sniff_newline(body);
+    let newline = options.newline.unwrap_or_else(|| sniff_newline(body));
     let body =
         if truncated { body } else { strip_likely_footer(body, newline, options.skip_footer) };
     let (comment, comment_lines) = match options.comment {
