@@ -48,14 +48,14 @@ fn classify_words(cell: &str) -> Option<Label> {
 }
 
 #[rustfmt::skip]
-const PLAIN_LABELS: &[&str] = &[
+pub const PLAIN_LABELS: &[&str] = &[
     "total", "totals", "sum", "summe", "gesamt", "insgesamt", "ergebnis", "totaal", "totale",
     "totali", "totales", "totaux", "totalt", "somme", "suma", "summa", "soma", "razem",
     "celkem", "toplam", "i alt", "yhteensä", "összesen", "Összesen", "итого", "Итого",
     "ИТОГО", "всего", "Всего", "ВСЕГО", "合計", "合计", "計", "합계",
 ];
 #[rustfmt::skip]
-const EXPLICIT_LABELS: &[&str] = &[
+pub const EXPLICIT_LABELS: &[&str] = &[
     "grand total", "grand totals", "grand_total", "overall total", "sum total", "subtotal",
     "subtotals", "sub total", "sub-total", "gesamtsumme", "gesamtergebnis", "endsumme",
     "zwischensumme", "eindtotaal", "subtotaal", "total général", "sous-total",
@@ -63,7 +63,7 @@ const EXPLICIT_LABELS: &[&str] = &[
     "总计", "總計", "小計", "小计", "총계", "소계",
 ];
 #[rustfmt::skip]
-const STATISTIC_LABELS: &[&str] = &[
+pub const STATISTIC_LABELS: &[&str] = &[
     "average", "avg", "mean", "min", "max", "minimum", "maximum", "count", "mittelwert",
     "durchschnitt", "anzahl", "moyenne", "gemiddelde", "promedio", "平均",
 ];

@@ -58,7 +58,7 @@ impl Notes {
         if !self.shared.is_fatal.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let mut warnings = super::similar::merge(self.scoped());
+        let mut warnings = self.collect(true);
         warnings.retain(|it| is_warning(it) && !self.is_allowed(it));
         let Some((first, others)) = warnings.split_first() else { return Ok(()) };
         let kinds: BTreeSet<&str> = warnings.iter().map(|it| it.note.kind.name()).collect();

@@ -6,10 +6,12 @@
 //! them.
 
 mod fatal;
+mod file_note;
 mod relevance;
 mod similar;
+mod tally;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -19,8 +21,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub use self::relevance::ScopedNote;
-use self::relevance::{NoteList, Subject};
-pub use self::similar::RowsNote;
+use self::relevance::NoteList;
+pub use self::file_note::{FileNote, Hint};
+pub use self::similar::{DatasetFiles, RowsNote};
+use self::tally::{Tallies, Tally};
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -131,7 +135,7 @@ impl fmt::Display for Note {
 }
 
 /// A fact about a note that other code acts on, so that nothing has to parse the message.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum NoteTag {
     /// A column that looks numeric or temporal was read as VARCHAR.
     ReadAsString,
@@ -147,33 +151,8 @@ pub enum NoteTag {
     OtherRange,
     /// Typed values of a file lost digits when they were read, so they must not be written back.
     LossyRead,
-    /// Rows of one file are not data, or may not be. Such notes of many files are merged.
+    /// Rows of one file are not data, or may not be.
     Rows(RowsNote),
-}
-
-/// A note that inspecting a file produced. It is cached with the file's layout.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FileNote {
-    pub kind: NoteKind,
-    pub message: String,
-    pub tag: Option<NoteTag>,
-    /// The columns that the note is about; empty if it is about the whole file.
-    pub columns: Vec<String>,
-}
-
-impl FileNote {
-    pub fn new(kind: NoteKind, message: String) -> Self {
-        FileNote { kind, message, tag: None, columns: Vec::new() }
-    }
-
-    pub fn tagged(kind: NoteKind, tag: NoteTag, message: String) -> Self {
-        FileNote { tag: Some(tag), ..FileNote::new(kind, message) }
-    }
-
-    /// Limits the note to statements that use one of these columns.
-    pub fn about<'a>(self, columns: impl IntoIterator<Item = &'a str>) -> Self {
-        FileNote { columns: columns.into_iter().map(str::to_lowercase).collect(), ..self }
-    }
 }
 
 /// How much was read: the numbers of the summary line.
@@ -216,30 +195,18 @@ struct Shared {
     outcome: Mutex<Option<String>>,
     counts: Counts,
     notes: Mutex<NoteList>,
-    tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,
+    tallies: Mutex<Tallies>,
 }
 
 /// The notes and counts of a statement at one time.
 pub struct Checkpoint {
     counts: [u64; 9],
     notes: NoteList,
-    tallies: BTreeMap<(NoteKind, String), Tally>,
+    tallies: Tallies,
 }
 
 /// Orders positions in the input: a file name, the offset of a split and a line within it.
 pub(crate) type InputOrder = (String, u64, u64);
-
-#[derive(Debug, Clone)]
-struct Tally {
-    count: u64,
-    first: String,
-    /// Where `first` lies in the input, if that is known.
-    order: Option<InputOrder>,
-    /// The file in which it was first seen, if that is known.
-    file: Option<Arc<str>>,
-    /// See [`ScopedNote::datasets`].
-    datasets: BTreeSet<Option<u64>>,
-}
 
 /// A note or a counter that another process reports for its part of a statement. It is sent
 /// together with a count.
@@ -293,6 +260,12 @@ impl Notes {
         Notes { file: Some(name.into()), ..self.clone() }
     }
 
+    /// Describes this handle's dataset, so that hints can spare the files that they are not about.
+    #[doc(hidden)]
+    pub fn describe_files(&self, files: DatasetFiles) {
+        self.shared.notes.lock().datasets.insert(self.dataset, files);
+    }
+
     /// Hides the notes of this handle's dataset that are only about other columns than these.
     #[doc(hidden)]
     pub fn use_columns<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
@@ -312,7 +285,7 @@ impl Notes {
     /// Whether some note is about particular columns.
     #[doc(hidden)]
     pub fn has_column_notes(&self) -> bool {
-        self.shared.notes.lock().has_subject(|subject| !subject.columns.is_empty())
+        self.shared.notes.lock().has_column_notes()
     }
 
     /// Adds a note once.
@@ -328,16 +301,21 @@ impl Notes {
 
     #[doc(hidden)]
     pub fn add_file_note(&self, note: &FileNote) {
-        let FileNote { kind, message, tag, columns } = note.clone();
-        let subject = Subject { dataset: self.dataset, file: self.file.clone(), columns };
-        self.shared.notes.lock().add(Note { kind, message }, tag, subject);
+        self.shared.notes.lock().add(note.clone(), self.dataset, self.file.clone());
     }
 
     /// The notes with this tag, in the order in which they were added.
     #[doc(hidden)]
     pub fn tagged(&self, tag: &NoteTag) -> Vec<Note> {
-        let notes = self.shared.notes.lock().relevant().into_iter();
-        notes.filter(|scoped| scoped.tags.contains(tag)).map(|scoped| scoped.note).collect()
+        let notes = self.shared.notes.lock().relevant(true, Some(tag));
+        notes.into_iter().map(|scoped| scoped.note).collect()
+    }
+
+    /// The first note with this tag that is about this handle's dataset.
+    #[doc(hidden)]
+    pub fn first_of_dataset(&self, tag: &NoteTag) -> Option<Note> {
+        let mut notes = self.shared.notes.lock().relevant(true, Some(tag)).into_iter();
+        notes.find(|it| it.datasets.contains(&self.dataset)).map(|it| it.note)
     }
 
     /// Counts an event that can occur in every row. `subject` describes it, and `first` returns the
@@ -356,20 +334,7 @@ impl Notes {
         order: Option<InputOrder>,
         first: impl FnOnce() -> String,
     ) {
-        let mut tallies = self.shared.tallies.lock();
-        let key = (kind, subject.to_string());
-        let (count, mut datasets) = match tallies.get_mut(&key) {
-            Some(tally) if order.is_none() || tally.order <= order => {
-                tally.count += count;
-                tally.datasets.insert(self.dataset);
-                return;
-            }
-            Some(tally) => (tally.count + count, tally.datasets.clone()),
-            None => (count, BTreeSet::new()),
-        };
-        datasets.insert(self.dataset);
-        let file = self.file.clone();
-        tallies.insert(key, Tally { count, first: first(), order, file, datasets });
+        self.shared.tallies.lock().add(self, kind, subject, count, order, first);
     }
 
     #[doc(hidden)]
@@ -399,9 +364,9 @@ impl Notes {
     /// Moves the notes and counts of a part of the statement into these.
     pub fn absorb(&self, part: &Notes) {
         let notes = std::mem::take(&mut *part.shared.notes.lock());
-        self.shared.notes.lock().absorb(notes);
+        self.shared.notes.lock().absorb(notes, self.dataset);
         let tallies = std::mem::take(&mut *part.shared.tallies.lock());
-        for ((kind, subject), Tally { mut count, first, order, datasets, .. }) in tallies {
+        for (kind, subject, Tally { mut count, first, order, datasets, .. }) in tallies.into_entries() {
             for dataset in datasets {
                 let notes = Notes { dataset: dataset.or(self.dataset), ..self.clone() };
                 let count = std::mem::take(&mut count);
@@ -432,10 +397,10 @@ impl Notes {
 
     /// All notes and counts in a form that [`Notes::take_over`] accepts in another process.
     pub fn records(&self) -> Vec<(Record, u64)> {
-        let notes = self.shared.notes.lock().relevant().into_iter().map(|scoped| scoped.note);
+        let notes = self.shared.notes.lock().relevant(false, None).into_iter().map(|it| it.note);
         let tallies = self.shared.tallies.lock().clone();
         let notes = notes.map(|note| (Record::Note(note.kind, note.message), 1));
-        let tallies = tallies.into_iter().map(|((kind, subject), tally)| {
+        let tallies = tallies.into_entries().map(|(kind, subject, tally)| {
             (Record::Tally(kind, subject, tally.first), tally.count)
         });
         let read = Quantity::ALL.into_iter().map(|quantity| {
@@ -477,22 +442,19 @@ impl Notes {
 
     /// All notes so far, in the order in which they arose.
     pub fn list(&self) -> Vec<Note> {
-        similar::merge(self.scoped()).into_iter().map(|scoped| scoped.note).collect()
+        self.collect(true).into_iter().map(|scoped| scoped.note).collect()
     }
 
     /// The notes of [`Notes::list`] before those of many files are merged, each with what it is
     /// about.
     #[doc(hidden)]
     pub fn scoped(&self) -> Vec<ScopedNote> {
-        let mut list = self.shared.notes.lock().relevant();
-        let tallies = self.shared.tallies.lock();
-        list.extend(tallies.iter().map(|((kind, subject), tally)| {
-            let times = crate::units::format_counted(tally.count, "time");
-            let message = format!("{subject} ({times}, first at {})", tally.first);
-            let (note, file) = (Note { kind: *kind, message }, tally.file.clone());
-            let datasets = tally.datasets.clone();
-            ScopedNote { note, tags: Vec::new(), file, columns: Vec::new(), datasets }
-        }));
+        self.collect(false)
+    }
+
+    fn collect(&self, merges: bool) -> Vec<ScopedNote> {
+        let mut list = self.shared.notes.lock().relevant(merges, None);
+        list.extend(self.shared.tallies.lock().list());
         list
     }
 

@@ -6,15 +6,18 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::{Note, NoteTag};
+use super::file_note::split_file_name;
+use super::{DatasetFiles, FileNote, Note, NoteTag, similar};
 
 /// What a note is about.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(super) struct Subject {
     pub(super) dataset: Option<u64>,
     pub(super) file: Option<Arc<str>>,
-    /// Names in lower case; empty if the note is about whole rows or files.
-    pub(super) columns: Vec<String>,
+    /// The name that the message starts with: that of a file, or of a sheet in it.
+    name: Option<Arc<str>>,
+    /// The number of notes that arose before this one.
+    pub(super) order: usize,
 }
 
 /// A note with what it is about.
@@ -30,57 +33,84 @@ pub struct ScopedNote {
     pub(super) datasets: BTreeSet<Option<u64>>,
 }
 
-#[derive(Debug, Clone)]
-struct Entry {
-    note: Note,
-    tags: Vec<NoteTag>,
-    /// The same message can arise for several files or datasets. There is at least one.
-    subjects: Vec<Subject>,
+/// A distinct message, before it is worded.
+pub(super) struct Occurrence<'a> {
+    pub(super) note: &'a FileNote,
+    /// The first subject for which it arose.
+    pub(super) subject: &'a Subject,
+    pub(super) tags: Vec<NoteTag>,
+    pub(super) datasets: Vec<Option<u64>>,
+    pub(super) is_about_one_file: bool,
 }
 
-/// Distinct notes in the order in which they arose.
+impl<'a> Occurrence<'a> {
+    pub(super) fn file(&self) -> Option<&'a str> {
+        self.subject.file.as_deref()
+    }
+
+    /// Empty if the note is not about a file.
+    pub(super) fn name(&self) -> &'a str {
+        self.subject.name.as_deref().or(self.file()).unwrap_or_default()
+    }
+}
+
+/// The notes of a statement. One that many files have is held once.
 #[derive(Debug, Clone, Default)]
 pub(super) struct NoteList {
-    entries: Vec<Entry>,
-    positions: HashMap<String, Vec<usize>>,
+    entries: HashMap<FileNote, Vec<Subject>>,
+    added_count: usize,
+    pub(super) datasets: HashMap<Option<u64>, DatasetFiles>,
     used_columns: HashMap<u64, HashSet<String>>,
-    used_files: HashMap<u64, HashSet<String>>,
+    used_files: HashMap<u64, HashSet<Box<str>>>,
 }
 
 impl NoteList {
-    pub(super) fn add(&mut self, note: Note, tag: Option<NoteTag>, subject: Subject) {
-        let same_message = self.positions.entry(note.message.clone()).or_default();
-        let known = same_message.iter().copied().find(|idx| self.entries[*idx].note == note);
-        let idx = known.unwrap_or_else(|| {
-            same_message.push(self.entries.len());
-            self.entries.push(Entry { note, tags: Vec::new(), subjects: Vec::new() });
-            self.entries.len() - 1
-        });
-        let entry = &mut self.entries[idx];
-        if let Some(tag) = tag.filter(|tag| !entry.tags.contains(tag)) {
-            entry.tags.push(tag);
+    pub(super) fn add(&mut self, mut note: FileNote, dataset: Option<u64>, file: Option<Arc<str>>) {
+        if let Some(file) = &file {
+            note.detach(file);
         }
-        if entry.subjects.last() != Some(&subject) {
-            entry.subjects.push(subject);
+        let mut name = file.clone().filter(|_| note.is_detached);
+        if !note.is_detached {
+            name = split_file_name(&note.message).map(|(name, _)| name.into());
+            name.iter().for_each(|name| note.detach(name));
+        }
+        self.insert(note, Subject { dataset, file, name, order: self.added_count });
+        self.added_count += 1;
+    }
+
+    fn insert(&mut self, note: FileNote, new: Subject) {
+        let subjects = self.entries.entry(note).or_insert_with(|| Vec::with_capacity(1));
+        let is_same =
+            |it: &Subject| it.dataset == new.dataset && it.file == new.file && it.name == new.name;
+        if !subjects.last().is_some_and(is_same) {
+            subjects.push(new);
         }
     }
 
-    pub(super) fn absorb(&mut self, other: NoteList) {
-        for Entry { note, tags, subjects } in other.entries {
+    /// Adds other notes. Those that name no dataset are about this one.
+    pub(super) fn absorb(&mut self, other: NoteList, dataset: Option<u64>) {
+        for (note, subjects) in other.entries {
             for subject in subjects {
-                for tag in tags.iter().cloned().map(Some).chain([None]) {
-                    self.add(note.clone(), tag, subject.clone());
-                }
+                let dataset = subject.dataset.or(dataset);
+                let order = self.added_count + subject.order;
+                self.insert(note.clone(), Subject { dataset, order, ..subject });
             }
         }
+        self.added_count += other.added_count;
+        self.datasets.extend(other.datasets);
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        !self.has_subject(|subject| self.is_used(subject))
+        let mut used = self.iter().filter(|(note, subject)| self.is_used(note, subject));
+        used.all(|(note, _)| note.chance_bits.is_some()) && self.relevant(true, None).is_empty()
     }
 
-    pub(super) fn has_subject(&self, matches: impl Fn(&Subject) -> bool) -> bool {
-        self.entries.iter().flat_map(|entry| &entry.subjects).any(matches)
+    pub(super) fn has_column_notes(&self) -> bool {
+        self.entries.keys().any(|note| !note.columns.is_empty())
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (&FileNote, &Subject)> {
+        self.entries.iter().flat_map(|(note, subjects)| subjects.iter().map(move |it| (note, it)))
     }
 
     pub(super) fn use_columns<'a>(
@@ -94,29 +124,41 @@ impl NoteList {
 
     pub(super) fn use_files<'a>(&mut self, dataset: u64, names: impl IntoIterator<Item = &'a str>) {
         // A dataset can have very many files, and usually no note is about one of them.
-        if self.has_subject(|subject| subject.dataset == Some(dataset) && subject.file.is_some()) {
-            let names = names.into_iter().map(str::to_string);
+        if self.iter().any(|(_, it)| it.dataset == Some(dataset) && it.file.is_some()) {
+            let names = names.into_iter().map(Box::<str>::from);
             self.used_files.entry(dataset).or_default().extend(names);
         }
     }
 
-    /// The notes about something that the statement may use.
-    pub(super) fn relevant(&self) -> Vec<ScopedNote> {
-        let scoped = |entry: &Entry| {
-            let mut used = entry.subjects.iter().filter(|subject| self.is_used(subject));
-            let datasets = used.clone().map(|subject| subject.dataset).collect();
-            let first = used.next()?;
-            let file = first.file.clone().filter(|_| used.all(|other| other.file == first.file));
-            let (note, tags) = (entry.note.clone(), entry.tags.clone());
-            Some(ScopedNote { note, tags, file, columns: first.columns.clone(), datasets })
-        };
-        self.entries.iter().filter_map(scoped).collect()
+    /// The notes about something that the statement may use: all, or those with a tag.
+    pub(super) fn relevant(&self, merges: bool, tag: Option<&NoteTag>) -> Vec<ScopedNote> {
+        let tagged = self.iter().filter(|(note, _)| tag.is_none() || note.tag.as_ref() == tag);
+        let mut used = Vec::from_iter(tagged.filter(|(note, it)| self.is_used(note, it)));
+        used.sort_by_key(|(_, subject)| subject.order);
+        let (mut distinct, mut positions) = (Vec::<Occurrence<'_>>::new(), HashMap::new());
+        for (note, subject) in used {
+            let key = (note.kind, &note.message, &note.hints, &subject.name);
+            let idx = *positions.entry(key).or_insert(distinct.len());
+            if idx == distinct.len() {
+                let (tags, datasets) = (Vec::new(), Vec::with_capacity(1));
+                distinct.push(Occurrence { note, subject, tags, datasets, is_about_one_file: true });
+            }
+            let known = &mut distinct[idx];
+            known.is_about_one_file &= known.subject.file == subject.file;
+            let new_tag = note.tag.clone().filter(|tag| !known.tags.contains(tag));
+            known.tags.extend(new_tag);
+            if !known.datasets.contains(&subject.dataset) {
+                known.datasets.push(subject.dataset);
+            }
+        }
+        drop(positions);
+        similar::finish(distinct, &self.datasets, merges)
     }
 
-    fn is_used(&self, subject: &Subject) -> bool {
+    fn is_used(&self, note: &FileNote, subject: &Subject) -> bool {
         let Some(dataset) = subject.dataset else { return true };
         let uses_column = self.used_columns.get(&dataset).is_none_or(|used| {
-            subject.columns.is_empty() || subject.columns.iter().any(|name| used.contains(name))
+            note.columns.is_empty() || note.columns.iter().any(|name| used.contains(name))
         });
         let uses_file = (self.used_files.get(&dataset).zip(subject.file.as_deref()))
             .is_none_or(|(used, file)| used.contains(file));

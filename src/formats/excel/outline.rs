@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use swath_common::error::{Error, Place, Result};
-use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use swath_common::notes::{FileNote, Hint, NoteKind, NoteTag, RowsNote};
 use swath_common::units::{format_counted, quote_literal};
 use swath_common::values::parse::parse_interval;
 
@@ -76,9 +76,16 @@ pub(super) fn find_table(
             error.reworded(message, reword).at(Place::file(&sheet.file_name))
         })?;
     let csv = layout.csv().ok_or_else(|| Error::internal("a sheet was not inspected as CSV"))?;
+    let for_sheet = |hint: &Hint| Hint {
+        purpose: hint.purpose.clone(),
+        options: hint.options.as_deref().map(restore_breaks),
+        filter: hint.filter.as_deref().map(restore_breaks),
+        sheet: Some(sheet.name.clone()),
+    };
     notes.extend(layout.notes.iter().map(|note| FileNote {
         message: reword(&note.message),
         columns: note.columns.iter().map(|name| restore_breaks(name)).collect(),
+        hints: note.hints.iter().map(for_sheet).collect(),
         ..note.clone()
     }));
     let names: Vec<String> = layout.columns.iter().map(|it| restore_breaks(&it.name)).collect();

@@ -32,10 +32,8 @@ impl InferredColumn {
 
     fn hint_stray_values(&self, majority: &DataType) -> String {
         // Reading the header of another table as NULL would keep its rows.
-        let layouts = self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
-        let mut notes = layouts.flat_map(|layout| &layout.notes);
-        if let Some(note) = notes.find(|note| note.tag == Some(NoteTag::OtherRange)) {
-            return note.message.clone();
+        if let Some(note) = self.dataset.notes.first_of_dataset(&NoteTag::OtherRange) {
+            return note.message;
         }
         let call = self.read_call(majority, ", on_error => 'null'");
         // A declared type accepts numbers such as `007`, which inference keeps as strings.
