@@ -18,6 +18,7 @@ use swath_output::partition;
 use swath_storage::object_store::shown;
 
 use super::duplicates::report_duplicates;
+use super::file_notes::report_file_notes;
 use super::file_selection::Deferred;
 use super::hive_partitions::{KeyTyping, Partitions};
 use super::layout_cache::Layouts;
@@ -85,9 +86,7 @@ impl Dataset {
         options.name_types(&readable[0].1.columns)?;
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         sample.report(&seen, notes);
-        for (name, layout) in &readable {
-            layout.notes.iter().for_each(|note| notes.for_file(name).add_file_note(note));
-        }
+        report_file_notes(&readable, files.len(), notes);
         // The sample is the same for every statement, so the types are too.
         let was_varchar = |key: &str| {
             let sampled = layouts.iter().enumerate().filter(|(idx, _)| sample.contains(*idx));

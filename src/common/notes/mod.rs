@@ -20,9 +20,9 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-pub use self::relevance::ScopedNote;
-use self::relevance::NoteList;
 pub use self::file_note::{FileNote, Hint};
+use self::relevance::NoteList;
+pub use self::relevance::ScopedNote;
 pub use self::similar::{DatasetFiles, RowsNote};
 use self::tally::{Tallies, Tally};
 
@@ -366,7 +366,9 @@ impl Notes {
         let notes = std::mem::take(&mut *part.shared.notes.lock());
         self.shared.notes.lock().absorb(notes, self.dataset);
         let tallies = std::mem::take(&mut *part.shared.tallies.lock());
-        for (kind, subject, Tally { mut count, first, order, datasets, .. }) in tallies.into_entries() {
+        for (kind, subject, Tally { mut count, first, order, datasets, .. }) in
+            tallies.into_entries()
+        {
             for dataset in datasets {
                 let notes = Notes { dataset: dataset.or(self.dataset), ..self.clone() };
                 let count = std::mem::take(&mut count);
@@ -400,9 +402,9 @@ impl Notes {
         let notes = self.shared.notes.lock().relevant(false, None).into_iter().map(|it| it.note);
         let tallies = self.shared.tallies.lock().clone();
         let notes = notes.map(|note| (Record::Note(note.kind, note.message), 1));
-        let tallies = tallies.into_entries().map(|(kind, subject, tally)| {
-            (Record::Tally(kind, subject, tally.first), tally.count)
-        });
+        let tallies = tallies
+            .into_entries()
+            .map(|(kind, subject, tally)| (Record::Tally(kind, subject, tally.first), tally.count));
         let read = Quantity::ALL.into_iter().map(|quantity| {
             (Record::Read(quantity), quantity.counter(self.counts()).load(Ordering::Relaxed))
         });

@@ -141,7 +141,13 @@ impl NoteList {
             let idx = *positions.entry(key).or_insert(distinct.len());
             if idx == distinct.len() {
                 let (tags, datasets) = (Vec::new(), Vec::with_capacity(1));
-                distinct.push(Occurrence { note, subject, tags, datasets, is_about_one_file: true });
+                distinct.push(Occurrence {
+                    note,
+                    subject,
+                    tags,
+                    datasets,
+                    is_about_one_file: true,
+                });
             }
             let known = &mut distinct[idx];
             known.is_about_one_file &= known.subject.file == subject.file;

@@ -45,7 +45,8 @@ pub fn sniff_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
         .iter()
         .map(|(_, layout)| Some(layout.ok()?.csv()?.dialect.skip_lines as i64))
         .collect();
-    let notes: StringArray = rows.iter().map(|(_, layout)| Some(notes_of(*layout))).collect();
+    let notes: StringArray =
+        rows.iter().map(|(name, layout)| Some(notes_of(name, *layout))).collect();
     let calls: StringArray = rows
         .iter()
         .map(|(name, layout)| {
@@ -114,10 +115,10 @@ fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
     )
 }
 
-fn notes_of(layout: Result<&FileLayout, &swath_common::error::Error>) -> String {
+fn notes_of(file: &str, layout: Result<&FileLayout, &swath_common::error::Error>) -> String {
     match layout {
         Ok(layout) => {
-            let mut notes: Vec<_> = layout.notes.iter().map(|note| note.message.clone()).collect();
+            let mut notes: Vec<_> = layout.notes.iter().map(|note| note.text(file)).collect();
             for column in &layout.columns {
                 let Found::Sniffed(evidence) = &column.found else { continue };
                 if evidence.decide().ambiguous_order {
