@@ -3,6 +3,9 @@
 //! The CSV and JSON readers share it, so a value written as a string follows the same rules in
 //! both. Its fast paths must accept the same values as `formats::text::parse`.
 
+mod number_patterns;
+mod strides;
+
 use std::borrow::Cow;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -24,11 +27,9 @@ use swath_common::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros
 use swath_common::values::rounding;
 use swath_common::zone::Zone;
 
+use self::number_patterns::NumberPatterns;
 use super::reject::OnError;
-use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
-use super::simd::numbers;
 use super::simd::strings::ViewBuilder;
-use super::tokenizer::Field;
 use crate::text::type_inference::{SeenNotation, is_code, wider_type};
 
 /// How one column of a dataset is read from text.
@@ -216,6 +217,10 @@ pub struct ColumnBuilder {
     pub(crate) respelled_seen: Option<(u64, String)>,
     /// Whether values need more than being read as their type.
     has_rules: bool,
+    /// Whether the fast path looks for quotes.
+    strips_quotes: bool,
+    /// Set if the fast path looks for formatted numbers.
+    patterns: Option<Box<NumberPatterns>>,
     local_zone: Option<Zone>,
     labels: Option<HashSet<Vec<u8>>>,
     rejects_period: bool,
@@ -233,13 +238,6 @@ enum Values {
     Text(ViewBuilder),
     /// Any other type: text that Arrow's own cast accepts.
     Cast(ViewBuilder),
-}
-
-/// The numbers of one stride, which are all parsed before the first is appended.
-struct ParsedStride {
-    integers: [i64; STRIDE],
-    doubles: [f64; STRIDE],
-    rejected: Lanes,
 }
 
 impl Values {
@@ -276,11 +274,14 @@ impl ColumnBuilder {
         let labels: Option<HashSet<Vec<u8>>> = spec
             .labels()
             .map(|labels| labels.iter().map(|label| label.as_bytes().to_vec()).collect());
-        let has_rules = labels.is_some()
-            || has_null_words
-            || spec.notation.has_number_formatting()
-            || is_narrow
-            || is_cast_later;
+        let notation = &spec.notation;
+        let patterns = (notation.has_number_formatting() && values.are_numbers())
+            .then(|| Box::new(NumberPatterns::new(notation.decimal)));
+        // The fast path would take these for a part of the number, or of its quoting.
+        let has_odd_units = (notation.units.iter().flat_map(|unit| unit.bytes()))
+            .any(|byte| matches!(byte, b'0'..=b'9' | b'"' | b'\'' | b'\\'));
+        let has_rules =
+            labels.is_some() || has_null_words || has_odd_units || is_narrow || is_cast_later;
         let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
         ColumnBuilder {
             spec,
@@ -291,6 +292,8 @@ impl ColumnBuilder {
             has_located_rounding: false,
             respelled_seen: None,
             has_rules,
+            strips_quotes: false,
+            patterns,
             local_zone,
             labels,
             rejects_period: false,
@@ -333,102 +336,6 @@ impl ColumnBuilder {
         matches!(self.values, Values::Text(_))
     }
 
-    /// Appends the fields of a run, and returns those to report with their records. An invalid
-    /// value becomes NULL, or ends the call if `stops_at_error` is set.
-    pub(crate) fn push_fields(
-        &mut self,
-        fields: &ColumnFields<'_>,
-        stops_at_error: bool,
-    ) -> Vec<(ValueIssue, Field, usize)> {
-        let (mut issues, mut spans) = (Vec::new(), [Span::default(); STRIDE]);
-        let mut parsed =
-            ParsedStride { integers: [0; STRIDE], doubles: [0.0; STRIDE], rejected: 0 };
-        for row in (0..fields.len()).step_by(STRIDE) {
-            let spans = &mut spans[..STRIDE.min(fields.len() - row)];
-            fields.locate(row, spans);
-            let mut lane = 0;
-            while lane < spans.len() {
-                lane += self.push_plain(fields, spans, lane, &mut parsed);
-                let Some(span) = spans.get(lane) else { break };
-                let field = span.field(fields.text, fields.tokenizer.quote());
-                let value = fields.tokenizer.value(fields.text, field);
-                if let Err(issue) = self.push(&value, field.quoted) {
-                    issues.push((issue, field, fields.record(row + lane)));
-                    if stops_at_error {
-                        return issues;
-                    }
-                    self.push_null();
-                } else if self.take_first_rounding() {
-                    issues.push((ValueIssue::Rounded, field, fields.record(row + lane)));
-                }
-                lane += 1;
-            }
-        }
-        issues
-    }
-
-    /// Appends the fields of a stride from `lane` for as long as the fast path can parse them, and
-    /// returns their number.
-    #[inline]
-    fn push_plain(
-        &mut self,
-        fields: &ColumnFields<'_>,
-        spans: &[Span],
-        lane: usize,
-        parsed: &mut ParsedStride,
-    ) -> usize {
-        if self.has_rules {
-            return 0;
-        }
-        let guessed =
-            self.spec.guessed || self.spec.conversion.leading_zeros != LeadingZeros::Accept;
-        let (bytes, decimal) = (fields.text, self.spec.notation.decimal);
-        let rest = spans[lane..].iter().map(|span| span.range());
-        match &mut self.values {
-            Values::Text(builder) => {
-                let mut null_count = 0;
-                let counter = self.spec.null_words.is_none().then_some(&mut null_count);
-                let count = builder.append_fields(bytes, &spans[lane..], fields.tokenizer, counter);
-                if null_count > 0 {
-                    let seen = &mut self.null_words_seen;
-                    seen.get_or_insert_with(|| (0, DUMP_NULL.to_string())).0 += null_count;
-                }
-                count
-            }
-            Values::Integer(builder) => {
-                if lane == 0 {
-                    parsed.rejected =
-                        numbers::integers(bytes, spans, guessed, &mut parsed.integers);
-                }
-                append_up_to(builder, &parsed.integers[lane..spans.len()], parsed.rejected >> lane)
-            }
-            Values::Double(builder) => {
-                if lane == 0 {
-                    parsed.rejected =
-                        numbers::doubles(bytes, spans, decimal, guessed, &mut parsed.doubles);
-                }
-                append_up_to(builder, &parsed.doubles[lane..spans.len()], parsed.rejected >> lane)
-            }
-            Values::Decimal(builder, precision, scale) => {
-                let Some(limit) = 10_i128.checked_pow(u32::from(*precision)) else { return 0 };
-                let shape = parse::DecimalShape { limit, scale: scale.unsigned_abs().into() };
-                append_all(
-                    builder,
-                    rest.map_while(|at| {
-                        parse::decimal_within(bytes, at.start, at.end, decimal, guessed, shape)
-                    }),
-                )
-            }
-            Values::Date(builder) if self.spec.order != DateOrder::Given => append_all(
-                builder,
-                rest.map_while(|at| parse::parse_date(&bytes[at], self.spec.order)),
-            ),
-            _ => {
-                rest.take_while(|at| !at.is_empty() && self.push_value(&bytes[at.clone()])).count()
-            }
-        }
-    }
-
     /// Appends `bytes[range]` if it is a string or a short number in plain notation, reading whole
     /// words around it. Otherwise returns false and leaves the value to [`ColumnBuilder::push`].
     #[inline]
@@ -436,6 +343,7 @@ impl ColumnBuilder {
         let (start, end, decimal) = (range.start, range.end, self.spec.notation.decimal);
         match &mut self.values {
             _ if self.has_rules || self.spec.conversion.number.is_some() => false,
+            _ if self.patterns.is_some() => false,
             Values::Text(builder) => builder.append_prefix(&bytes[start..], range.len()),
             Values::Double(builder) => parse::double_within(bytes, start, end, decimal, true)
                 .map(|number| builder.append_value(number))
@@ -688,31 +596,6 @@ fn convert(array: &dyn Array, spec: &ColumnSpec) -> Result<ArrayRef, ArrowError>
     }
     let strings = strict_cast(array, &DataType::Utf8View)?;
     Ok(super::nested::decode(strings.as_string_view().clone(), spec)?)
-}
-
-/// Appends the values before the first rejected lane, and returns their number.
-#[inline]
-fn append_up_to<T: ArrowPrimitiveType>(
-    builder: &mut PrimitiveBuilder<T>,
-    values: &[T::Native],
-    rejected: Lanes,
-) -> usize {
-    let count = values.len().min(rejected.trailing_zeros() as usize);
-    if count > 0 {
-        builder.append_slice(&values[..count]);
-    }
-    count
-}
-
-/// Appends at most a stride of values, and returns their number.
-#[inline]
-fn append_all<T: ArrowPrimitiveType>(
-    builder: &mut PrimitiveBuilder<T>,
-    values: impl Iterator<Item = T::Native>,
-) -> usize {
-    let mut stride = [T::Native::default(); STRIDE];
-    let count = stride.iter_mut().zip(values).map(|(slot, value)| *slot = value).count();
-    append_up_to(builder, &stride[..count], 0)
 }
 
 /// Replaces a builder with one of the same size, because growing it again would copy the values.

@@ -7,6 +7,9 @@
 
 use std::borrow::Cow;
 
+use swath_common::cpu::{BLOCK_LEN, equal_bytes};
+use wide::u8x16;
+
 use super::dialect::{Dialect, Padding};
 
 /// One field: a range of bytes without its quotes.
@@ -15,7 +18,7 @@ pub(crate) struct Field {
     pub(crate) start: usize,
     pub(crate) end: usize,
     pub(crate) quoted: bool,
-    /// Whether it contains doubled quotes or other escapes.
+    /// Whether it may contain doubled quotes or other escapes.
     pub(crate) escaped: bool,
 }
 
@@ -355,32 +358,56 @@ impl Tokenizer {
         if !field.escaped {
             return Cow::Borrowed(raw);
         }
-        let escape = self.escape.or(self.quote).unwrap_or(b'"');
-        let mut value = Vec::with_capacity(raw.len());
-        let mut rest = raw.iter().peekable();
-        while let Some(&byte) = rest.next() {
-            if byte != escape {
-                value.push(byte);
-            } else if self.escape.is_some() {
-                // Before any other byte the escape is literal, as in `C:\new`.
-                let is_escapable = |next: &&u8| {
-                    let next = Some(**next);
-                    next == self.quote
-                        || next == self.escape
-                        || next == self.delimiter
-                        || matches!(next, Some(b'\n' | b'\r'))
-                };
-                match rest.next_if(is_escapable) {
-                    Some(next) => value.push(*next),
-                    None => value.push(byte),
-                }
-            } else {
-                // A quote that is not doubled is literal. Only lenient parsing allows one.
-                value.push(byte);
-                rest.next_if(|next| **next == escape);
-            }
-        }
+        let mut value = Vec::new();
+        let len = self.unescape(bytes, field, &mut value);
+        value.truncate(len);
         Cow::Owned(value)
+    }
+
+    /// Writes the unescaped bytes of a field to the start of `value`, and returns their length.
+    ///
+    /// It copies a whole block, and from each escaped byte in it another one over the escape.
+    pub(crate) fn unescape(&self, bytes: &[u8], field: Field, value: &mut Vec<u8>) -> usize {
+        let escape = u8x16::splat(self.escape.or(self.quote).unwrap_or(b'"'));
+        value.resize(value.len().max(field.end - field.start + BLOCK_LEN), 0);
+        let (value, mut from, mut to) = (&mut value[..], field.start, 0_usize);
+        while from < field.end {
+            let (rest, left) = (&bytes[from..], field.end - from);
+            let mut padded;
+            let window: &[u8; 2 * BLOCK_LEN] = match rest.first_chunk() {
+                Some(window) => window,
+                None => {
+                    padded = [0_u8; 2 * BLOCK_LEN];
+                    padded[..rest.len()].copy_from_slice(rest);
+                    &padded
+                }
+            };
+            let block = &window.as_chunks::<BLOCK_LEN>().0[0];
+            value[to..][..BLOCK_LEN].copy_from_slice(block);
+            let (mut start, mut len) = (0, left.min(BLOCK_LEN));
+            let mut escapes = equal_bytes(block, escape) & (u64::MAX >> (BLOCK_LEN - len));
+            while escapes != 0 {
+                let at = escapes.trailing_zeros() as usize;
+                escapes &= escapes - 1;
+                if at + 1 < left && self.is_escapable(window[at + 1]) {
+                    (to, start, len) = (to + at - start, at + 1, len.max(at + 2));
+                    value[to..][..BLOCK_LEN].copy_from_slice(&window[start..][..BLOCK_LEN]);
+                    escapes &= !(2_u64 << at);
+                }
+            }
+            (from, to) = (from + len, to + len - start);
+        }
+        to
+    }
+
+    /// Before any other byte an escape is literal, as in `C:\new`. So is a quote that is not
+    /// doubled, which only lenient parsing allows.
+    #[inline]
+    fn is_escapable(&self, byte: u8) -> bool {
+        let byte = Some(byte);
+        byte == self.quote
+            || self.escape.is_some()
+                && [self.escape, self.delimiter, Some(b'\n'), Some(b'\r')].contains(&byte)
     }
 
     /// The quote of the dialect.
@@ -536,5 +563,27 @@ mod tests {
             );
         }
         assert_eq!(tokenizer.record(text, false, &mut fields), Ok(Some(text.len())));
+    }
+
+    #[test]
+    fn unescaping_agrees_with_a_loop_over_bytes() {
+        let mut state = 1_u64;
+        for round in 0..if cfg!(miri) { 40_usize } else { 4000 } {
+            let escape = [b'"', b'\\'][round % 2];
+            let tokenizer = Tokenizer::new(&Dialect { escape: Some(escape), ..Dialect::default() });
+            let bytes = Vec::from_iter((0..round * 7 % 199).map(|_| {
+                state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                let choice = (state >> 33) as usize % (5 + round % 23);
+                b"\"\\,\n".get(choice).copied().unwrap_or(b'a' + choice as u8)
+            }));
+            let end = bytes.len().saturating_sub(round % 19);
+            let (mut rest, mut expected) = (bytes[..end].iter().copied().peekable(), Vec::new());
+            while let Some(byte) = rest.next() {
+                let escaped = rest.next_if(|next| byte == escape && tokenizer.is_escapable(*next));
+                expected.push(escaped.unwrap_or(byte));
+            }
+            let field = Field { start: 0, end, quoted: true, escaped: true };
+            assert_eq!(tokenizer.value(&bytes, field).into_owned(), expected);
+        }
     }
 }

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::Structure;
+use super::{ESCAPE, Structure};
 use crate::csv::tokenizer::{Field, Tokenizer};
 
 /// The number of fields that are decoded at once: one for each bit of a [`Lanes`].
@@ -32,6 +32,11 @@ pub(crate) struct Span {
 }
 
 impl Span {
+    #[inline(always)]
+    pub(crate) fn new(start: usize, len: usize) -> Self {
+        Span { before: (start as u32).wrapping_sub(1), end: start.wrapping_add(len) as u32 }
+    }
+
     /// Joins fields with a comma after each, and returns the text and their spans.
     #[cfg(test)]
     pub(super) fn joined(fields: &[impl AsRef<[u8]>]) -> (Vec<u8>, Vec<Span>) {
@@ -51,13 +56,13 @@ impl Span {
     }
 
     #[inline(always)]
-    pub(super) fn len(self) -> u32 {
+    pub(crate) fn len(self) -> u32 {
         self.end.wrapping_sub(self.before).wrapping_sub(1)
     }
 
     /// `N` bytes from its start, which may extend past its end. `None` if the text ends sooner.
     #[inline(always)]
-    pub(super) fn front<const N: usize>(self, text: &[u8]) -> Option<&[u8; N]> {
+    pub(crate) fn front<const N: usize>(self, text: &[u8]) -> Option<&[u8; N]> {
         let start = self.range().start;
         text.get(start..start.wrapping_add(N))?.first_chunk()
     }
@@ -71,10 +76,19 @@ impl Span {
                 start: start + 1,
                 end: end - 1,
                 quoted: true,
-                escaped: inner.iter().fold(false, |found, byte| found | (byte == first)),
+                escaped: memchr::memchr2(*first, ESCAPE, inner).is_some(),
             },
             _ => Field { start, end, quoted: false, escaped: false },
         }
+    }
+}
+
+/// Narrows the spans of quoted fields to the bytes between their quotes, which may have escapes.
+#[inline]
+pub(crate) fn strip_quotes(text: &[u8], spans: &mut [Span], quote: u8) {
+    for span in spans {
+        let len = u32::from(text.get(span.range().start) == Some(&quote));
+        *span = Span { before: span.before.wrapping_add(len), end: span.end.wrapping_sub(len) };
     }
 }
 

@@ -16,13 +16,16 @@ pub(crate) mod numbers;
 pub(crate) mod strings;
 
 use fields::Span;
-use swath_common::cpu::{BLOCK_LEN, equal_bytes, prefix_xor_by_steps};
+use swath_common::cpu::{BLOCK_LEN, equal_bytes, find_bytes, prefix_xor_by_steps};
 use wide::{u8x16, u32x8};
 
 use super::dialect::Dialect;
 
 /// The number of blocks that are classified at once. Their masks fit in the L1 cache.
 const BLOCKS_MAX: usize = 32;
+
+/// The only escape character that is supported, besides a doubled quote.
+const ESCAPE: u8 = b'\\';
 
 /// The classes of 64 bytes, with one bit for each byte and the first byte in the lowest bit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -40,6 +43,8 @@ type Scan = fn(&Scanner, &[u8], bool, &mut Structure);
 pub(crate) struct Scanner {
     delimiter: u8,
     quote: Option<u8>,
+    /// Whether quotes are escaped with [`ESCAPE`] instead of being doubled.
+    has_escape: bool,
     scan: Scan,
 }
 
@@ -163,12 +168,19 @@ impl Scanner {
     /// Returns a scanner, or `None` if the dialect cannot be parsed by pairing quotes.
     pub(crate) fn new(dialect: &Dialect) -> Option<Self> {
         let delimiter = dialect.delimiter?;
-        let is_plain =
-            dialect.newline == b'\n' && dialect.comment.is_none() && dialect.escape.is_none();
+        let escape = dialect.escape.filter(|escape| Some(*escape) != dialect.quote);
+        let is_plain = dialect.newline == b'\n'
+            && dialect.comment.is_none()
+            && escape.is_none_or(|escape| escape == ESCAPE && escape != delimiter);
         let is_plain = is_plain && dialect.has_plain_delimiter();
         let ends_lines = |byte| matches!(byte, Some(b'\n' | b'\r'));
         let is_plain = is_plain && !ends_lines(Some(delimiter)) && !ends_lines(dialect.quote);
-        is_plain.then(|| Scanner { delimiter, quote: dialect.quote, scan: best_scan() })
+        is_plain.then(|| Scanner {
+            delimiter,
+            quote: dialect.quote,
+            has_escape: escape.is_some(),
+            scan: best_scan(),
+        })
     }
 
     /// Scans `text`, which starts with a record. Without `positions`, fields are only counted.
@@ -188,7 +200,8 @@ impl Scanner {
         add: impl Fn(Offsets, Offsets) -> Offsets,
     ) {
         found.clear();
-        let mut carry = Carry { may_open: 1, ..Carry::default() };
+        let doubling = if self.has_escape { 0 } else { u64::MAX };
+        let mut carry = Carry { may_open: 1, doubling, ..Carry::default() };
         let mut masks = [Masks::default(); BLOCKS_MAX];
         let (blocks, tail) = text.as_chunks::<BLOCK_LEN>();
         let (mut offset, mut last) = (0, [[0; BLOCK_LEN]]);
@@ -196,6 +209,11 @@ impl Scanner {
         let whole = blocks.chunks(BLOCKS_MAX).map(|chunk| (chunk, u64::MAX));
         for (chunk, valid) in whole.chain([(&last[..], (1 << tail.len()) - 1)]) {
             classify(chunk, &mut masks);
+            if self.has_escape {
+                for (block, masks) in chunk.iter().zip(&mut masks) {
+                    masks.quote &= !carry.find_escaped(block);
+                }
+            }
             let (masks, mut ends) = (&masks[..chunk.len()], [0; BLOCKS_MAX]);
             let ends = &mut ends[..chunk.len()];
             let (mut quotes, mut returns) = (carry.inside | carry.closed | carry.closed_return, 0);
@@ -240,11 +258,30 @@ struct Carry {
     closed: u64,
     /// 1 if the two bytes before were a closing quote and a return.
     closed_return: u64,
+    /// 1 if the first byte follows an escape.
+    escaped: u64,
+    /// All ones if a quote may follow a closing quote, else 0.
+    doubling: u64,
     quoted_newlines: u64,
     field_count: u32,
 }
 
 impl Carry {
+    /// The bytes of a block that follow an escape. A quote among them is an ordinary character,
+    /// also outside quotes, because it is not the first byte of its field.
+    #[inline(always)]
+    fn find_escaped(&mut self, block: &[u8; BLOCK_LEN]) -> u64 {
+        let mut escaped = std::mem::take(&mut self.escaped);
+        let mut escapes = find_bytes(block, [ESCAPE])[0] & !escaped;
+        while escapes != 0 {
+            let first = 1_u64 << escapes.trailing_zeros();
+            escaped |= first << 1;
+            escapes &= !(first | escaped);
+            self.escaped = first >> 63;
+        }
+        escaped
+    }
+
     /// Removes the positions inside quotes from the `ends` of one block. Returns false if the
     /// scanner must stop.
     #[inline(always)]
@@ -264,7 +301,8 @@ impl Carry {
         let after_close = (closes << 1) | self.closed;
         let return_after_close = after_close & masks.carriage_return;
         let after_return = (return_after_close << 1) | self.closed_return;
-        let allowed = masks.delimiter | masks.newline | masks.quote | masks.carriage_return;
+        let allowed =
+            masks.delimiter | masks.newline | (masks.quote & self.doubling) | masks.carriage_return;
         let misplaced =
             ((opens & !may_open) | (after_close & !allowed) | (after_return & !masks.newline))
                 & valid;
@@ -411,6 +449,7 @@ mod tests {
                 5 => b'\r',
                 6 | 7 if next_random(state) % 8 < quote_share => b'"',
                 8 => b' ',
+                9 | 10 => ESCAPE,
                 _ => b'a',
             })
             .collect()
@@ -418,7 +457,8 @@ mod tests {
 
     /// Every record that the scanner accepts is split exactly as the tokenizer splits it.
     fn check(text: &[u8], scanner: &Scanner) {
-        let tokenizer = Tokenizer::new(&Dialect::default());
+        let escape = scanner.has_escape.then_some(ESCAPE);
+        let tokenizer = Tokenizer::new(&Dialect { escape, ..Dialect::default() });
         let (mut found, mut counted) = (Structure::default(), Structure::default());
         scanner.scan(text, true, &mut found);
         scanner.scan(text, false, &mut counted);
@@ -455,6 +495,14 @@ mod tests {
             let text = random_text(&mut state, len, round % 9);
             check(&text, &best);
             check(&text, &narrow);
+            check(&text, &Scanner { has_escape: true, ..best.clone() });
+        }
+        for len in 0..2 * BLOCK_LEN {
+            let text = "a".repeat(len) + r#",b\,"\",\\\"\\",c\""# + "\n";
+            let (scanner, mut found) =
+                (Scanner { has_escape: true, ..best.clone() }, Structure::default());
+            scanner.scan(text.as_bytes(), true, &mut found);
+            assert_eq!(found.records, [(4, text.len() as u32)]);
         }
         for (text, is_irregular) in [
             ("a,\"b\"\"c\"\r\n\"\",\"\n\"\n", false),

@@ -24,6 +24,7 @@ struct Number {
     divisor: u64,
     /// All ones if it is negative, else 0.
     sign: u64,
+    last_digit: u64,
     invalid: u64,
 }
 
@@ -38,26 +39,40 @@ pub(crate) fn integers(
     let value = |Number { digits, sign, .. }| (digits ^ sign).wrapping_sub(sign).cast_signed();
     with_best_instructions(
         #[inline(always)]
-        || read(text, spans, None, guessed, values, value),
+        || read(text, spans, None, guessed, values, value, |_| false),
     )
 }
 
 /// The same for DOUBLE. The digits and the divisor are both exact as doubles, so their quotient is
 /// correctly rounded (Clinger, "How to Read Floating Point Numbers Accurately", PLDI 1990).
+///
+/// With `scale_min`, a positive number is also rejected if its fraction has fewer digits, or has
+/// more and ends with a zero.
 pub(crate) fn doubles(
     text: &[u8],
     spans: &[Span],
     mark: u8,
     guessed: bool,
+    scale_min: Option<usize>,
     values: &mut [f64; STRIDE],
 ) -> Lanes {
     let value = |Number { digits, divisor, sign, .. }| {
         let size = as_double(digits) / as_double(divisor | u64::from(divisor == 0));
         f64::from_bits(size.to_bits() ^ (sign << 63))
     };
+    let Some(scale_min) = scale_min else {
+        return with_best_instructions(
+            #[inline(always)]
+            || read(text, spans, Some(mark), guessed, values, value, |_| false),
+        );
+    };
+    let least = if scale_min == 0 { 0 } else { 10_u64.pow(scale_min.min(LEN_MAX) as u32) };
+    let is_respelled = |Number { digits, divisor, sign, last_digit, .. }| {
+        (sign == 0) & (digits != 0) & ((divisor < least) | ((divisor > least) & (last_digit == 0)))
+    };
     with_best_instructions(
         #[inline(always)]
-        || read(text, spans, Some(mark), guessed, values, value),
+        || read(text, spans, Some(mark), guessed, values, value, is_respelled),
     )
 }
 
@@ -76,6 +91,7 @@ fn read<T>(
     guessed: bool,
     values: &mut [T; STRIDE],
     value: impl Fn(Number) -> T,
+    is_rejected: impl Fn(Number) -> bool,
 ) -> Lanes {
     let count = spans.len().min(STRIDE);
     // Zero bytes are not digits, so a field too close to either end of the text is rejected.
@@ -94,7 +110,7 @@ fn read<T>(
         for lane in 0..count {
             let number = number(fronts[lane], None, lens[lane].into(), mark, guessed);
             values[lane] = value(number);
-            rejected |= Lanes::from(number.invalid != 0) << lane;
+            rejected |= Lanes::from((number.invalid != 0) | is_rejected(number)) << lane;
         }
         return rejected;
     }
@@ -105,7 +121,7 @@ fn read<T>(
     for lane in 0..count {
         let number = number(fronts[lane], Some(backs[lane]), lens[lane].into(), mark, guessed);
         values[lane] = value(number);
-        rejected |= Lanes::from(number.invalid != 0) << lane;
+        rejected |= Lanes::from((number.invalid != 0) | is_rejected(number)) << lane;
     }
     rejected
 }
@@ -157,8 +173,15 @@ fn number(
 fn parse_word(word: u64, mark: Option<u8>) -> Number {
     // A non-digit may carry into the next byte, which is then marked as invalid too.
     let others = (word.wrapping_add(ABOVE_NINE) | word) & HIGHEST_BITS;
+    let last_digit = word >> 56;
     let Some(mark) = mark else {
-        return Number { digits: eight_digits(word), divisor: 0, sign: 0, invalid: others };
+        return Number {
+            digits: eight_digits(word),
+            divisor: 0,
+            sign: 0,
+            last_digit,
+            invalid: others,
+        };
     };
     // The digit 1 at the position of the mark has exactly the value of the divisor.
     let one = others >> 7;
@@ -166,7 +189,13 @@ fn parse_word(word: u64, mark: Option<u8>) -> Number {
     let ahead = one.wrapping_sub(1) & mask_if(one != 0);
     let invalid = (one & ahead) | ((word ^ u64::from_ne_bytes([mark ^ b'0'; 8])) & mark_mask);
     let digits = (word & !(ahead | mark_mask)) | ((word & ahead) << 8);
-    Number { digits: eight_digits(digits), divisor: eight_digits(one), sign: 0, invalid }
+    Number {
+        digits: eight_digits(digits),
+        divisor: eight_digits(one),
+        sign: 0,
+        last_digit,
+        invalid,
+    }
 }
 
 /// Combines the last eight characters with those before them.
@@ -180,6 +209,7 @@ fn join_words(high: Number, low: Number) -> Number {
         digits,
         divisor: multiply_low(high.divisor, EIGHT_DIGITS) | low.divisor,
         sign: 0,
+        last_digit: low.last_digit,
         invalid: high.invalid | low.invalid | second_mark,
     }
 }
@@ -231,7 +261,7 @@ mod tests {
                 Span::joined(&(0..=round * 9 % STRIDE).map(field).collect::<Vec<_>>());
             let (mut int_values, mut double_values) = ([0; STRIDE], [0.0; STRIDE]);
             let int_rejected = integers(&text, &spans, guessed, &mut int_values);
-            let double_rejected = doubles(&text, &spans, mark, guessed, &mut double_values);
+            let double_rejected = doubles(&text, &spans, mark, guessed, None, &mut double_values);
             for (lane, at) in spans.iter().map(|span| span.range()).enumerate() {
                 let shown = String::from_utf8_lossy(&text[at.clone()]).replace(',', ".");
                 let digits = Digits::read(&text, at.start, at.end, mark)

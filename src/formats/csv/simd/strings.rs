@@ -13,7 +13,8 @@ use swath_common::hash_index::HASH_FACTOR;
 use swath_common::values::parse::DUMP_NULL;
 use swath_common::values::parse::digits::HIGHEST_BITS;
 
-use super::fields::{Lanes, STRIDE, Span, each_lane};
+use super::ESCAPE;
+use super::fields::{Lanes, STRIDE, Span, each_lane, strip_quotes};
 use crate::csv::tokenizer::Tokenizer;
 
 const VIEW_LEN: usize = size_of::<u128>();
@@ -48,6 +49,10 @@ pub(crate) struct ViewBuilder {
     dictionary: Option<Dictionary>,
     /// The number of arrays until a dictionary is tried again.
     pause: usize,
+    /// Whether the last field was in double quotes, so that the next ones probably are.
+    has_quotes: bool,
+    /// Room for an unescaped value.
+    unescaped: Vec<u8>,
 }
 
 /// A set of distinct long strings.
@@ -60,6 +65,8 @@ struct Dictionary {
     /// The copy of the strings that the last array refers to.
     shared: Buffer,
     has_overflowed: bool,
+    /// Whether one of the strings could be mistaken for the escaped form of another.
+    has_escapes: bool,
 }
 
 #[derive(Debug, Default)]
@@ -77,6 +84,7 @@ impl Dictionary {
             strings: Vec::new(),
             shared: Buffer::default(),
             has_overflowed: false,
+            has_escapes: false,
         }
     }
 
@@ -154,6 +162,7 @@ impl Dictionary {
         let (ends, view) = (ends_of(text)?, long_view(text, 0, self.strings.len())?);
         self.slots[slot] = u16::try_from(self.entries.len()).ok()?;
         self.entries.push(Entry { ends, view });
+        self.has_escapes |= memchr::memchr2(b'"', ESCAPE, text).is_some();
         self.strings.extend_from_slice(text);
         Some(view)
     }
@@ -177,6 +186,8 @@ impl ViewBuilder {
             last_len: 0,
             dictionary: None,
             pause: 0,
+            has_quotes: false,
+            unescaped: Vec::new(),
         }
     }
 
@@ -209,11 +220,26 @@ impl ViewBuilder {
         mut dump_null_count: Option<&mut u64>,
     ) -> usize {
         let (mut views, quote) = ([0; STRIDE], tokenizer.quote());
+        let mut stripped;
+        let bare = if self.has_quotes {
+            stripped = [Span::default(); STRIDE];
+            let bare = &mut stripped[..spans.len()];
+            bare.copy_from_slice(spans);
+            strip_quotes(text, bare, b'"');
+            &*bare
+        } else {
+            spans
+        };
         let mut others = with_best_instructions(
             #[inline(always)]
-            || plain_views(text, spans, quote, &mut views),
+            || match self.has_quotes {
+                true => plain_views::<true>(text, bare, quote, &mut views),
+                false => plain_views::<false>(text, bare, quote, &mut views),
+            },
         );
-        let is_long = |lane: usize| spans[lane].len() > MAX_INLINE_VIEW_LEN;
+        self.has_quotes =
+            quote == Some(b'"') && spans.last().and_then(|last| last.front(text)) == Some(b"\"");
+        let is_long = |lane: usize| bare[lane].len() > MAX_INLINE_VIEW_LEN;
         if self.dictionary.is_none()
             && self.pause == 0
             && self.views.is_empty()
@@ -223,6 +249,7 @@ impl ViewBuilder {
             self.dictionary = Some(Dictionary::new());
         }
         if let Some(dictionary) = self.dictionary.as_ref().filter(|known| !known.has_overflowed) {
+            let spans = if dictionary.has_escapes { spans } else { bare };
             others = dictionary.known_views(text, spans, quote, others, &mut views);
         }
         let (mut count, mut marked) = (spans.len().min(STRIDE), 0);
@@ -236,8 +263,11 @@ impl ViewBuilder {
                 is_null = true;
             }
             let view = if field.escaped && !is_null {
-                let value = tokenizer.value(text, field);
-                self.view(&value, value.len())
+                let mut value = std::mem::take(&mut self.unescaped);
+                let len = tokenizer.unescape(text, field, &mut value);
+                let view = self.view(&value, len);
+                self.unescaped = value;
+                view
             } else if !is_null {
                 self.view(&text[field.start..], field.end - field.start)
             } else {
@@ -261,14 +291,14 @@ impl ViewBuilder {
     #[inline(always)]
     fn view(&mut self, bytes: &[u8], len: usize) -> Option<u128> {
         let text = &bytes[..len];
-        let is_utf8 = || std::str::from_utf8(text).is_ok();
         if len <= INLINE_LEN_MAX {
             let head = bytes
                 .first_chunk()
                 .map_or_else(|| load_padded(text), |head| u128::from_le_bytes(*head));
             let masked = head & !(u128::MAX << (len * 8));
             let is_ascii = (masked | masked >> 64) as u64 & HIGHEST_BITS == 0;
-            return (is_ascii || is_utf8()).then_some((masked << u32::BITS) | len as u128);
+            return (is_ascii || is_utf8(bytes, len))
+                .then_some((masked << u32::BITS) | len as u128);
         }
         if let Some(dictionary) = &mut self.dictionary
             && !dictionary.has_overflowed
@@ -278,7 +308,7 @@ impl ViewBuilder {
         }
         let is_ascii =
             len <= COPY_LEN && bytes.first_chunk::<COPY_LEN>().is_some_and(|head| head.is_ascii());
-        if !is_ascii && !is_utf8() {
+        if !is_ascii && !is_utf8(bytes, len) {
             return None;
         }
         let offset = self.copy(text, bytes);
@@ -354,10 +384,26 @@ impl ViewBuilder {
     }
 }
 
+/// Whether the first `len` of some bytes are UTF-8.
+#[inline]
+fn is_utf8(bytes: &[u8], len: usize) -> bool {
+    let is_valid = |text: &[u8]| simdutf8::basic::from_utf8(text).is_ok();
+    // Shorter strings would be validated without vectors, so they are padded with zeros.
+    let Some(mut padded) = bytes.first_chunk::<COPY_LEN>().copied().filter(|_| len < COPY_LEN)
+    else {
+        return is_valid(&bytes[..len]);
+    };
+    for (at, byte) in padded.iter_mut().enumerate() {
+        *byte = if (at as u8) < len as u8 { *byte } else { 0 };
+    }
+    is_valid(&padded)
+}
+
 /// Makes the views of short ASCII fields without a branch, and returns the other fields. Those that
-/// start with a quote or a backslash are among the others.
+/// start with a quote or a backslash are among the others, and if the spans are `STRIPPED` of
+/// their quotes, those that have one anywhere.
 #[inline(always)]
-fn plain_views(
+fn plain_views<const STRIPPED: bool>(
     text: &[u8],
     spans: &[Span],
     quote: Option<u8>,
@@ -380,11 +426,19 @@ fn plain_views(
         let is_other = (len == 0)
             | (len > INLINE_LEN_MAX as u64)
             | ((low | high) & HIGHEST_BITS != 0)
+            | (STRIPPED && (has_escape(low) | has_escape(high)))
             | (first & 0xff == quote)
             | (first & 0xff == u64::from(b'\\'));
         others |= Lanes::from(is_other | cfg!(target_endian = "big")) << lane;
     }
     others
+}
+
+/// Whether eight ASCII characters include a double quote or a backslash.
+#[inline(always)]
+fn has_escape(word: u64) -> bool {
+    let differs = |byte: u8| (word ^ u64::from_ne_bytes([byte; 8])).wrapping_add(!HIGHEST_BITS);
+    differs(b'"') & differs(ESCAPE) & HIGHEST_BITS != HIGHEST_BITS
 }
 
 #[inline(always)]
@@ -458,5 +512,17 @@ mod tests {
             assert!(!builder.append(&fields[1]));
             assert_eq!(builder.finish().len(), 1);
         }
+    }
+
+    #[test]
+    fn an_escaped_field_is_not_taken_for_a_known_string() {
+        let (mut builder, tokenizer) = (ViewBuilder::new(), Tokenizer::new(&Default::default()));
+        let values = ["a long \"\" string", "a long \" string", "a\"b", "ab", ""].repeat(50);
+        let quoted = values.iter().map(|value| format!("\"{}\"", value.replace('"', "\"\"")));
+        let (text, spans) = Span::joined(&Vec::from_iter(quoted));
+        for spans in spans.chunks(STRIDE) {
+            builder.append_fields(&text, spans, &tokenizer, None);
+        }
+        assert_eq!(builder.finish(), StringViewArray::from(values));
     }
 }

@@ -2,5 +2,5 @@
 
 mod nested;
 pub mod pages;
-pub(super) mod sample;
+pub(crate) mod sample;
 pub mod snappy;
