@@ -217,6 +217,11 @@ pub fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
 }
 
+/// Whether a function gets dictionaries as they are: one of a program, or one about Arrow types.
+pub fn sees_encoding(name: &str) -> bool {
+    !is_built_in(name) || name.starts_with("arrow_")
+}
+
 /// Whether the function with this lower-case name or alias has a property.
 pub fn has_property(name: &str, property: Property) -> bool {
     find_entry(written_name(name)).is_some_and(|entry| entry.properties.contains(&property))

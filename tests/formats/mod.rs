@@ -10,6 +10,7 @@ mod notation;
 pub(crate) mod oracle;
 mod parquet_statistics;
 mod parquet_types;
+mod parquet_writers;
 mod reader_hints;
 mod spreadsheets;
 mod text_fields;

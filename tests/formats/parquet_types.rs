@@ -17,7 +17,7 @@ use crate::slt::rows;
 const FILES: &str = "testdata/typed/parquet_types";
 
 /// Checks that a query gives one warning with this message, or none.
-fn check_note(engine: &Engine, sql: &str, expected: Option<&str>) {
+pub(super) fn check_note(engine: &Engine, sql: &str, expected: Option<&str>) {
     let answer = engine.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
     let notes = answer.notes();
     assert_eq!(notes.len(), usize::from(expected.is_some()), "{sql}: {notes:?}");

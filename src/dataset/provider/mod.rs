@@ -9,6 +9,7 @@
 //! as soon as it would be read.
 
 mod adapter;
+mod categorical;
 mod derived_columns;
 mod parquet_scan;
 mod partition_filter;
@@ -20,6 +21,7 @@ use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
 pub use adapter::CaselessAdapterFactory;
+pub use categorical::decode_categoricals;
 use datafusion::arrow::array::{RecordBatch, StringViewArray};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};

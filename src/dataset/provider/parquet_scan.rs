@@ -49,7 +49,11 @@ impl DatasetTable {
         for file in files {
             let Ok(layout) = &file.layout else { continue };
             let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
-            check_supported(layout, &file.source.name, columns)?;
+            check_supported(layout, &file.source.name, columns.clone())?;
+            if let Some(parquet) = layout.parquet().filter(|it| it.has_legacy_calendar()) {
+                let names = Vec::from_iter(columns.map(|column| column.name.as_str()));
+                parquet.report_legacy_dates(&parquet.metadata, &names, &self.dataset.notes);
+            }
         }
         if self.has_derived_columns(files, projection) {
             return self.derived_scan(state, files, projection, limit, task_count).map(Some);

@@ -12,14 +12,14 @@ use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalType;
-use swath_dataset::provider::file_count;
+use swath_dataset::provider::{decode_categoricals, file_count};
 use swath_exec::aggregate_cache::{self, AggregateCache};
 use swath_exec::ordered_coalesce::{
     gather_in_file_order, preserve_file_order, preserve_order_where_observable,
     preserve_partition_order,
 };
 use swath_optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
-use swath_optimizer::logical::{constant_rows, tie_break};
+use swath_optimizer::logical::{constant_rows, decode_dictionaries, tie_break};
 use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
 use swath_optimizer::{PlanTarget, trace};
 use swath_sql::statement::Statement as SqlStatement;
@@ -98,6 +98,9 @@ impl Planner<'_> {
         let (mut shared_count, mut logical) = (0, logical.clone());
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
+        }
+        if !self.executor.runtime.engine().options.plain_plans {
+            logical = decode_dictionaries::rewrite(logical, decode_categoricals)?;
         }
         if !shared_ctes::has_markers(&logical)? {
             let (passes, state) = self.prepare_passes(state).await?;

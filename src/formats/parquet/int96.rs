@@ -1,7 +1,7 @@
 //! INT96 timestamps, as Spark, Hive and Impala write them: nanoseconds of the day, then the day.
 //!
-//! They are read in microseconds. Footers do not say whether that drops digits, so the pages that
-//! a scan reads are searched for them.
+//! They are read in microseconds. Footers do not say whether that drops digits, or whether a
+//! value is from before the Gregorian calendar, so the pages that a scan reads are searched.
 
 use std::sync::Arc;
 
@@ -9,20 +9,47 @@ use bytes::Bytes;
 use datafusion::arrow::datatypes::{DataType, Schema, TimeUnit};
 use parquet::basic::{Encoding, Type as PhysicalType};
 use parquet::column::page::{Page, PageReader};
-use parquet::file::metadata::{ColumnChunkMetaData, FileMetaData};
+use parquet::file::metadata::{ColumnChunkMetaData, FileMetaData, ParquetMetaData};
 use parquet::file::serialized_reader::SerializedPageReader;
+use swath_common::calendar::SECONDS_PER_DAY;
+use swath_common::notes::{NoteKind, NoteTag, Notes};
 
+use super::legacy_calendar;
 use super::raw_types::map_leaves;
+use super::schema::FileSchema;
 
 /// In 64 bits of nanoseconds, timestamps before 1677 and after 2262 would wrap around.
 pub(super) const UNIT: TimeUnit = TimeUnit::Microsecond;
-const VALUE_LEN_BYTES: usize = 12;
+pub(super) const VALUE_LEN_BYTES: usize = 12;
+/// The stored day of 1970-01-01.
+const EPOCH_DAY: i64 = 2_440_588;
+
+/// The days since 1970, and the nanoseconds of the day.
+#[inline(always)]
+fn split(value: [u8; VALUE_LEN_BYTES]) -> (i64, i64) {
+    let [nanos @ .., _, _, _, _] = value;
+    let [_, _, _, _, _, _, _, _, day @ ..] = value;
+    (i64::from(i32::from_le_bytes(day)) - EPOCH_DAY, i64::from_le_bytes(nanos))
+}
+
+/// The time since 1970 in units of `NANOS` nanoseconds. It wraps around as in the `parquet` crate,
+/// which undoes the overflow with which Spark writes very distant timestamps.
+#[inline(always)]
+pub(super) fn to_ticks<const NANOS: i64>(value: [u8; VALUE_LEN_BYTES]) -> i64 {
+    let (days, nanos) = split(value);
+    days.wrapping_mul(SECONDS_PER_DAY * 1_000_000_000 / NANOS).wrapping_add(nanos / NANOS)
+}
+
+/// The position and the path of each INT96 leaf column.
+pub(super) fn find_leaves(file: &FileMetaData) -> Vec<(usize, String)> {
+    let columns = file.schema_descr().columns().iter().enumerate();
+    let columns = columns.filter(|(_, column)| column.physical_type() == PhysicalType::INT96);
+    columns.map(|(leaf, column)| (leaf, column.path().string())).collect()
+}
 
 /// The INT96 leaf columns that may have digits which their type in `schema` lacks.
 pub(super) fn truncated_leaves(file: &FileMetaData, schema: &Schema) -> Vec<usize> {
-    let columns = file.schema_descr().columns();
-    let is_int96 = |leaf: &usize| columns[*leaf].physical_type() == PhysicalType::INT96;
-    let mut leaves: Vec<usize> = (0..columns.len()).filter(is_int96).collect();
+    let mut leaves: Vec<usize> = find_leaves(file).into_iter().map(|(leaf, _)| leaf).collect();
     // Spark has only microseconds.
     let mut pairs = file.key_value_metadata().into_iter().flatten();
     if leaves.is_empty() || pairs.any(|pair| pair.key.starts_with("org.apache.spark.")) {
@@ -39,24 +66,67 @@ pub(super) fn truncated_leaves(file: &FileMetaData, schema: &Schema) -> Vec<usiz
     leaves
 }
 
-/// Whether some whole pages of a column chunk have a value with digits below microseconds.
-/// Malformed pages are left to the decoder.
-pub(super) fn has_nanoseconds(chunk: &ColumnChunkMetaData, pages: &Bytes) -> bool {
-    let search = || {
-        let part = chunk.clone().into_builder().set_dictionary_page_offset(None);
-        let part = part.set_data_page_offset(0).set_total_compressed_size(pages.len() as i64);
-        let part = part.build().ok()?;
-        let mut reader = SerializedPageReader::new(Arc::new(pages.clone()), &part, 0, None).ok()?;
-        loop {
-            let page = reader.get_next_page().ok()??;
-            let values = plain_values(&page, chunk).unwrap_or_default();
-            let nanos = values.chunks(VALUE_LEN_BYTES).filter_map(|value| value.first_chunk::<8>());
-            if nanos.map(|nanos| i64::from_le_bytes(*nanos)).any(|nanos| nanos % 1_000 != 0) {
-                return Some(());
+impl FileSchema {
+    /// Adds a note if the PLAIN values of an INT96 leaf column are not read as they were meant.
+    pub(super) fn check_int96(&self, leaf: usize, values: &[u8], notes: &Notes) {
+        let Some((_, name)) = self.int96_leaves.iter().find(|it| it.0 == leaf) else { return };
+        if self.truncated_leaves.contains(&leaf) && loses_digits(values) {
+            let message = format!(
+                "the INT96 timestamps in column `{name}` have nanoseconds, and were truncated to \
+                 microseconds"
+            );
+            notes.add_tagged(NoteKind::Rounded, NoteTag::LossyRead, message);
+        }
+        if let Some(first_day) = self.calendar.int96
+            && values.as_chunks().0.iter().any(|value| split(*value).0 < first_day)
+        {
+            legacy_calendar::report(name, notes);
+        }
+    }
+
+    /// The same for whole pages of any column, which the `parquet` crate reads from `start` on.
+    pub(super) fn check_int96_pages(
+        &self,
+        footer: &ParquetMetaData,
+        pages: &Bytes,
+        start: u64,
+        notes: &Notes,
+    ) {
+        if self.truncated_leaves.is_empty() && self.calendar.int96.is_none() {
+            return;
+        }
+        for (leaf, _) in &self.int96_leaves {
+            for chunk in footer.row_groups().iter().map(|group| group.column(*leaf)) {
+                let (first, len) = chunk.byte_range();
+                if (first..first + len).contains(&start) {
+                    visit_values(chunk, pages, |values| self.check_int96(*leaf, values, notes));
+                }
             }
         }
-    };
-    search().is_some()
+    }
+}
+
+fn loses_digits(values: &[u8]) -> bool {
+    values.as_chunks().0.iter().any(|value| split(*value).1 % 1_000 != 0)
+}
+
+/// Whether some whole pages of a column chunk have a value with digits below microseconds.
+pub(super) fn has_nanoseconds(chunk: &ColumnChunkMetaData, pages: &Bytes) -> bool {
+    let mut is_found = false;
+    visit_values(chunk, pages, |values| is_found |= loses_digits(values));
+    is_found
+}
+
+/// Visits the PLAIN values of some whole pages. Malformed pages are left to the decoder.
+fn visit_values(chunk: &ColumnChunkMetaData, pages: &Bytes, mut visit: impl FnMut(&[u8])) {
+    let part = chunk.clone().into_builder().set_dictionary_page_offset(None);
+    let part = part.set_data_page_offset(0).set_total_compressed_size(pages.len() as i64).build();
+    let pages = Arc::new(pages.clone());
+    let reader = part.and_then(|part| SerializedPageReader::new(pages, &part, 0, None));
+    let Ok(mut reader) = reader else { return };
+    while let Ok(Some(page)) = reader.get_next_page() {
+        visit(plain_values(&page, chunk).unwrap_or_default());
+    }
 }
 
 /// The values of a page, unless it only refers to the dictionary.

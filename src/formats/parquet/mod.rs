@@ -13,6 +13,7 @@ pub mod decode;
 mod diagnose;
 mod field_defaults;
 mod int96;
+mod legacy_calendar;
 mod metadata;
 pub mod original;
 mod periods;
@@ -44,6 +45,7 @@ pub use table_view::TableView;
 
 pub use self::metadata::inspect;
 use self::schema::FileSchema;
+pub use self::schema::categorical_values;
 use super::column_cache::cached_type;
 use super::compression::Compression;
 use super::csv::Depth;
@@ -100,10 +102,11 @@ impl FileFormat for ParquetFormat {
         &self,
         file: &Arc<SourceFile>,
         compression: Compression,
-        _options: &FormatOptions,
+        options: &FormatOptions,
         _depth: Depth,
     ) -> Result<FileLayout> {
-        metadata::inspect(file, compression)
+        let layout = metadata::inspect(file, compression)?;
+        Ok(if options.binary_as_string { schema::with_binary_as_string(layout) } else { layout })
     }
 
     fn open(

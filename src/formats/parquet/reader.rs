@@ -29,13 +29,13 @@ use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::notes::{Counts, NoteKind, NoteTag, Notes};
+use swath_common::notes::{Counts, Notes};
 use swath_storage::object_store::{Lease, Object};
 
 use super::buffer_pool::Buffer;
 use super::decode::ByteSource;
 use super::schema::FileSchema;
-use super::{InFlight, int96, validate_metadata};
+use super::{InFlight, validate_metadata};
 use crate::column_cache::{ColumnCache, file_key};
 use crate::file_source::{FilePlan, READ_BYTES};
 use crate::source_file::{OpenFile, SourceFile};
@@ -232,26 +232,6 @@ impl Reader {
         if are_pages { Err(error.at(Place::file(&self.file.name))) } else { Ok(()) }
     }
 
-    /// Adds a note if pages that were read from `start` on have INT96 values that lose digits.
-    fn note_lost_digits(&self, pages: &bytes::Bytes, start: u64) {
-        let leaves = &self.types.truncated_leaves;
-        let groups = self.metadata.row_groups().iter();
-        let mut chunks =
-            groups.flat_map(|group| leaves.iter().map(move |leaf| group.column(*leaf)));
-        let chunk = chunks.find(|chunk| {
-            let (first, len) = chunk.byte_range();
-            (first..first + len).contains(&start)
-        });
-        let Some(chunk) = chunk.filter(|chunk| int96::has_nanoseconds(chunk, pages)) else {
-            return;
-        };
-        let message = format!(
-            "the INT96 timestamps in column `{}` have nanoseconds, and were truncated to microseconds",
-            chunk.column_path().string()
-        );
-        self.notes.add_tagged(NoteKind::Rounded, NoteTag::LossyRead, message);
-    }
-
     fn open(&mut self) -> Result<&OpenFile> {
         Ok(match &mut self.open {
             Some(open) => open,
@@ -296,7 +276,7 @@ impl Reader {
         self.read_at(&mut buffer.bytes[..len], range.start)?;
         self.check_pages(buffer.as_ref(), range.start)?;
         let bytes = bytes::Bytes::from_owner(buffer);
-        self.note_lost_digits(&bytes, range.start);
+        self.types.check_int96_pages(&self.metadata, &bytes, range.start, &self.notes);
         Ok(bytes)
     }
 
@@ -318,7 +298,7 @@ impl Reader {
         self.count(len);
         for (bytes, range) in bytes.iter().zip(ranges) {
             self.check_pages(bytes, range.start)?;
-            self.note_lost_digits(bytes, range.start);
+            self.types.check_int96_pages(&self.metadata, bytes, range.start, &self.notes);
         }
         Ok(bytes)
     }
@@ -339,6 +319,10 @@ impl ByteSource for Reader {
     fn check_page_size(&self, len_bytes: u64) -> Result<()> {
         validate_metadata::check_page_size(len_bytes, self.memory_bytes)
             .map_err(|error| error.at(Place::file(&self.file.name)))
+    }
+
+    fn check_int96(&self, leaf: usize, values: &[u8]) {
+        self.types.check_int96(leaf, values, &self.notes);
     }
 
     fn file_name(&self) -> &str {

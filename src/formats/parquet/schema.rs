@@ -23,12 +23,14 @@ use parquet::schema::types::{
     ColumnDescPtr, ColumnDescriptor, SchemaDescPtr, SchemaDescriptor, Type, TypePtr,
 };
 use swath_common::logical_type;
-use swath_common::nested_types::list_item;
+use swath_common::nested_types::{list_item, map_scalar_types};
 
 use super::arrow_hint::{ArrowHint, HintedType};
+use super::legacy_calendar::LegacyCalendar;
 use super::raw_types::{RawType, decoded_type, map_leaves};
 use super::table_view::rebuild;
 use super::{int96, variant, viewed};
+use crate::{FileLayout, Found};
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
 
@@ -44,6 +46,9 @@ pub(super) struct FileSchema {
     pub(super) has_unusable_hint: bool,
     /// The leaf columns that may have nanoseconds which reading drops.
     pub(super) truncated_leaves: Vec<usize>,
+    /// The position and the path of each INT96 leaf column.
+    pub(super) int96_leaves: Vec<(usize, String)>,
+    pub(super) calendar: LegacyCalendar,
     /// The schema and the key-value metadata for the crate, unless it can use the stored ones.
     replacement: Option<(SchemaDescPtr, Vec<KeyValue>)>,
 }
@@ -116,6 +121,8 @@ impl FileSchema {
             unsupported: unsupported.collect(),
             has_unusable_hint: hint.is_none() && stored_hint(file).is_some(),
             truncated_leaves: int96::truncated_leaves(file, &arrow),
+            int96_leaves: int96::find_leaves(file),
+            calendar: LegacyCalendar::from_footer(file),
             replacement: is_replaced.then_some((described, pairs)),
             arrow: Arc::new(arrow),
         })
@@ -146,6 +153,25 @@ impl FileSchema {
             false => viewed(&decoded_type(field)),
         }
     }
+}
+
+/// The type in which plans read a categorical column; `None` for other columns.
+pub fn categorical_values(data_type: &DataType) -> Option<DataType> {
+    let DataType::Dictionary(_, values) = data_type else { return None };
+    (values.is_string() || values.is_integer()).then(|| viewed(values))
+}
+
+/// Applies the option `binary_as_string`. A scan converts the values, and checks their UTF-8.
+pub(super) fn with_binary_as_string(mut layout: FileLayout) -> FileLayout {
+    for column in &mut layout.columns {
+        let Found::Typed(data_type) = &mut column.found else { continue };
+        *data_type = map_scalar_types(data_type, &|scalar| match scalar {
+            DataType::Binary | DataType::LargeBinary => DataType::Utf8,
+            DataType::BinaryView => DataType::Utf8View,
+            other => other.clone(),
+        });
+    }
+    layout
 }
 
 /// The same row groups under another schema with the same leaves.

@@ -21,7 +21,7 @@ use parquet::arrow::parquet_column;
 use parquet::errors::Result as ParquetResult;
 use parquet::file::metadata::RowGroupMetaData;
 
-use super::{ParquetLayout, viewed};
+use super::{ParquetLayout, categorical_values, viewed};
 
 impl ParquetLayout {
     /// The row count, and the footer statistics of some columns of a table. `None` if one of them
@@ -38,6 +38,7 @@ impl ParquetLayout {
                 }
                 (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_)) => found,
                 (from, to) if viewed(from) == *to => field.as_ref(),
+                (from, to) if categorical_values(from).as_ref() == Some(to) => field.as_ref(),
                 _ => return None,
             };
             let known = self.column_statistics(decoded, field.data_type(), row_count);

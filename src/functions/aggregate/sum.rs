@@ -585,6 +585,9 @@ impl GroupTotals {
             Some(rows) => self.mark_groups(rows.set_indices().map(|row| groups[row]), groups.len()),
             None => self.mark_groups(groups.iter().copied(), groups.len()),
         }
+        if size_of::<T>() > size_of::<i64>() && !self.highs.is_empty() {
+            return self.add_wide(values, groups, rows);
+        }
         if let Some(sums) = few_groups::sums(values, groups, rows, self.lows.len()) {
             // Adding zero would mark a group that has no value.
             let mut sums = sums.enumerate().filter(|(_, sum)| *sum != 0);
@@ -608,6 +611,34 @@ impl GroupTotals {
             },
         );
         deferred.into_iter().try_for_each(|(group, value)| self.add(group, value))
+    }
+
+    /// Adds to both halves at once. With a large scale, most decimals need both.
+    fn add_wide<T: Copy + Into<i128>>(
+        &mut self,
+        values: &[T],
+        groups: &[usize],
+        rows: Option<&BooleanBuffer>,
+    ) -> Result<()> {
+        let mut has_overflowed = false;
+        let (lows, highs, flag) = (&mut self.lows[..], &mut self.highs[..], &mut has_overflowed);
+        masked_rows::for_each(
+            values,
+            groups,
+            rows,
+            #[inline(always)]
+            move |group, value: T| {
+                // Flipping the sign bit makes the lower half unsigned, by adding 2^63 to the total.
+                let low = (lows[group] ^ i64::MIN).cast_unsigned();
+                match (i128::from(highs[group]) << 64 | i128::from(low)).checked_add(value.into()) {
+                    Some(sum) => {
+                        (lows[group], highs[group]) = (sum as i64 ^ i64::MIN, (sum >> 64) as i64);
+                    }
+                    None => *flag = true,
+                }
+            },
+        );
+        if has_overflowed { overflow(&self.result) } else { Ok(()) }
     }
 
     /// Records that these groups, from a batch of `row_count` rows, have a value.
@@ -759,5 +790,28 @@ impl GroupsAccumulator for GroupTotals {
     fn size(&self) -> usize {
         (self.lows.capacity() + self.highs.capacity()) * size_of::<i64>()
             + self.has_value.capacity()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn totals_in_halves_equal_those_in_128_bits() {
+        let (mut totals, mut expected) = (GroupTotals::new(DataType::Decimal128(38, 0)), [0; 7]);
+        let (groups, mut state) = (Vec::from_iter((0..100_usize).map(|row| row % 7)), 1_i128);
+        totals.resize(7, true);
+        for bits in (40..110).chain(60..70) {
+            let values = Vec::from_iter(groups.iter().map(|group| {
+                state =
+                    state.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645).wrapping_add(1);
+                expected[*group] += state >> (128 - bits);
+                state >> (128 - bits)
+            }));
+            totals.add_slice(&values, &groups, None).expect("in range");
+        }
+        assert_eq!(totals.take(EmitTo::First(6)).expect("in range").0, expected[..6]);
+        assert!(totals.add_slice(&[i128::MAX / 2; 3], &[0; 3], None).is_err());
     }
 }

@@ -8,6 +8,7 @@
 //! | `common_subplan` | yes | An aggregate that is used twice is computed once |
 //! | `computed_structs` | yes | A struct is computed once for all fields that are read |
 //! | `constant_rows` | yes | Literals and their casts are evaluated straight to a batch |
+//! | `decode_dictionaries` | yes | Categorical columns are dictionaries only in the result |
 //! | `distinct_to_group_by` | yes | `count(DISTINCT x)` groups by `x` first |
 //! | `eager_aggregation` | yes | Rows are aggregated by their join keys before the join |
 //! | `eliminate_group_keys` | yes | Keys derived from other keys are computed per group |
@@ -27,10 +28,10 @@
 //! | `window_filters` | no | The FILTER of a window aggregate becomes an argument |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
-//! The planner calls some of them directly: `tie_break`, `constant_rows`, `shared_ctes` and
-//! `prune_columns` before all other rules; then, on the optimized plan, `common_subplan`,
-//! `grouping_sets`, `window_filters`, `eager_aggregation`, `aggregate_join_keys`, `not_in`,
-//! `computed_structs`, `shared_quantiles`, `regexp_groups` and `build_side`.
+//! The planner calls some of them directly: `tie_break`, `constant_rows`, `decode_dictionaries`,
+//! `shared_ctes` and `prune_columns` before all other rules; then, on the optimized plan,
+//! `common_subplan`, `grouping_sets`, `window_filters`, `eager_aggregation`, `aggregate_join_keys`,
+//! `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -38,6 +39,7 @@ pub(crate) mod case_to_filter;
 pub mod common_subplan;
 pub(crate) mod computed_structs;
 pub mod constant_rows;
+pub mod decode_dictionaries;
 pub(crate) mod distinct_to_group_by;
 pub(crate) mod eager_aggregation;
 pub(crate) mod eliminate_group_keys;

@@ -26,7 +26,7 @@ use datafusion::logical_expr::{
 };
 use swath_functions::cast::implicit;
 use swath_functions::cast::table::decoded;
-use swath_functions::registry::is_built_in;
+use swath_functions::registry::sees_encoding;
 
 use super::string_literals::number_type;
 
@@ -74,10 +74,9 @@ pub(crate) fn decode(value: &mut Expr, schema: &DFSchema) {
     }
 }
 
-/// The functions of a program, and those that are about Arrow types, see the encoding. The
-/// arguments of `grouping` only name keys.
+/// The arguments of `grouping` only name keys.
 pub(crate) fn decode_arguments(function: &str, args: &mut [Expr], schema: &DFSchema) {
-    if is_built_in(function) && !function.starts_with("arrow_") && function != "grouping" {
+    if !sees_encoding(function) && function != "grouping" {
         args.iter_mut().for_each(|arg| decode(arg, schema));
     }
 }

@@ -26,6 +26,7 @@ use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
+use crate::parquet::int96;
 
 /// If fewer than one in this many codes is selected, they are unpacked one by one.
 const SPARSE_RATIO: usize = 12;
@@ -380,9 +381,19 @@ impl ColumnReader {
             position = 0;
         } else if self.column.storage == Storage::Bits {
             position *= 8;
+        } else {
+            self.check_values(source, &body[start..], count);
         }
         let values = PlainValues { bytes: Buffer::from_vec(body), position };
         Ok(Page { levels, validity: validity.map(|bits| (bits, rows.start)), rows, values, codes })
+    }
+
+    /// Shows the source the `count` PLAIN values of a page, if they may need a note.
+    fn check_values(&self, source: &dyn ByteSource, bytes: &[u8], count: usize) {
+        if let Storage::Int96(_) = self.column.storage {
+            let len = bytes.len().min(count.saturating_mul(int96::VALUE_LEN_BYTES));
+            source.check_int96(self.column.leaf, &bytes[..len]);
+        }
     }
 
     fn load_dictionary(&mut self, source: &mut dyn ByteSource) -> Decoding<Dictionary> {
@@ -392,6 +403,7 @@ impl ColumnReader {
             .ok_or(Failure::Malformed("a page refers to a dictionary that is missing"))?;
         let (mut body, count) = (Vec::new(), header.value_count);
         self.pages.read_body(source, header, &mut body)?;
+        self.check_values(source, &body, count);
         // The column's own decoder may hold values of the current call.
         let mut decoder = decoder_for(&self.column);
         decoder.read(

@@ -14,6 +14,7 @@
 mod assemble;
 mod column;
 mod convert;
+mod delta;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 mod hybrid;
@@ -62,6 +63,8 @@ enum Storage {
     Number(usize),
     /// Big-endian integers of this many bytes.
     BigEndian(usize),
+    /// Timestamps that are converted to this unit.
+    Int96(TimeUnit),
     ByteArray,
 }
 
@@ -73,7 +76,7 @@ impl FlatColumn {
         let value_type = match data_type {
             Utf8 | LargeUtf8 => Utf8View,
             Binary | LargeBinary => BinaryView,
-            Dictionary(_, values) if values.is_string() => Utf8View,
+            Dictionary(..) => super::categorical_values(data_type)?,
             Decimal32(precision, scale) | Decimal64(precision, scale) => {
                 Decimal128(*precision, *scale)
             }
@@ -91,6 +94,7 @@ impl FlatColumn {
                 let len = usize::try_from(column.type_length()).ok();
                 Storage::BigEndian(len.filter(|len| (1..=16).contains(len))?)
             }
+            (PhysicalType::INT96, Timestamp(unit, _)) => Storage::Int96(*unit),
             (PhysicalType::BYTE_ARRAY, Utf8View | BinaryView) => Storage::ByteArray,
             _ => return None,
         };

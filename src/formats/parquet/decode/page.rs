@@ -27,6 +27,8 @@ pub trait ByteSource {
     /// Fails if a page that needs this much memory must not be decoded.
     fn check_page_size(&self, len_bytes: u64) -> Result<()>;
     fn file_name(&self) -> &str;
+    /// Gets the values of each page of an INT96 leaf column that is decoded.
+    fn check_int96(&self, _leaf: usize, _values: &[u8]) {}
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

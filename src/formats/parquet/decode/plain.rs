@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayData, ArrayRef, BooleanArray, make_array};
 use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
-use datafusion::arrow::datatypes::{ArrowNativeType, BinaryViewType, DataType, StringViewType};
+use datafusion::arrow::datatypes::{
+    ArrowNativeType, BinaryViewType, DataType, StringViewType, TimeUnit,
+};
 use swath_common::cpu::with_best_instructions;
 use swath_common::string_view::{INLINE_LEN_MAX, array_from_valid_views};
 
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
+use crate::parquet::int96;
 
 /// The values of a page that were not consumed yet.
 pub(super) struct PlainValues {
@@ -40,6 +43,11 @@ pub(super) fn decoder_for(column: &FlatColumn) -> Box<dyn PlainDecoder> {
     // Floats and unsigned integers have the bits of the signed integers.
     match (column.storage, column.value_type.primitive_width()) {
         (Storage::Bits, _) => Box::new(Booleans(Vec::new())),
+        (Storage::Int96(TimeUnit::Second), _) => numbers(int96::to_ticks::<1_000_000_000>),
+        (Storage::Int96(TimeUnit::Millisecond), _) => numbers(int96::to_ticks::<1_000_000>),
+        (Storage::Int96(TimeUnit::Microsecond), _) => numbers(int96::to_ticks::<1_000>),
+        (Storage::Int96(TimeUnit::Nanosecond), _) => numbers(int96::to_ticks::<1>),
+        (Storage::BigEndian(16), _) => numbers(i128::from_be_bytes),
         (Storage::BigEndian(len), _) => Box::new(Decimals { values: Vec::new(), len }),
         (Storage::ByteArray, _) => {
             let is_utf8 = column.value_type == DataType::Utf8View;
@@ -152,10 +160,7 @@ impl PlainDecoder for Decimals {
         let stored = page.take(count, len)?;
         let value = |idx: usize| {
             let rest = &stored[idx.wrapping_mul(len)..];
-            let word = rest
-                .first_chunk()
-                .copied()
-                .unwrap_or_else(|| std::array::from_fn(|at| rest.get(at).copied().unwrap_or(0)));
+            let word = rest.first_chunk().copied().unwrap_or_else(|| padded(rest));
             i128::from_be_bytes(word) >> unused_bits
         };
         match selected {
@@ -245,7 +250,7 @@ fn view_at(bytes: &[u8], position: usize, page: u32) -> u128 {
 }
 
 #[cold]
-fn padded(bytes: &[u8]) -> [u8; 16] {
+pub(super) fn padded(bytes: &[u8]) -> [u8; 16] {
     std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0))
 }
 

@@ -1,7 +1,7 @@
 //! Bit unpacking: reads integers of up to 32 bits that are packed from the lowest bit on.
 
 /// The widest values that vectors unpack: a value and its offset within a byte fit in 32 bits.
-const VECTOR_WIDTH_MAX: u32 = 25;
+pub(super) const VECTOR_WIDTH_MAX: u32 = 25;
 
 /// The value that starts at a bit offset. Bits after the end are zero.
 #[inline(always)]

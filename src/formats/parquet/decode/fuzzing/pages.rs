@@ -18,7 +18,7 @@ use parquet::basic::Compression;
 use super::super::page::{PageKind, PageReader};
 use super::super::transcode::{BIT_PACKED, DELTA_BYTE_ARRAY, DELTA_LENGTH_BYTE_ARRAY};
 use super::nested;
-use super::sample::{Random, Sample, codecs};
+use super::sample::{Random, Sample, codecs, random_int96_file};
 use crate::parquet::thrift::{LIST, STRUCT, Thrift};
 
 /// The first samples are values or lists of values. The others nest structs, lists and maps.
@@ -63,6 +63,9 @@ fn sample(idx: usize) -> &'static Sample {
             return nested::random_sample(&mut random, value_count_max);
         }
         let value_count = 1 + random.below(value_count_max);
+        if idx % 32 == 31 {
+            return Sample::from_file(random_int96_file(&mut random, value_count));
+        }
         let codec = codecs().get(random.below(20)).copied().unwrap_or(Compression::UNCOMPRESSED);
         Sample::new(&mut random, value_count, codec)
     })

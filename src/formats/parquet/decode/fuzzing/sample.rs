@@ -9,12 +9,15 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, take};
-use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
-use parquet::arrow::ArrowWriter;
+use datafusion::arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
+use parquet::arrow::{ArrowWriter, add_encoded_arrow_schema_to_metadata};
 use parquet::basic::{Compression, Encoding};
+use parquet::data_type::{Int96, Int96Type};
 use parquet::file::metadata::RowGroupMetaData;
 use parquet::file::properties::{WriterProperties, WriterVersion};
+use parquet::file::writer::SerializedFileWriter;
+use parquet::schema::parser::parse_message_type;
 use swath_common::error::{Error, Result};
 
 use super::super::{ByteSource, ColumnShape, Decoded, ShapeReader, Usage};
@@ -149,7 +152,19 @@ pub(super) fn write_column(
     let is_optional = column.null_count() > 0 || random.below(2) == 0;
     let batch =
         RecordBatch::try_from_iter_with_nullable([("c", column, is_optional)]).expect("a batch");
-    let properties = WriterProperties::builder()
+    let properties = random_properties(random, encodings, codec);
+    let mut writer =
+        ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties)).expect("opens");
+    writer.write(&batch).expect("writes");
+    writer.into_inner().expect("closes").into()
+}
+
+fn random_properties(
+    random: &mut Random,
+    encodings: &[Encoding],
+    codec: Compression,
+) -> WriterProperties {
+    WriterProperties::builder()
         .set_writer_version(random.pick(&[WriterVersion::PARQUET_1_0, WriterVersion::PARQUET_2_0]))
         .set_compression(codec)
         .set_encoding(random.pick(encodings))
@@ -157,10 +172,30 @@ pub(super) fn write_column(
         .set_dictionary_page_size_limit(random.pick(&[500, 1 << 20]))
         .set_write_page_header_statistics(random.below(2) == 0)
         .set_write_batch_size(61)
-        .set_data_page_row_count_limit(random.pick(&[100, 700, 20_000]));
+        .set_data_page_row_count_limit(random.pick(&[100, 700, 20_000]))
+        .build()
+}
+
+/// INT96 timestamps, which Arrow's writer lacks, with the hint of any unit.
+pub(super) fn random_int96_file(random: &mut Random, row_count: usize) -> Bytes {
+    use TimeUnit::{Microsecond, Millisecond, Nanosecond, Second};
+    let (null_percent, spread) = (random.pick(&[0, 30, 100]), random.pick(&[3, 1 << 22, 1 << 32]));
+    let levels =
+        Vec::from_iter((0..row_count).map(|_| i16::from(random.below(100) >= null_percent)));
+    let value = |_| Int96::from(Vec::from_iter((0..3).map(|_| random.below(spread) as u32)));
+    let values = Vec::from_iter(levels.iter().copied().filter(|level| *level == 1).map(value));
+    let unit = random.pick(&[Second, Millisecond, Microsecond, Nanosecond]);
+    let hint = Schema::new(vec![Field::new("c", DataType::Timestamp(unit, None), true)]);
+    let mut properties = random_properties(random, &[Encoding::PLAIN], Compression::UNCOMPRESSED);
+    add_encoded_arrow_schema_to_metadata(&hint, &mut properties);
+    let schema = parse_message_type("message m { optional int96 c; }").expect("a schema");
     let mut writer =
-        ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties.build())).expect("opens");
-    writer.write(&batch).expect("writes");
+        SerializedFileWriter::new(Vec::new(), schema.into(), properties.into()).expect("opens");
+    let mut group = writer.next_row_group().expect("opens");
+    let mut column = group.next_column().expect("opens").expect("a column");
+    column.typed::<Int96Type>().write_batch(&values, Some(&levels), None).expect("writes");
+    column.close().expect("closes");
+    group.close().expect("closes");
     writer.into_inner().expect("closes").into()
 }
 
@@ -264,10 +299,13 @@ mod tests {
 
     #[test]
     fn selected_rows_equal_those_of_the_parquet_crate() {
-        for seed in 0..600 {
+        for seed in 0..640 {
             let mut random = Random::new(seed);
             let (value_count, codec) = (1 + random.below(3000), random.pick(&codecs()));
-            let sample = Sample::new(&mut random, value_count, codec);
+            let sample = match seed < 600 {
+                true => Sample::new(&mut random, value_count, codec),
+                false => Sample::from_file(random_int96_file(&mut random, value_count)),
+            };
             let expected = sample.read_with_reference(sample.bytes.clone()).expect("decodes");
             let read = sample.check_selections(&mut random, sample.bytes.clone(), Some(&expected));
             assert!(read.is_ok(), "seed {seed}: {read:?}");
