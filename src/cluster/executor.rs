@@ -234,7 +234,7 @@ impl Task {
     /// Encodes an error for the client. A decoder's error gets the name of its file, and a resource
     /// limit the name of the executor.
     fn encode_with_context(&self, error: Error) -> DataFusionError {
-        let diagnosed = error.lacks_file_name().then(|| self.in_flight.diagnose());
+        let diagnosed = error.lacks_file_name().then(|| self.in_flight.diagnose(&error));
         let error = diagnosed.flatten().unwrap_or(error);
         let error = match error.kind() {
             ErrorKind::Limit => error

@@ -14,6 +14,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
 use swath_common::error::{Error, Result};
 use swath_formats::json::{Confirmation, Samples, unconfirmed};
@@ -86,6 +87,8 @@ struct Inner {
     /// The datasets of this attempt that have provisional layouts, by their numbers.
     provisional: HashMap<u64, ProvisionalDataset>,
     json_samples: Arc<Samples>,
+    /// The types that scans have asked for among conflicting ones, by column name.
+    requested_types: HashMap<String, DataType>,
 }
 
 #[derive(Debug, Default)]
@@ -109,6 +112,20 @@ impl FileSelection {
     /// The JSON streams and objects of which only the start is inspected.
     pub fn json_samples(&self) -> Arc<Samples> {
         Arc::clone(&self.0.lock().json_samples)
+    }
+
+    /// Requests a type for a column whose files conflict. Returns whether that is still possible.
+    pub(super) fn request_type(&self, column: &str, data_type: &DataType) -> bool {
+        let mut inner = self.0.lock();
+        if inner.accepts_requests && !inner.requested_types.contains_key(column) {
+            inner.requested_types.insert(column.to_string(), data_type.clone());
+            inner.has_requests = true;
+        }
+        inner.accepts_requests && inner.has_requests
+    }
+
+    pub(super) fn requested_type(&self, column: &str) -> Option<DataType> {
+        self.0.lock().requested_types.get(column).cloned()
     }
 
     pub fn forbid_provisional_layouts(&self) {

@@ -194,6 +194,7 @@ fn merge_columns(
         &mismatches,
         request.spelling,
         &partitions.fields,
+        request.selection,
         request.notes,
     )?;
     for column in &mut columns {

@@ -20,7 +20,7 @@ use swath_common::notes::Counts;
 use swath_common::values::canonical_nan::one_nan;
 
 use super::compression::Compression;
-use super::convert::convert_column;
+use super::convert::convert_named;
 use super::csv::Depth;
 use super::source_file::{OpenFile, SourceFile};
 use super::{
@@ -311,7 +311,8 @@ fn open(file: &Arc<SourceFile>, layout: &FileLayout, request: &Arc<ReadRequest>)
         let start = rows_before;
         rows_before += batch.num_rows() as i64;
         Counts::bump(&request.notes.counts().rows_read, batch.num_rows() as u64);
-        map_columns(&batch, &request, &sources, start).map_err(fail)
+        map_columns(&batch, &request, &sources, start)
+            .map_err(|error| fail(error).at(Place::file(&name)))
     })))
 }
 
@@ -335,7 +336,7 @@ fn map_columns(
             }
             (Wanted::Column(_), None) => Ok(new_null_array(field.data_type(), row_count)),
             (Wanted::Column(_), Some(idx)) => {
-                convert_column(&one_nan(batch.column(*idx)), field.data_type())
+                convert_named(field.name(), &one_nan(batch.column(*idx)), field.data_type())
             }
         })
         .collect::<Result<Vec<_>, _>>()?;

@@ -1,9 +1,10 @@
 //! Column conversion: casts a column of a typed file to the type that it has in the dataset.
 //!
-//! It differs from Arrow's cast in four ways. Struct fields match by name, case-insensitively, and
+//! It differs from Arrow's cast in these ways. Struct fields match by name, case-insensitively, and
 //! missing ones are NULL. Dates and timestamps without a time zone are taken as UTC, whatever zone
 //! the target displays. Timestamps become the strings that a SQL cast gives. A column of NULLs
-//! converts to any type.
+//! converts to any type, and a NULL stays NULL where single values become lists. Structs and maps
+//! convert to strings.
 
 use std::sync::Arc;
 
@@ -11,13 +12,60 @@ use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, FixedSizeListArray, ListArray, MapArray, StringArray, StructArray,
     new_null_array,
 };
-use datafusion::arrow::compute::{CastOptions, can_cast_types, cast_with_options};
-use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
+use datafusion::arrow::compute::{CastOptions, can_cast_types, cast_with_options, is_null, nullif};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Fields, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::FormatOptions;
-use swath_common::nested_types::{find_counterpart, list_item};
+use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::nested_types::{find_counterpart, list_item, map_scalar_types};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
+use swath_common::values::display::Values;
 
 use super::csv::decode::strict_cast;
+
+/// How the type of a column of a dataset can fail the values of a file that declares another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Drift {
+    None,
+    /// The column is DOUBLE, and some files have 64-bit integers.
+    LargeIntegers,
+    /// The files have no common type.
+    Conflict,
+}
+
+/// [`convert_column`] for a scan. The error for a timestamp that nanoseconds cannot hold has the
+/// name of the column as its subject.
+pub fn convert_named(name: &str, array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
+    convert_column(array, to).map_err(|error| {
+        let coarser = with_time_unit(to, TimeUnit::Microsecond);
+        if convert_column(array, &coarser).is_err() {
+            return error;
+        }
+        // Without a precision, a TIMESTAMPTZ has nanoseconds.
+        let coarser = sql_type_name(&coarser).replace("TIMESTAMPTZ", "TIMESTAMPTZ(6)");
+        let error = Error::data(format!(
+            "cannot read `{name}` in nanoseconds: a value is outside the years 1677 to 2262"
+        ))
+        .with_code(ErrorCode::NumericOutOfRange)
+        .with_detail(Detail::FarTimestamp)
+        .subject(name)
+        .hint(format!(
+            "to truncate all values to microseconds, add the read option types => {{{}: {}}}",
+            quote_literal(name),
+            quote_literal(&coarser)
+        ));
+        ArrowError::ExternalError(Box::new(error))
+    })
+}
+
+/// The type with this unit for all its timestamps.
+pub(crate) fn with_time_unit(data_type: &DataType, unit: TimeUnit) -> DataType {
+    map_scalar_types(data_type, &|scalar| match scalar {
+        DataType::Timestamp(_, zone) => DataType::Timestamp(unit, zone.clone()),
+        other => other.clone(),
+    })
+}
 
 /// Converts a column. A value that does not fit is an error.
 pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
@@ -51,6 +99,16 @@ pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, Arrow
         ) => {
             let local = strict_cast(array, &DataType::Timestamp(*unit, None))?;
             strict_cast(&strict_cast(&local, &DataType::Int64)?, to)
+        }
+        (from, _) if from.is_nested() && to.is_string() && !can_cast_types(from, to) => {
+            let values = Values::new(array)?;
+            let strings: Result<StringArray, _> =
+                (0..array.len()).map(|row| values.get(row)).collect();
+            strict_cast(&strings?, to)
+        }
+        (from, DataType::List(item)) if !from.is_nested() => {
+            let lists = strict_cast(&convert_column(array, item.data_type())?, to)?;
+            nullif(&lists, &is_null(array)?)
         }
         (from, _) => match list_item(from).zip(list_item(to)) {
             Some((from_item, item)) => {
@@ -89,7 +147,9 @@ pub fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
         (DataType::Timestamp(from_unit, from_zone), DataType::Timestamp(unit, zone)) => {
             from_unit == unit && from_zone.is_some() == zone.is_some()
         }
-        (DataType::Date32 | DataType::Date64, DataType::Timestamp(_, Some(_))) => false,
+        (DataType::Date32 | DataType::Date64, DataType::Timestamp(unit, zone)) => {
+            zone.is_none() && *unit != TimeUnit::Nanosecond
+        }
         (DataType::Timestamp(..), _) if to.is_string() => false,
         _ => can_cast_types(from, to),
     }

@@ -21,7 +21,7 @@ use datafusion::physical_expr_adapter::{
 use swath_common::nested_types::find_counterpart;
 use swath_common::traverse::Traverse;
 use swath_common::units::STRUCT_FIELD;
-use swath_formats::convert::{convert_column, is_plain_cast};
+use swath_formats::convert::{convert_named, is_plain_cast};
 use swath_formats::parquet::{raw_types, uuid};
 
 /// Adapts expressions to a Parquet file whose columns differ from the table's by case or type.
@@ -83,7 +83,7 @@ fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
     let convert = move |args: &[ColumnarValue]| {
         let arrays = ColumnarValue::values_to_arrays(args)?;
         let decoded = raw_types::decode_column(&arrays[0], &field)?;
-        Ok(ColumnarValue::Array(convert_column(&decoded, &target)?))
+        Ok(ColumnarValue::Array(convert_named(field.name(), &decoded, &target)?))
     };
     let (arguments, volatility) = (vec![from.clone()], Volatility::Immutable);
     Some(Arc::new(create_udf(

@@ -16,6 +16,7 @@ mod partition_filter;
 mod required_files;
 mod row_scan;
 mod statistics;
+mod type_drift;
 
 use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
@@ -362,6 +363,7 @@ impl DatasetTable {
                 return Err(DataFusionError::from(error.clone()));
             }
         }
+        let files = self.check_type_drift(state, files, projection, filters)?;
         let objects = files.iter().filter_map(|file| file.source.as_object());
         let (count, len) = objects.fold((0_u64, 0_u64), |(count, len), object| {
             (count + 1, len.saturating_add(object.len_bytes()))

@@ -1,20 +1,24 @@
 //! The type of one column across all files, and the notes that explain it.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::error::Result;
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
 use swath_common::values::parse::{DateOrder, SpellingRule};
 use swath_common::values::rounding::{exceeds_double, may_round};
 use swath_formats::Found;
+use swath_formats::convert::Drift;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::csv::reject::OnError;
 use swath_formats::text::type_inference::{Decision, Evidence};
 
 use super::column_notes::ColumnNotes;
+use super::conflict::{choose_type, holds};
+use super::widen::{Loss, find_loss};
 use super::{TypeMismatches, format_widening_note, widen};
 use crate::options::{Counterpart, ReadOptions};
 
@@ -22,12 +26,16 @@ use crate::options::{Counterpart, ReadOptions};
 pub(super) struct Column {
     pub(super) name: String,
     pub(super) evidence: Evidence,
+    /// The common type of the declared types, or the chosen type if there is a conflict.
     typed: Option<DataType>,
+    /// A type that does not go with the chosen one, with its first file.
+    conflict: Option<(DataType, String)>,
     /// Each type that a file declares, with the first such file.
     seen: Vec<(DataType, String)>,
     /// The same for types that are inferred from values.
     sniffed: Vec<(DataType, String)>,
-    pub(super) file_count: usize,
+    /// The types in `seen`, of which structs can have as many as there are files.
+    distinct: HashSet<DataType>,
     /// Whether a scan has found values beyond the sample that changed the type.
     pub(super) has_mismatches: bool,
 }
@@ -40,49 +48,51 @@ impl Column {
             typed: None,
             seen: Vec::new(),
             sniffed: Vec::new(),
-            file_count: 0,
+            distinct: HashSet::new(),
+            conflict: None,
             has_mismatches: false,
         }
     }
 
-    pub(super) fn add(&mut self, file: &str, found: &Found) -> Result<()> {
-        self.file_count += 1;
-        let (file_type, seen) = match found {
+    /// Adds `count` files that have the same layout as `file`.
+    pub(super) fn add(&mut self, file: &str, found: &Found, count: usize) {
+        match found {
             Found::Typed(data_type) => {
-                self.typed = Some(match self.typed.take() {
-                    None => data_type.clone(),
-                    Some(before) => {
-                        widen(&before, data_type).ok_or_else(|| self.conflict(file, data_type))?
-                    }
-                });
-                (data_type.clone(), &mut self.seen)
+                if self.distinct.insert(data_type.clone()) {
+                    self.seen.push((data_type.clone(), file.to_string()));
+                }
             }
             Found::Sniffed(evidence) => {
-                self.evidence.merge(evidence);
-                if evidence.is_empty() {
-                    return Ok(());
+                merge_repeatedly(&mut self.evidence, evidence, count);
+                let own = evidence.decide().data_type;
+                if !evidence.is_empty() && self.sniffed.iter().all(|(seen, _)| *seen != own) {
+                    self.sniffed.push((own, file.to_string()));
                 }
-                (evidence.decide().data_type, &mut self.sniffed)
             }
-        };
-        if !seen.iter().any(|(seen, _)| *seen == file_type) {
-            seen.push((file_type, file.to_string()));
         }
-        Ok(())
     }
 
-    fn conflict(&self, file: &str, data_type: &DataType) -> Error {
-        let before = self.seen.last().map_or("another file", |(_, first)| first.as_str());
-        let before_type =
-            self.seen.last().map_or_else(String::new, |(seen, _)| sql_type_name(seen));
-        Error::data(format!(
-            "`{}` is {} here and {before_type} in {before}, which have no common type",
-            self.name,
-            sql_type_name(data_type)
-        ))
-        .with_code(ErrorCode::DatatypeMismatch)
-        .at(Place::file(file))
-        .hint("select fewer files, or read them separately and combine them with casts")
+    /// Finds the common type of the files, after all are added. If there is none, only the files
+    /// that go with the `preferred` type count from here on.
+    pub(super) fn unify_types(&mut self, preferred: impl FnOnce() -> Option<DataType>) {
+        if self.seen.is_empty() {
+            return;
+        }
+        let declared = || self.seen.iter().map(|(seen, _)| seen);
+        let inferred = (!self.evidence.is_empty()).then(|| self.evidence.decide().data_type);
+        let all: Vec<&DataType> = declared().chain(&inferred).collect();
+        let common = declared().try_fold(DataType::Null, |common, next| widen(&common, next));
+        // An INTEGER goes with a VARCHAR, and that with a BLOB, but the first not with the last.
+        self.typed = common.filter(|common| all.iter().all(|it| widen(common, it).is_some()));
+        if self.typed.is_some() {
+            return;
+        }
+        let chosen = choose_type(&all, preferred().as_ref());
+        let conflict = self.file_types().find(|(seen, _)| !holds(&chosen, seen)).cloned();
+        self.conflict = conflict;
+        self.seen.retain(|(seen, _)| holds(&chosen, seen));
+        self.sniffed.retain(|(seen, _)| holds(&chosen, seen));
+        self.typed = Some(chosen);
     }
 
     pub(super) fn decide(
@@ -116,7 +126,7 @@ impl Column {
                 match candidates.and_then(|all| substitute(&self.evidence.decide().data_type, all))
                 {
                     Some(data_type) => self.spec_for_type(&data_type, csv, notes),
-                    None => self.infer_spec(csv, notes)?,
+                    None => self.infer_spec(csv, notes),
                 }
             }
         };
@@ -200,9 +210,9 @@ impl Column {
         }
     }
 
-    fn infer_spec(&mut self, csv: &CsvOptions, notes: &Notes) -> Result<ColumnSpec> {
+    fn infer_spec(&mut self, csv: &CsvOptions, notes: &Notes) -> ColumnSpec {
         let decision = self.evidence.decide();
-        let data_type = self.combined(&decision)?;
+        let data_type = self.combined(&decision);
         let is_string = data_type == DataType::Utf8View;
         if !is_string {
             // A file whose values have two readings has no type of its own to report.
@@ -239,10 +249,12 @@ impl Column {
                 self.report_conflicting_formats(&column_notes);
             }
         }
+        spec.drift = self.find_drift(&spec.data_type);
         self.report_widening(&spec, &column_notes);
+        self.report_conflict(&spec, &column_notes);
         // Set after the notes, which would otherwise report it twice.
         spec.conversion.assumes_utc |= self.mixes_zones(&spec.data_type);
-        Ok(spec)
+        spec
     }
 
     /// The types that the files have by themselves, each with the first such file.
@@ -259,26 +271,67 @@ impl Column {
     }
 
     /// The common type of the declared types and the inferred one.
-    fn combined(&mut self, decision: &Decision) -> Result<DataType> {
-        let Some(typed) = self.typed.clone() else { return Ok(decision.data_type.clone()) };
+    fn combined(&mut self, decision: &Decision) -> DataType {
+        let Some(typed) = self.typed.clone() else { return decision.data_type.clone() };
         let typed = &typed;
         if self.evidence.is_empty() {
-            return Ok(typed.clone());
+            return typed.clone();
         }
         if let DataType::Decimal128(precision, scale) = typed
             && let Some(exact) = self.evidence.decimal_with(*precision, *scale)
         {
             // Text that fits the type that other files declare is read as that type, not widened.
             self.sniffed.clear();
-            return Ok(exact);
+            return exact;
         }
-        widen(typed, &decision.data_type).ok_or_else(|| {
-            let file = self.sniffed.last().map_or("", |(_, file)| file.as_str());
-            self.conflict(file, &decision.data_type)
-        })
+        widen(typed, &decision.data_type).unwrap_or_else(|| typed.clone())
     }
 
+    /// The most that a file loses by the chosen type, beyond what it would if all rows were in one.
+    fn find_loss(&self, chosen: &DataType) -> Loss {
+        // Inference gives text the type that holds its values.
+        let inferred = self.sniffed.iter().filter(|(seen, _)| {
+            self.typed.is_some() && !(seen.is_integer() && self.has_exact_doubles(chosen))
+        });
+        let inferred = inferred.map(|(seen, _)| match find_loss(seen, chosen) {
+            Loss::None => Loss::None,
+            Loss::LargeIntegers | Loss::Meaning => Loss::Meaning,
+        });
+        let declared = self.seen.iter().map(|(seen, _)| find_loss(seen, chosen));
+        declared.chain(inferred).max().unwrap_or(Loss::None)
+    }
+
+    /// Whether the text values would be DOUBLE beside a fraction too.
+    fn has_exact_doubles(&self, chosen: &DataType) -> bool {
+        let mut with_fraction = self.evidence.clone();
+        with_fraction.observe_number("0.5");
+        chosen.is_floating() && with_fraction.decide().data_type == *chosen
+    }
+
+    fn find_drift(&self, chosen: &DataType) -> Drift {
+        match self.find_loss(chosen) {
+            _ if self.conflict.is_some() => Drift::Conflict,
+            Loss::LargeIntegers if !chosen.is_nested() => Drift::LargeIntegers,
+            _ => Drift::None,
+        }
+    }
+
+    /// This is no warning, because a scan of a conflicting value fails.
+    fn report_conflict(&self, spec: &ColumnSpec, notes: &ColumnNotes<'_>) {
+        if let Some((other, file)) = &self.conflict {
+            let (chosen, other) = (sql_type_name(&spec.data_type), sql_type_name(other));
+            let message = format!("is read as {chosen}, but is {other} in {file}");
+            notes.add(NoteKind::Widened, Some(NoteTag::Routine), &message);
+        }
+    }
+
+    /// Names the types of the files. It is a warning only if values may change.
     fn report_widening(&self, spec: &ColumnSpec, notes: &ColumnNotes<'_>) {
+        // Text files have no types of their own, but it helps to know which one has the strings.
+        if self.typed.is_none() && !spec.data_type.is_string() && !self.mixes_zones(&spec.data_type)
+        {
+            return;
+        }
         let chosen = &spec.data_type;
         // Types may differ in what SQL does not show, such as the names of list items.
         let chosen_name = sql_type_name(chosen);
@@ -291,7 +344,10 @@ impl Column {
             format!(" and {} in {file}", sql_type_name(seen))
         });
         let has = |test: fn(&DataType) -> bool| self.seen.iter().any(|(seen, _)| test(seen));
+        // The scan checks the size of integers.
+        let is_routine = spec.drift == Drift::LargeIntegers || self.find_loss(chosen) == Loss::None;
         let consequence = match chosen {
+            DataType::Float64 if is_routine => String::new(),
             DataType::Float64 if has(|seen| matches!(seen, DataType::Int64 | DataType::UInt64)) => {
                 "; integers beyond 2^53 lose precision".to_string()
             }
@@ -308,7 +364,7 @@ impl Column {
         let first_type = sql_type_name(first_type);
         let message =
             format!("is {first_type} in {first_file}{other}: read as {chosen_name}{consequence}");
-        notes.add(NoteKind::Widened, None, &message);
+        notes.add(NoteKind::Widened, is_routine.then_some(NoteTag::Routine), &message);
     }
 
     /// Reports files whose dates or numbers can be read by themselves, but not together.
@@ -327,6 +383,18 @@ impl Column {
             "is read as VARCHAR because the files use different {cause}; read the files separately"
         );
         notes.add(kind, Some(NoteTag::ReadAsString), &message);
+    }
+}
+
+/// Adds the evidence of `count` files, by doubling it.
+fn merge_repeatedly(total: &mut Evidence, evidence: &Evidence, count: usize) {
+    if count % 2 == 1 {
+        total.merge(evidence);
+    }
+    if count > 1 {
+        let mut twice = evidence.clone();
+        twice.merge(evidence);
+        merge_repeatedly(total, &twice, count / 2);
     }
 }
 

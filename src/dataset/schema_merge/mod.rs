@@ -5,10 +5,14 @@
 //! ```
 //!
 //! Invariant: the order of the files affects only the order of the columns, and the chosen type
-//! changes no value in any sampled file.
+//! changes no value in any sampled file. Conflicts are the exception (see `conflict`).
+//!
+//! Files that share a layout are merged at once, under the name of the first.
 
 mod column;
 mod column_notes;
+pub(crate) mod conflict;
+mod missing;
 mod names;
 mod nested_json;
 mod null_words;
@@ -19,15 +23,17 @@ use std::collections::{BTreeMap, HashMap};
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use swath_common::error::{Error, Place, Result};
-use swath_common::notes::{FileNote, NoteKind, Notes};
+use swath_common::notes::{NoteKind, Notes};
 use swath_common::values::parse::DateOrder;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::{FileLayout, Found};
 
 use self::column::Column;
+use self::missing::{report_missing, report_unrelated};
 use self::names::{MatchedColumn, match_columns};
 use self::null_words::NullWordNotes;
 pub use self::widen::widen;
+use super::file_selection::FileSelection;
 use super::options::ReadOptions;
 
 /// Values that did not fit an inferred type, by lower-case column name.
@@ -42,19 +48,22 @@ pub fn format_widening_note(column: &str, text: &str) -> String {
 /// A column that is also in `partitions` is not reported as missing from a file.
 ///
 /// # Errors
-/// When two files have types with no common type, or a file has two columns of the same name.
+/// When a file has two columns of the same name, or contradicts an earlier load.
 pub(crate) fn merge_schemas(
     files: &[(&str, &FileLayout)],
     options: &ReadOptions,
     type_mismatches: &TypeMismatches,
     spelling: &HashMap<String, String>,
     partitions: &[Field],
+    selection: &FileSelection,
     notes: &Notes,
 ) -> Result<Vec<ColumnSpec>> {
+    let (files, counts) = group_by_layout(files);
+    let files = files.as_slice();
     let matched = match_columns(files, options.first_schema, spelling, notes)?;
     let unrelated = unrelated::describe_unrelated(files);
     if let Some(message) = &unrelated {
-        notes.add(NoteKind::MissingColumn, message.clone());
+        report_unrelated(message, &matched, files, notes);
     }
     let explain = |error: Error| unrelated.iter().fold(error, Error::hint);
     let mut type_mismatches = type_mismatches.clone();
@@ -62,15 +71,17 @@ pub(crate) fn merge_schemas(
     let mut has_json_shape = Vec::with_capacity(matched.len());
     for matched in &matched {
         let shape_type = nested_json::merged_type(matched, files, options, &mut type_mismatches);
-        columns.push(merge_column(matched, files, shape_type.as_ref()).map_err(explain)?);
+        let mut column = merge_column(matched, files, &counts, shape_type.as_ref());
+        let first = || Some(matched.sources[0].own_type(files)).filter(|_| options.first_schema);
+        column.unify_types(|| selection.requested_type(&matched.name).or_else(first));
+        columns.push(column);
         has_json_shape.push(shape_type.is_some());
     }
     let type_mismatches = &type_mismatches;
     let is_partition =
         |name: &str| partitions.iter().any(|field| field.name().eq_ignore_ascii_case(name));
-    let in_files: Vec<&Column> =
-        columns.iter().filter(|column| !is_partition(&column.name)).collect();
-    report_missing(&in_files, files, options.earlier_loads.is_some(), notes);
+    let in_files = matched.iter().filter(|column| !is_partition(&column.name));
+    report_missing(in_files, files, &counts, options.earlier_loads.is_some(), notes);
     let decide = |(column, matched): (&mut Column, &MatchedColumn)| {
         let spec = column.decide(options, type_mismatches, notes);
         spec.map_err(|error| explain(locate_in_files(error, matched, files, options)))
@@ -100,30 +111,48 @@ pub(crate) fn merge_schemas(
     Ok(specs)
 }
 
+/// The first file of each layout, and the number of files that have it.
+fn group_by_layout<'a>(
+    files: &[(&'a str, &'a FileLayout)],
+) -> (Vec<(&'a str, &'a FileLayout)>, Vec<usize>) {
+    let (mut firsts, mut counts, mut positions) = (Vec::new(), Vec::new(), HashMap::new());
+    for run in files.chunk_by(|one, other| std::ptr::eq(one.1, other.1)) {
+        let position = *positions.entry(std::ptr::from_ref(run[0].1)).or_insert(firsts.len());
+        if position == firsts.len() {
+            firsts.push(run[0]);
+            counts.push(0);
+        }
+        counts[position] += run.len();
+    }
+    (firsts, counts)
+}
+
 /// Adds what each file knows of a column. `shape_type` replaces the inferred types of the files.
 fn merge_column(
     matched: &MatchedColumn,
     files: &[(&str, &FileLayout)],
+    counts: &[usize],
     shape_type: Option<&DataType>,
-) -> Result<Column> {
+) -> Column {
     let mut column = Column::new(matched.name.clone());
     for sources in matched.sources.chunk_by(|one, other| one.file == other.file) {
         let (file, first) = (files[sources[0].file].0, sources[0].column(files));
+        let count = counts[sources[0].file];
         match (&first.found, shape_type, &sources[1..]) {
             (Found::Sniffed(_), Some(data_type), _) => {
-                column.add(file, &Found::Typed(data_type.clone()))?;
+                column.add(file, &Found::Typed(data_type.clone()), count);
             }
             // The objects of a JSON file spell the key in several ways.
             (Found::Sniffed(evidence), None, others @ [_, ..]) => {
                 let mut evidence = evidence.clone();
                 let others = others.iter().filter_map(|source| source.evidence(files));
                 others.for_each(|other| evidence.merge(other));
-                column.add(file, &Found::Sniffed(evidence))?;
+                column.add(file, &Found::Sniffed(evidence), count);
             }
-            (found, ..) => column.add(file, found)?,
+            (found, ..) => column.add(file, found, count),
         }
     }
-    Ok(column)
+    column
 }
 
 /// Points an error about a column at the first file that causes it alone, or else has the column.
@@ -138,8 +167,9 @@ fn locate_in_files(
     }
     let cause = matched.sources.iter().find(|source| {
         let mut alone = Column::new(matched.name.clone());
-        alone.add(files[source.file].0, &source.column(files).found).is_ok()
-            && alone.decide(options, &TypeMismatches::new(), &Notes::default()).is_err()
+        alone.add(files[source.file].0, &source.column(files).found, 1);
+        alone.unify_types(|| None);
+        alone.decide(options, &TypeMismatches::new(), &Notes::default()).is_err()
     });
     match cause.or(matched.sources.first()) {
         Some(source) => error.at(Place::file(files[source.file].0)),
@@ -159,30 +189,6 @@ fn has_nested_dates(spec: &ColumnSpec) -> bool {
         }
     }
     spec.data_type.is_nested() && contains_dates(&spec.data_type)
-}
-
-/// Columns that some files lack, in one note for each set of files.
-fn report_missing(
-    columns: &[&Column],
-    files: &[(&str, &FileLayout)],
-    names_file: bool,
-    notes: &Notes,
-) {
-    let (mut groups, file_count) = (BTreeMap::<usize, Vec<&str>>::new(), files.len());
-    for column in columns {
-        if column.file_count < file_count {
-            groups.entry(file_count - column.file_count).or_default().push(&column.name);
-        }
-    }
-    for (missing, names) in groups {
-        let shown = shown_names(names.iter().copied());
-        let first = files.iter().find(|(_, it)| names_file && it.position_of(names[0]).is_none());
-        let example = first.map_or_else(String::new, |(file, _)| format!(", such as {file}"));
-        let message = format!(
-            "{shown} missing in {missing} of {file_count} files{example}; filled with NULL"
-        );
-        notes.add_file_note(&FileNote::new(NoteKind::MissingColumn, message).about(names));
-    }
 }
 
 /// The first names, and how many more there are.

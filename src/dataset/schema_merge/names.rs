@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::notes::{FileNote, NoteKind, Notes};
 use swath_formats::json::Member;
@@ -13,7 +14,7 @@ use swath_formats::{FileColumn, FileLayout, Found};
 
 use super::shown_names;
 
-/// The name and layout of each file of a dataset.
+/// The distinct layouts of a dataset, each with the name of its first file.
 pub(super) type Files<'a> = [(&'a str, &'a FileLayout)];
 
 /// One column of one file, by their positions.
@@ -26,6 +27,11 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn column<'a>(self, files: &Files<'a>) -> &'a FileColumn {
         &files[self.file].1.columns[self.position]
+    }
+
+    /// Its type if the file is read alone.
+    pub(super) fn own_type(self, files: &Files<'_>) -> DataType {
+        files[self.file].1.column_type(self.position)
     }
 
     /// What the values allow, unless the file declares the type.
@@ -48,6 +54,13 @@ pub(super) struct MatchedColumn {
     pub(super) source_name: Option<String>,
     /// In file order, and never empty. Only a JSON file can occur more than once.
     pub(super) sources: Vec<Source>,
+}
+
+impl MatchedColumn {
+    /// The positions of the layouts that have the column, in ascending order.
+    pub(super) fn layouts(&self) -> impl Iterator<Item = usize> {
+        self.sources.chunk_by(|one, other| one.file == other.file).map(|run| run[0].file)
+    }
 }
 
 /// The columns of the dataset in order of first appearance.

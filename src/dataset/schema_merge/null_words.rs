@@ -3,7 +3,7 @@
 //!
 //! `nullstr` replaces the default words in all columns, so every hint lists those in use as well.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
@@ -49,15 +49,17 @@ impl<'a> NullWordNotes<'a> {
 
     /// Whether `nullstr` could erase real values, in a VARCHAR column other than those named.
     fn may_be_values(&self, words: &[&str], names: &[&str]) -> bool {
+        let names: HashSet<&str> = names.iter().copied().collect();
         words.iter().any(|word| word.contains(char::is_alphanumeric) && !is_missing(word))
             && self.columns.iter().any(|(column, spec)| {
-                spec.data_type.is_string() && !names.contains(&column.name.as_str())
+                spec.data_type.is_string() && !names.contains(column.name.as_str())
             })
     }
 
     /// The option that gives these columns the type of most of their values.
     fn types_option(&self, names: &[&str]) -> Option<String> {
-        let named = self.columns.iter().filter(|(column, _)| names.contains(&column.name.as_str()));
+        let names: HashSet<&str> = names.iter().copied().collect();
+        let named = self.columns.iter().filter(|(column, _)| names.contains(column.name.as_str()));
         let entries = named.map(|(column, spec)| {
             let type_name = sql_type_name(&spec.majority.as_ref()?.data_type);
             Some(format!("{}: '{type_name}'", quote_literal(&column.name)))
@@ -108,7 +110,7 @@ impl<'a> NullWordNotes<'a> {
                 others.insert(column.evidence.others());
                 null_words.extend(column.evidence.null_words());
                 for word in among.iter().map(String::as_str) {
-                    if !words.contains(&word) {
+                    if words.len() <= WORDS_SHOWN_MAX && !words.contains(&word) {
                         words.push(word);
                     }
                 }

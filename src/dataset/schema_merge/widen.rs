@@ -2,14 +2,14 @@
 //!
 //! `formats/convert.rs` must be able to convert both types to the result.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef, Fields, IntervalUnit,
     TimeUnit,
 };
-use swath_common::nested_types::find_counterpart;
-use swath_common::nested_types::list_item;
+use swath_common::nested_types::{element_of, fields_of, list_item};
 use swath_formats::parquet::viewed;
 
 /// The narrowest type that holds all values of two types unchanged, if there is one.
@@ -45,7 +45,8 @@ fn widen_scalars(a: &DataType, b: &DataType) -> Option<DataType> {
         },
         (Duration(u1), Duration(u2)) => Duration(*u1.max(u2)),
         (Interval(_), Interval(_)) => Interval(IntervalUnit::MonthDayNano),
-        _ if a.is_binary() && b.is_binary() => DataType::BinaryView,
+        // Some writers do not mark their strings as such.
+        _ if [a, b].iter().all(|it| it.is_binary() || it.is_string()) => DataType::BinaryView,
         _ if is_printable(a) && is_printable(b) => DataType::Utf8View,
         _ => return None,
     })
@@ -121,11 +122,65 @@ fn widen_entries(a: &FieldRef, b: &FieldRef) -> Option<FieldRef> {
 
 /// The fields of `a`, then those that only `b` has.
 fn widen_structs(a: &Fields, b: &Fields) -> Option<Fields> {
-    let of_a = a.iter().map(|field| {
-        widen_field(field, find_counterpart(b, field.name(), a).map_or(field, |idx| &b[idx]))
+    let of_a = pair_fields(a, b).map(|(field, other)| widen_field(field, other.unwrap_or(field)));
+    let only_in_b = pair_fields(b, a).filter(|(_, other)| other.is_none());
+    of_a.chain(only_in_b.map(|(field, _)| widen_field(field, field))).collect()
+}
+
+/// Each field with its counterpart among `others`, as `find_counterpart` finds it for one field.
+fn pair_fields<'a>(
+    fields: &'a Fields,
+    others: &'a Fields,
+) -> impl Iterator<Item = (&'a FieldRef, Option<&'a FieldRef>)> {
+    let [own, others] = [fields, others].map(|fields| {
+        let mut spellings: HashMap<String, Vec<&FieldRef>> = HashMap::new();
+        for field in fields {
+            spellings.entry(field.name().to_lowercase()).or_default().push(field);
+        }
+        spellings
     });
-    let only_in_b = b.iter().filter(|field| find_counterpart(a, field.name(), b).is_none());
-    of_a.chain(only_in_b.map(|field| widen_field(field, field))).collect()
+    fields.iter().map(move |field| {
+        let lower = field.name().to_lowercase();
+        let counterpart = others.get(&lower).and_then(|found| match found[..] {
+            [only] if own[&lower].len() == 1 => Some(only),
+            _ => found.iter().copied().find(|other| other.name() == field.name()),
+        });
+        (field, counterpart)
+    })
+}
+
+/// What values can lose when they are read as a wider type, from least to most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Loss {
+    None,
+    /// The last digits of integers beyond 2^53.
+    LargeIntegers,
+    /// Their digits, order or instant, or a field that may only have been renamed is NULL.
+    Meaning,
+}
+
+/// What the values of `from` can lose as `to`, which [`widen`] has made of it.
+pub(super) fn find_loss(from: &DataType, to: &DataType) -> Loss {
+    use DataType::{Date32, Dictionary, Float64, Int64, Null, Struct, Timestamp, UInt64};
+    let in_fields = |from: &FieldRef, to: &FieldRef| find_loss(from.data_type(), to.data_type());
+    match (&viewed(from), &viewed(to)) {
+        (Null, _) => Loss::None,
+        (from, to) if from == to => Loss::None,
+        (Dictionary(_, values), to) => find_loss(values, to),
+        (Struct(from), Struct(to)) => pair_fields(to, from)
+            .map(|(to, from)| from.map_or(Loss::Meaning, |from| in_fields(from, to)))
+            .fold(Loss::None, Loss::max),
+        (from, to) if from.is_nested() => {
+            let items = element_of(from).zip(element_of(to)).map(|(from, to)| find_loss(from, to));
+            let entries = fields_of(from).iter().zip(fields_of(to));
+            entries.map(|(from, to)| in_fields(from, to)).chain(items).fold(Loss::None, Loss::max)
+        }
+        (Int64 | UInt64, Float64) => Loss::LargeIntegers,
+        (from, Float64) if from.is_decimal() => Loss::Meaning,
+        (Date32 | Timestamp(_, None), Timestamp(_, Some(_))) => Loss::Meaning,
+        (from, to) if from.is_string() != to.is_string() => Loss::Meaning,
+        _ => Loss::None,
+    }
 }
 
 #[cfg(test)]

@@ -42,7 +42,8 @@ pub fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
         let file = &dataset.files[idx];
         let notes = dataset.notes.for_file(&file.source.name);
         let request = Arc::new(ReadRequest { notes, ..request.clone() });
-        if let Some(error) = read_through(file, &request) {
+        let conflict = dataset.check_file_types(file).err();
+        if let Some(error) = conflict.or_else(|| read_through(file, &request)) {
             rejects.push(Reject::from_error(&file.source.name, &error));
         }
     });

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
-use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::error::{Detail, Error, ErrorCode, Place};
 use swath_sql::binder::VirtualColumns;
 use swath_sql::error_span::StatementCasts;
 use swath_sql::locations::sources::Source;
@@ -34,7 +34,9 @@ impl BoundInputs {
             return error.at(Place::file(engine.spill_directory.path().to_string_lossy()));
         }
         let error = self.casts.locate(error);
-        if let Some(inputs) = self.inferred.clone().filter(|inputs| inputs.may_explain(&error)) {
+        if let Some(inputs) = self.inferred.clone().filter(|inputs| inputs.may_explain(&error))
+            && !error.has_detail(&Detail::FarTimestamp)
+        {
             let copy = error.clone();
             let explained = spawn_blocking(move || inputs.explain_cast_error(copy));
             return explained.await.unwrap_or(error);
@@ -42,8 +44,8 @@ impl BoundInputs {
         if !error.lacks_file_name() {
             return error;
         }
-        let in_flight = executor.in_flight.clone();
-        let diagnosis = spawn_blocking(move || in_flight.diagnose()).await;
+        let (in_flight, copy) = (executor.in_flight.clone(), error.clone());
+        let diagnosis = spawn_blocking(move || in_flight.diagnose(&copy)).await;
         diagnosis.ok().flatten().unwrap_or(error)
     }
 }

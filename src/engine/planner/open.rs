@@ -196,10 +196,11 @@ impl<'a> Planner<'a> {
         self.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await
     }
 
-    /// The same for plain files.
+    /// The same for plain files that are written to, and so must agree on their types.
     pub(crate) async fn open_dataset(&self, source: &Source) -> Result<Arc<Dataset>> {
         let opened = self.open_table(source).await?;
         let table = opened.as_dataset().ok_or_else(|| Error::internal("expected plain files"))?;
+        table.dataset().check_no_conflicts()?;
         Ok(Arc::clone(table.dataset()))
     }
 

@@ -30,6 +30,7 @@ use swath_common::zone::Zone;
 use self::number_patterns::NumberPatterns;
 use super::reject::OnError;
 use super::simd::strings::ViewBuilder;
+use crate::convert::Drift;
 use crate::text::type_inference::{SeenNotation, is_code, wider_type};
 
 /// How one column of a dataset is read from text.
@@ -66,6 +67,8 @@ pub struct ColumnSpec {
     pub assigned_type: Option<DataType>,
     /// What the load record keeps of its notation. It is set only for the source of COPY INTO.
     pub seen_notation: SeenNotation,
+    /// What a scan must check because files declare other types.
+    pub drift: Drift,
 }
 
 impl ColumnSpec {
@@ -86,6 +89,7 @@ impl ColumnSpec {
             has_quoted_numbers: false,
             assigned_type: None,
             seen_notation: SeenNotation::default(),
+            drift: Drift::None,
         }
     }
 

@@ -1,5 +1,5 @@
 //! A blocking read of some columns of a file, outside a plan. Table formats use it to find their
-//! deleted rows.
+//! deleted rows, and datasets to check values whose type is in doubt.
 
 use std::sync::Arc;
 

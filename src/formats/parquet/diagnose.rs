@@ -7,14 +7,16 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use parking_lot::Mutex;
 use parquet::arrow::arrow_reader::{
     ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
 };
-use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::error::{Detail, Error, ErrorCode, Place, Result};
 
 use super::inspect;
 use crate::compression::Compression;
+use crate::convert::with_time_unit;
 use crate::source_file::SourceFile;
 
 /// The error for a file whose pages cannot be decoded.
@@ -59,6 +61,17 @@ pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
     }
 }
 
+/// Whether a column of a file has a value that cannot be read in nanoseconds.
+fn has_far_timestamp(file: &Arc<SourceFile>, column: &str) -> Option<bool> {
+    let layout = inspect(file, Compression::None).ok()?;
+    let data_type = match layout.column_type(layout.position_of(column)?) {
+        DataType::Date32 => DataType::Timestamp(TimeUnit::Nanosecond, None),
+        other => with_time_unit(&other, TimeUnit::Nanosecond),
+    };
+    let columns = [Field::new(column, data_type, true)];
+    Some(layout.parquet()?.read_columns(file, &columns, |_, _| Ok(())).is_err())
+}
+
 /// The file that each task opened last. An error without a file name comes from one of them.
 #[derive(Debug, Clone, Default)]
 pub struct InFlight(Arc<Mutex<BTreeMap<usize, Arc<SourceFile>>>>);
@@ -68,9 +81,15 @@ impl InFlight {
         self.0.lock().insert(task, Arc::clone(file));
     }
 
-    /// The first of these files that cannot be decoded, with what is wrong with it.
-    pub fn diagnose(&self) -> Option<Error> {
+    /// The first of these files that can have caused an error, with what is wrong with it.
+    pub fn diagnose(&self, error: &Error) -> Option<Error> {
         let files: Vec<_> = self.0.lock().values().cloned().collect();
+        if let Some(column) = error.subjects().next()
+            && error.has_detail(&Detail::FarTimestamp)
+        {
+            let file = files.iter().find(|file| has_far_timestamp(file, column) == Some(true))?;
+            return Some(error.clone().at(Place::file(&file.name)));
+        }
         files.iter().find_map(diagnose)
     }
 }

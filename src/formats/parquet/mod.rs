@@ -7,7 +7,6 @@
 mod arrow_hint;
 mod bloom_filter;
 mod buffer_pool;
-#[cfg(feature = "iceberg")]
 mod column_reader;
 pub mod decode;
 mod diagnose;

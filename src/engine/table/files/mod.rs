@@ -241,7 +241,9 @@ async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable>
     planner.executor.files = FileSelection::default();
     planner.executor.files.select_all();
     planner.inherited.read_set = None;
-    planner.open_table(source).await
+    let table = planner.open_table(source).await?;
+    table.as_dataset().map_or(Ok(()), |table| table.dataset().check_no_conflicts())?;
+    Ok(table)
 }
 
 /// Called once the queries of a statement have run: whether one has opened the target again. It may

@@ -1,0 +1,128 @@
+//! The checks of a scan on columns whose type differs between files. Only here is it known whether
+//! such a column is read, and from which files.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::catalog::Session;
+use datafusion::common::stats::Precision;
+use datafusion::error::Result;
+use datafusion::logical_expr::Expr;
+use datafusion::scalar::ScalarValue;
+use swath_common::notes::{FileNote, NoteKind};
+use swath_formats::convert::Drift;
+use swath_formats::csv::decode::ColumnSpec;
+
+use super::{DatasetTable, is_parquet};
+use crate::DatasetFile;
+use crate::schema_merge::conflict::{holds, stored_field};
+
+/// DOUBLE holds every integer up to this magnitude.
+const EXACT_INTEGER_MAX: u64 = 1 << f64::MANTISSA_DIGITS;
+
+impl DatasetTable {
+    /// The files that a scan must read of those given.
+    ///
+    /// If they agree on another type than a conflicting column has, it requests that type and
+    /// returns none. The planner then discards the plan.
+    pub(super) fn check_type_drift<'a>(
+        &self,
+        state: &dyn Session,
+        mut files: Vec<&'a DatasetFile>,
+        projection: &[usize],
+        filters: &[Expr],
+    ) -> Result<Vec<&'a DatasetFile>> {
+        let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
+        let with = |drift: Drift| columns.clone().filter(move |column| column.drift == drift);
+        let conflicting: Vec<&ColumnSpec> = with(Drift::Conflict).collect();
+        if !conflicting.is_empty() {
+            files = self.prune_by_other_columns(state, files, projection, &conflicting, filters)?;
+        }
+        for column in conflicting {
+            let (agreeing, others): (Vec<_>, Vec<_>) = stored_fields(&files, column)
+                .partition(|(_, stored)| holds(&column.data_type, stored.data_type()));
+            for (file, stored) in others {
+                let Err(error) = self.dataset.check_values(file, column, &stored) else { continue };
+                let selection = &self.dataset.selection;
+                if agreeing.is_empty() && selection.request_type(&column.name, stored.data_type()) {
+                    return Ok(Vec::new());
+                }
+                return Err(error.into());
+            }
+        }
+        with(Drift::LargeIntegers).for_each(|column| self.report_large_integers(&files, column));
+        Ok(files)
+    }
+
+    /// Removes the files that statistics exclude. Those of conflicting columns cannot be compared.
+    fn prune_by_other_columns<'a>(
+        &self,
+        state: &dyn Session,
+        files: Vec<&'a DatasetFile>,
+        projection: &[usize],
+        conflicting: &[&ColumnSpec],
+        filters: &[Expr],
+    ) -> Result<Vec<&'a DatasetFile>> {
+        let is_other = |name: &String| conflicting.iter().all(|column| column.name != *name);
+        let mut filters = filters.to_vec();
+        filters.retain(|filter| filter.column_refs().iter().all(|column| is_other(&column.name)));
+        let Some(pruner) = self.build_pruner(state, &filters)? else { return Ok(files) };
+        let mut others = projection.to_vec();
+        others.retain(|idx| is_other(self.dataset.schema.field(*idx).name()));
+        let mut kept = Vec::new();
+        for file in files {
+            if !is_parquet(file)
+                || self.parquet_scan(state, &[file], &others, None, 1, Some(&pruner))?.is_some()
+            {
+                kept.push(file);
+            }
+        }
+        Ok(kept)
+    }
+
+    /// Warns unless statistics show that DOUBLE holds the integers of the files.
+    fn report_large_integers(&self, files: &[&DatasetFile], column: &ColumnSpec) {
+        let found = stored_fields(files, column).find(|(file, stored)| {
+            matches!(stored.data_type(), DataType::Int64 | DataType::UInt64)
+                && file.layout.as_ref().is_ok_and(|layout| layout.format.capabilities().is_typed)
+                && has_exact_bounds(file, stored) != Some(true)
+        });
+        if let Some((file, _)) = found {
+            let message = format!(
+                "`{}` is read as DOUBLE, in which integers beyond 2^53 lose precision; {} may have some",
+                column.name, file.source.name
+            );
+            let note = FileNote::new(NoteKind::Widened, message);
+            self.dataset.notes.add_file_note(&note.about([column.name.as_str()]));
+        }
+    }
+}
+
+/// The files that give a column a type, each with its own form of the column.
+fn stored_fields<'a>(
+    files: &[&'a DatasetFile],
+    column: &ColumnSpec,
+) -> impl Iterator<Item = (&'a DatasetFile, Arc<Field>)> {
+    let mut by_layout = HashMap::new();
+    files.iter().filter_map(move |file| {
+        let layout = file.layout.as_ref().ok()?;
+        let find = || stored_field(layout, column).map(Arc::new);
+        Some((*file, by_layout.entry(Arc::as_ptr(layout)).or_insert_with(find).clone()?))
+    })
+}
+
+fn has_exact_bounds(file: &DatasetFile, stored: &Arc<Field>) -> Option<bool> {
+    let footer = file.layout.as_ref().ok()?.parquet()?;
+    let statistics = footer.statistics(&Arc::new(Schema::new(vec![Arc::clone(stored)])))?;
+    let bounds = statistics.column_statistics.first()?;
+    let is_exact = |bound: &Precision<ScalarValue>| match bound.get_value() {
+        Some(ScalarValue::Int64(Some(value))) => value.unsigned_abs() <= EXACT_INTEGER_MAX,
+        Some(ScalarValue::UInt64(Some(value))) => *value <= EXACT_INTEGER_MAX,
+        _ => false,
+    };
+    Some(
+        is_exact(&bounds.min_value) && is_exact(&bounds.max_value)
+            || footer.is_all_null(stored.name()),
+    )
+}
