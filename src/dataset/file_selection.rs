@@ -5,13 +5,14 @@
 //!                  -> inspect those too  -> plan again and execute
 //! ```
 //!
-//! Directories of an object store are listed on request in the same way (see `dataset::unlisted`).
+//! Directories are listed on request in the same way (see `dataset::unlisted`).
 //! It also tracks the provisional layouts of an attempt (see `formats::json::provisional`).
 //!
 //! Invariant: a file that was not inspected is never read. Which files are inspected depends only
 //! on the statement and the listing, not on the contents of a cache.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
@@ -35,6 +36,10 @@ pub(super) const INSPECTED_FILES_MAX: usize = 256;
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ScanHints {
     pub has_filter: bool,
+    /// Whether it may need only the highest or lowest values of a column.
+    pub has_extreme: bool,
+    /// Set if the result is only this many first rows of a table.
+    pub preview_rows: Option<usize>,
     /// The number of rows, with the offset, of a `LIMIT` that may take the first rows of a table.
     pub limit: Option<usize>,
 }
@@ -54,8 +59,9 @@ pub struct FileSelection(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// Files that scans have asked for, by name.
-    wanted: HashSet<String>,
+    /// The hashes of the names of the files that scans have asked for, and of the directories whose
+    /// files they all read. A collision only inspects more files.
+    wanted: HashSet<u64>,
     /// Whether the planner is making a plan, which it discards if there are requests.
     accepts_requests: bool,
     /// Whether a scan of that plan lacks files.
@@ -89,6 +95,18 @@ struct Inner {
     json_samples: Arc<Samples>,
     /// The types that scans have asked for among conflicting ones, by column name.
     requested_types: HashMap<String, DataType>,
+}
+
+impl Inner {
+    fn is_wanted(&self, name: &str) -> bool {
+        let directories = name.rmatch_indices('/').map(|(end, _)| &name[..=end]);
+        let mut paths = std::iter::once(name).chain(directories);
+        !self.wanted.is_empty() && paths.any(|path| self.wanted.contains(&hash_name(path)))
+    }
+}
+
+fn hash_name(name: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(name)
 }
 
 #[derive(Debug, Default)]
@@ -192,25 +210,28 @@ impl FileSelection {
         let locations = request.locations;
         let (reused, remote, limit) = {
             let mut inner = self.0.lock();
-            let may_skip =
-                !inner.all && !inner.is_quick_sample && locations.iter().all(|one| is_url(one));
-            let deferral = choose_deferral(request).filter(|_| may_skip && !inner.lists_all);
-            let remote = RemoteAccess { deferral, ..inner.remote.clone() };
-            let limit = request.hints.limit.filter(|_| may_skip);
-            (inner.reusable_listings.remove(locations), remote, limit)
+            let may_skip = !inner.all && !inner.is_quick_sample;
+            let is_remote = locations.iter().all(|one| is_url(one));
+            let limit = request.hints.limit.filter(|_| may_skip && is_remote);
+            // A transaction compares each listing of a local directory with its first one.
+            let may_defer = may_skip
+                && !inner.lists_all
+                && (is_remote || request.storage.transaction.is_none());
+            let deferral = choose_deferral(request, limit).filter(|_| may_defer);
+            let reused = inner.reusable_listings.remove(locations);
+            let reused = reused.filter(|known| known.unlisted.is_empty() || deferral.is_some());
+            (reused, RemoteAccess { deferral, ..inner.remote.clone() }, limit)
         };
         let mut listing = match reused {
             Some(listing) => listing,
             None => listing::list_with(locations, request.storage, &remote)?,
         };
-        let unlisted = std::mem::take(&mut listing.unlisted);
         let mut inner = self.0.lock();
-        if unlisted.is_empty()
-            && listing.files.len() > INSPECTED_FILES_MAX
-            && !inner.is_quick_sample
-        {
+        let is_large = listing.files.len() + listing.unlisted.len() > INSPECTED_FILES_MAX;
+        if is_large && !inner.is_quick_sample {
             inner.listings.insert(locations.to_vec(), listing.duplicate());
         }
+        let unlisted = std::mem::take(&mut listing.unlisted);
         inner.listed_reads.extend(read_key(request));
         inner.deferred.insert(request.id, Deferred { unlisted, limit });
         Ok(listing)
@@ -255,8 +276,7 @@ impl FileSelection {
     ) -> Vec<bool> {
         let mut inner = self.0.lock();
         let is_wanted = |(idx, file): (usize, &Arc<SourceFile>)| {
-            (inner.all || is_sampled(idx) || inner.wanted.contains(&file.name))
-                && !is_placeholder(file)
+            !is_placeholder(file) && (inner.all || is_sampled(idx) || inner.is_wanted(&file.name))
         };
         let chosen: Vec<bool> = files.iter().enumerate().map(is_wanted).collect();
         inner.is_partial |= chosen.contains(&false);
@@ -265,7 +285,7 @@ impl FileSelection {
 
     /// Whether a scan has asked for a file.
     pub(super) fn is_wanted(&self, name: &str) -> bool {
-        self.0.lock().wanted.contains(name)
+        self.0.lock().is_wanted(name)
     }
 
     pub(super) fn set_row_counts(&self, dataset: u64, counts: RowCounts) {
@@ -276,13 +296,15 @@ impl FileSelection {
         self.0.lock().row_counts.get(&dataset).cloned()
     }
 
-    /// Requests files that a scan would read, and the listings of placeholders.
+    /// Requests files that a scan would read, and the listings of placeholders. If it
+    /// `reads_whole_directories`, the files of recursive listings need no further request.
     ///
     /// # Errors
     /// Outside the planner, where nothing would keep the incomplete scan from running.
     pub(super) fn request<'a>(
         &self,
         files: impl Iterator<Item = (&'a SourceFile, Scope)>,
+        reads_whole_directories: bool,
     ) -> Result<()> {
         let mut inner = self.0.lock();
         if !inner.accepts_requests {
@@ -291,8 +313,11 @@ impl FileSelection {
         for (file, scope) in files {
             if is_placeholder(file) {
                 inner.remote.cache.lock().request(file, scope);
-            } else {
-                inner.wanted.insert(file.name.clone());
+                inner.listings.retain(|_, listing| listing.unlisted.is_empty());
+                inner.reusable_listings.retain(|_, listing| listing.unlisted.is_empty());
+            }
+            if !is_placeholder(file) || reads_whole_directories && scope == Scope::Recursive {
+                inner.wanted.insert(hash_name(&file.name));
             }
         }
         inner.has_requests = true;
@@ -351,18 +376,17 @@ fn read_key(request: &OpenRequest<'_>) -> Option<String> {
     is_url(location).then(|| format!("{location} {uses_log:?}"))
 }
 
-/// Why directories of a dataset may stay unlisted. Several locations are already a selection, and a
-/// sample of each would cost more than it saves.
-fn choose_deferral(request: &OpenRequest<'_>) -> Option<Deferral> {
-    match (request.locations, request.hints) {
-        ([one], _) if one.contains('{') => None,
-        ([_], ScanHints { limit: Some(_), .. }) => Some(Deferral::Limit),
-        ([_], ScanHints { has_filter: true, .. })
-            if !request.options.no_partitions && !request.mentioned.is_empty() =>
-        {
-            Some(Deferral::Filter(request.mentioned.clone()))
-        }
-        _ => None,
+/// Why directories of a dataset may stay unlisted.
+fn choose_deferral(request: &OpenRequest<'_>, limit: Option<usize>) -> Option<Deferral> {
+    let OpenRequest { options, mentioned, hints, .. } = request;
+    let is_mentioned = |key: &str| mentioned.contains(&key.to_lowercase());
+    match request.locations {
+        // With several locations, a sample of each would cost more than it saves.
+        [only] if limit.is_some() && !only.contains('{') => Some(Deferral::Limit),
+        _ if !hints.has_filter && !hints.has_extreme => None,
+        _ if options.template_directory_keys().any(is_mentioned) => Some(Deferral::Template),
+        _ if options.no_partitions || mentioned.is_empty() => None,
+        _ => Some(Deferral::Filter(request.mentioned.clone())),
     }
 }
 

@@ -45,7 +45,6 @@ impl Dataset {
     ) -> Result<Option<Self>> {
         let OpenRequest { locations, options, notes, .. } = request;
         let Deferred { unlisted, limit } = request.selection.take_deferred(request.id);
-        let listed_count = snapshot.files.len();
         let listed = add_placeholders(&mut snapshot, unlisted);
         let is_partly_listed = listed.is_some();
         let mut partitions = std::mem::take(&mut snapshot.partitions);
@@ -85,7 +84,6 @@ impl Dataset {
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
-        sample.report(&seen, notes);
         report_file_notes(&readable, files.len(), notes);
         // The sample is the same for every statement, so the types are too.
         let was_varchar = |key: &str| {
@@ -132,7 +130,7 @@ impl Dataset {
         options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
         let schema = provider::table_schema(&columns, &partitions, &options);
         let counts = notes.counts();
-        Counts::bump(&counts.files_total, listed_count as u64);
+        Counts::bump(&counts.files_total, files.len() as u64);
         Counts::bump(&counts.partitions_total, partitions.count as u64);
         let files = snapshot
             .files

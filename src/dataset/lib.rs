@@ -66,6 +66,7 @@ use swath_formats::csv::reject::OnError;
 use swath_formats::csv::zone_map::ZoneMap;
 use swath_formats::parquet::InFlight;
 use swath_formats::source_file::SourceFile;
+pub use unlisted::is_placeholder;
 
 use self::file_selection::FileSelection;
 use self::hive_partitions::Partitions;

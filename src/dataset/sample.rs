@@ -1,17 +1,22 @@
 //! File sampling: which files of a snapshot are inspected, and how thoroughly.
+//!
+//! A sample is enough for a statement that names its columns. The planner finds out whether other
+//! files could add columns that matter, and then asks for all.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
-use swath_common::notes::{NoteKind, Notes};
-use swath_common::units::format_count;
+use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::units::format_counted;
 use swath_formats::csv::Depth;
 use swath_formats::source_file::SourceFile;
+use swath_storage::object_store::is_url;
 
-use super::OpenRequest;
-use super::file_selection::INSPECTED_FILES_MAX;
+use super::file_selection::{INSPECTED_FILES_MAX, ScanHints};
 use super::hive_partitions::Partitions;
 use super::unlisted::is_placeholder;
+use super::{Dataset, OpenRequest};
 
 /// How many files are sampled in the middle and at the end as well.
 const DEEP_FILES_MAX: usize = 24;
@@ -21,7 +26,6 @@ const SMALL_SAMPLE_FILES: usize = 4;
 /// How the files of a snapshot are inspected.
 pub(super) struct Sample {
     depths: Vec<Depth>,
-    listed_count: usize,
     is_quick: bool,
     /// Whether large JSON files may get provisional layouts.
     pub allows_provisional: bool,
@@ -38,16 +42,20 @@ impl Sample {
         request: &OpenRequest<'_>,
     ) -> (Self, Vec<bool>) {
         let OpenRequest { locations, options, selection, .. } = request;
-        let listed_count = files.iter().filter(|file| !is_placeholder(file)).count();
-        let is_partly_listed = listed_count < files.len();
+        let is_partly_listed = files.iter().any(|file| is_placeholder(file));
         let is_quick = selection.is_quick_sample();
         let is_mentioned = |field: &Field| request.mentioned.contains(&field.name().to_lowercase());
         let chooses_by_path = options.filename || partitions.fields.iter().any(is_mentioned);
-        let fixed =
-            is_partly_listed.then(|| selection.fixed_sample(locations, files, SMALL_SAMPLE_FILES));
+        let ScanHints { has_filter, has_extreme, .. } = request.hints;
+        let may_prune = chooses_by_path && (has_filter || has_extreme);
+        let count = match locations {
+            [only] if is_url(only) => SMALL_SAMPLE_FILES,
+            _ => DEEP_FILES_MAX + 1,
+        };
+        let fixed = is_partly_listed.then(|| selection.fixed_sample(locations, files, count));
         let depth = |idx: usize| match &fixed {
             Some(fixed) if fixed.contains(&files[idx].name) => Depth::Deep,
-            None if !is_quick => depth_of(idx, files.len()),
+            None if !is_quick && is_in_sample(idx, files.len()) => Depth::Deep,
             _ => Depth::Head,
         };
         let depths: Vec<Depth> = (0..files.len()).map(depth).collect();
@@ -55,13 +63,13 @@ impl Sample {
             _ if is_partly_listed => depths[idx] == Depth::Deep,
             _ if files.len() <= INSPECTED_FILES_MAX => true,
             Some(_) => is_in_small_sample(idx, files.len()),
-            None => !chooses_by_path || depths[idx] == Depth::Deep,
+            None => !may_prune || depths[idx] == Depth::Deep,
         });
         // A file that is pruned by its path is not read, so no scan would confirm its layout.
         let allows_provisional = selection.may_sample() && !chooses_by_path;
         // A load has compared its files already.
         let compares_files = !is_quick && options.earlier_loads.is_none();
-        (Sample { depths, listed_count, is_quick, allows_provisional, compares_files }, seen)
+        (Sample { depths, is_quick, allows_provisional, compares_files }, seen)
     }
 
     pub(super) fn depth(&self, idx: usize) -> Depth {
@@ -72,42 +80,40 @@ impl Sample {
     pub(super) fn contains(&self, idx: usize) -> bool {
         self.is_quick || self.depths[idx] == Depth::Deep
     }
-
-    pub(super) fn report(&self, seen: &[bool], notes: &Notes) {
-        report_sampling(seen, self.listed_count, notes);
-    }
 }
 
-/// How thoroughly to inspect the file at a position. A sample of the files is inspected in the
-/// middle and at the end as well.
-fn depth_of(idx: usize, file_count: usize) -> Depth {
-    let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1);
-    if idx.is_multiple_of(stride) || idx + 1 == file_count { Depth::Deep } else { Depth::Head }
+/// Whether a position is one of some evenly spaced ones, which include the first and the last.
+pub(super) fn is_in_sample(idx: usize, count: usize) -> bool {
+    idx.is_multiple_of(count.div_ceil(DEEP_FILES_MAX).max(1)) || idx + 1 == count
 }
 
-/// Whether a file is one of a few among those that [`depth_of`] samples.
+/// Whether a file is one of a few among those of [`is_in_sample`].
 fn is_in_small_sample(idx: usize, file_count: usize) -> bool {
     let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1) * (DEEP_FILES_MAX / SMALL_SAMPLE_FILES);
     idx.is_multiple_of(stride) || idx + 1 == file_count
 }
 
-/// Reports how many files the schema was inferred from, if not from all.
-fn report_sampling(seen: &[bool], listed_count: usize, notes: &Notes) {
-    let count = seen.iter().filter(|seen| **seen).count();
-    if count == seen.len() {
-        return;
+impl Dataset {
+    /// Whether inspecting the remaining files would take requests to an object store.
+    pub fn is_remote(&self) -> bool {
+        self.files.iter().any(|file| !file.is_seen && is_url(&file.source.name))
     }
-    let (kind, unlisted) = match seen.len() - listed_count {
-        0 => ("files", String::new()),
-        1 => ("listed files", "; 1 directory was not listed".to_string()),
-        count => (
-            "listed files",
-            format!("; {} directories were not listed", format_count(count as u64)),
-        ),
-    };
-    let (count, total) = (format_count(count as u64), format_count(listed_count as u64));
-    let message = format!(
-        "schema inferred from {count} of {total} {kind}: those that are read, plus a sample{unlisted}"
-    );
-    notes.add(NoteKind::Layout, message);
+
+    /// Reports that a result has only the columns of the inspected files. That is a warning if those
+    /// differ in their columns, because others are then likely to differ too.
+    pub fn report_sampling(&self) {
+        let layouts = self.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let count = format_counted(layouts.clone().count() as u64, "file");
+        let mut names = layouts.filter(|layout| !layout.columns.is_empty()).map(|layout| {
+            BTreeSet::from_iter(layout.columns.iter().map(|column| column.name.to_lowercase()))
+        });
+        let message = format!("schema inferred from {count}: those that are read, plus a sample");
+        match names.next().is_none_or(|first| names.all(|other| other == first)) {
+            true => self.notes.add_tagged(NoteKind::Layout, NoteTag::Routine, message),
+            false => self.notes.add(
+                NoteKind::Layout,
+                format!("{message}; their columns differ, so DESCRIBE may show more"),
+            ),
+        }
+    }
 }

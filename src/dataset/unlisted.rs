@@ -1,4 +1,4 @@
-//! Placeholders for the directories of an object store that a statement has not listed.
+//! Placeholders for the directories that a statement has not listed.
 //!
 //! A placeholder is among the files of a dataset as a file that was not inspected. Its name ends
 //! with `/`, so it has the partition values of its directory, and these take part in the inference
@@ -14,8 +14,9 @@ use super::hive_partitions::{self, KeyTyping, Partitions};
 use super::snapshot::Snapshot;
 
 /// Whether a file stands for a directory that was not listed.
-pub(super) fn is_placeholder(file: &SourceFile) -> bool {
-    file.as_object().is_some_and(|object| object.url.ends_with('/') && !is_web(&object.url))
+pub fn is_placeholder(file: &SourceFile) -> bool {
+    let path = file.as_object().map_or(&file.name, |object| &object.url);
+    path.ends_with('/') && !is_web(path)
 }
 
 /// The names and the untyped partitions of the files that were listed.
@@ -35,10 +36,10 @@ pub(super) fn add_placeholders(
     let names = snapshot.files.iter().map(|file| file.name.clone()).collect();
     snapshot.files.extend(placeholders);
     snapshot.files.sort_by(|a, b| a.name.cmp(&b.name));
+    snapshot.files.dedup_by(|a, b| a.name == b.name);
     // Placeholders lack the keys further down, which is not worth a note.
     let (keys, notes) = (&snapshot.partitions.path_keys, Notes::default());
     let all = hive_partitions::find(&snapshot.file_names(), keys, &notes);
-    let all = Partitions { count: snapshot.partitions.count, ..all };
     Some(Listed { names, partitions: std::mem::replace(&mut snapshot.partitions, all) })
 }
 

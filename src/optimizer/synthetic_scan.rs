@@ -25,6 +25,8 @@ pub enum ScanId {
     Aggregate { number: usize, copy: usize },
     /// One use of a join input that a materialized view has read in advance.
     JoinInput { number: usize, copy: usize },
+    /// A subquery or a join input that has run in advance to prune partitions.
+    PruningInput(usize),
 }
 
 impl ScanId {
@@ -34,6 +36,7 @@ impl ScanId {
             ScanId::Cte(number) => format!("{HIDDEN}shared_cte_{number}"),
             ScanId::Aggregate { number, copy } => format!("{HIDDEN}shared_{number}_{copy}"),
             ScanId::JoinInput { number, copy } => format!("{HIDDEN}join_input_{number}_{copy}"),
+            ScanId::PruningInput(number) => format!("{HIDDEN}pruning_input_{number}"),
         })
     }
 }

@@ -11,6 +11,7 @@
 
 mod archive;
 mod braces;
+mod deferral;
 mod directory;
 mod file_entry;
 mod loadable;
@@ -49,10 +50,12 @@ use swath_storage::table_format::TableFormat;
 
 use self::archive::PendingArchive;
 use self::braces::expand_braces;
+pub(super) use self::deferral::Deferral;
+use self::deferral::PendingDirectory;
 pub(crate) use self::file_entry::strip_extensions;
 pub use self::loadable::{LoadableFile, canonical_address, list_loadable};
-use self::pattern::Named;
-pub(super) use self::remote::{Deferral, RemoteAccess};
+pub(super) use self::remote::RemoteAccess;
+use self::remote_walk::Alternative;
 pub(super) use self::repeatable::FirstListings;
 use self::repeatable::Patterns;
 pub(crate) use self::skip::SkipReason;
@@ -60,6 +63,7 @@ pub use self::skip::is_hidden;
 use self::suggest::no_match_error;
 pub use self::suggest::with_nearest;
 use self::walk::walk_pattern;
+use super::file_selection::INSPECTED_FILES_MAX;
 use super::transaction::FileTransaction;
 
 /// More files than this in one location are most likely a mistake.
@@ -117,8 +121,13 @@ pub struct Listing {
     tables: BTreeSet<(String, TableFormat)>,
     /// The paths whose parents the walk did not see: where it started, and symbolic links.
     starts: BTreeSet<String>,
-    /// Placeholders for the directories of an object store that were not listed.
+    /// Placeholders for the directories that were not listed.
     pub(super) unlisted: Vec<Arc<SourceFile>>,
+    /// The number of path components at which a local walk stops, and where it has stopped.
+    stop_depth: Option<usize>,
+    pending: Vec<PendingDirectory>,
+    /// The place of the current pattern among those of its location.
+    alternative: Alternative,
     remote: RemoteAccess,
     directories: DirectoryStates,
     streams: Option<Arc<OpenStreams>>,
@@ -146,6 +155,7 @@ impl Listing {
             file_count,
             staged: self.staged.clone(),
             keeps_all: self.keeps_all,
+            stop_depth: self.stop_depth,
             is_fork: true,
             streams: self.streams.clone(),
             ..Listing::default()
@@ -154,6 +164,7 @@ impl Listing {
 
     fn merge(&mut self, fork: Listing) {
         self.files.extend(fork.files);
+        self.pending.extend(fork.pending);
         self.skipped.extend(fork.skipped);
         self.notes.extend(fork.notes);
         self.archives.extend(fork.archives);
@@ -168,6 +179,7 @@ impl Listing {
     pub(super) fn duplicate(&self) -> Listing {
         Listing {
             files: self.files.clone(),
+            unlisted: self.unlisted.clone(),
             skipped: self.skipped.clone(),
             notes: self.notes.clone(),
             tables: self.tables.clone(),
@@ -358,6 +370,10 @@ fn list_consistently(
             transaction.listings.repeat(&mut listing)?;
         }
         listing.files.retain(|file| !listing.staged.is_removed(Path::new(&file.outermost().name)));
+        if listing.files.is_empty() && !listing.unlisted.is_empty() {
+            let remote = RemoteAccess { deferral: None, ..listing.remote };
+            return list_consistently(locations, storage, &remote, keeps_all);
+        }
         if let ([], [first, ..], false) = (&listing.files[..], locations, keeps_all) {
             return Err(no_match_error(first, storage, Vec::new()));
         }
@@ -382,9 +398,16 @@ fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listi
         {
             listing.select_stream(STDIN, || Ok(Arc::clone(stdin)))?;
         } else {
-            for pattern in expand_braces(location)? {
-                walk_pattern(&pattern, storage, listing)?;
+            let (patterns, unlisted_count) = (expand_braces(location)?, listing.unlisted.len());
+            let count = patterns.len();
+            for (idx, pattern) in patterns.iter().enumerate() {
+                let is_large = listing.unlisted.len() > unlisted_count
+                    || (listing.files.len() - start) * count > INSPECTED_FILES_MAX * idx;
+                listing.alternative =
+                    Alternative { count, has_sample: is_large && idx + 1 < count };
+                walk_pattern(pattern, storage, listing)?;
             }
+            listing.resolve_pending(start)?;
         }
         archive::expand_pending(listing)?;
         listing.resolve_undecided(start)?;

@@ -3,6 +3,8 @@
 //! Object stores and archives have a flat list of paths instead of directories. Matching such a
 //! path gives the same result as walking directories would.
 
+use std::sync::Arc;
+
 use globset::GlobMatcher;
 use swath_common::error::{Error, Result};
 
@@ -13,7 +15,7 @@ use super::skip::{SkipReason, is_hidden, is_skipped_directory};
 #[derive(Debug, Clone)]
 pub(super) enum Step {
     Literal(String),
-    Glob(Glob),
+    Glob(Arc<Glob>),
     AnyDepth,
 }
 
@@ -29,7 +31,7 @@ impl Step {
 }
 
 /// A component with wildcards.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(super) struct Glob {
     pub text: String,
     matcher: GlobMatcher,
@@ -88,7 +90,7 @@ pub(super) fn compile(part: &str, pattern: &str, listing: &mut Listing) -> Resul
         let matcher = listing.glob(component).map_err(|error| {
             Error::sql(format!("invalid glob pattern {pattern:?}: {}", error.kind()))
         })?;
-        Ok(Step::Glob(Glob { text: component.to_string(), matcher }))
+        Ok(Step::Glob(Arc::new(Glob { text: component.to_string(), matcher })))
     };
     part.split('/').filter(|component| !component.is_empty()).map(step).collect()
 }

@@ -2,7 +2,6 @@
 //!
 //! The listed keys are matched against the pattern, with the same skip rules as on a local disk.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -16,24 +15,15 @@ use super::pattern::{Named, compile, has_glob};
 use super::remote_cache::{RemoteCache, url_of};
 use super::remote_walk::list_tree;
 use super::suggest::suggest_entry;
-use super::{Listing, StorageContext};
+use super::{Deferral, Listing, StorageContext};
 
-/// How a statement lists object stores.
+/// What a statement knows of object stores, and which directories it lists there or on a disk.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RemoteAccess {
     /// Shared by all locations and attempts of the statement.
     pub cache: Arc<Mutex<RemoteCache>>,
     /// Set if directories may stay unlisted until a scan asks for them.
     pub deferral: Option<Deferral>,
-}
-
-/// Why a statement may need only some directories of a location.
-#[derive(Debug, Clone)]
-pub(crate) enum Deferral {
-    /// It has a filter, and mentions these lower-case names, which may be partition keys.
-    Filter(HashSet<String>),
-    /// It reads only the first rows.
-    Limit,
 }
 
 /// Adds the objects that a URL matches.
@@ -88,7 +78,8 @@ fn walk_prefix(
     let (plain, patterns) = parts.split_at(parts.len().min(2 + plain_count));
     let steps = compile(&patterns.join("/"), pattern, listing)?;
     let root = join_url(plain);
-    let (files, unlisted) = list_tree(&root, &steps, &listing.remote, &storage.objects)?;
+    let (files, unlisted) =
+        list_tree(&root, &steps, listing.alternative, &listing.remote, &storage.objects)?;
     for file in &files {
         let below = url_of(file).strip_prefix(&root).and_then(|key| key.strip_prefix('/'));
         if let Some(below) = below {
@@ -101,7 +92,7 @@ fn walk_prefix(
     if plain_count > 0 {
         listing.starts.insert(root);
     }
-    Ok(!files.is_empty())
+    Ok(!files.is_empty() || !unlisted.is_empty())
 }
 
 fn walk_web(pattern: &str, storage: &StorageContext, listing: &mut Listing) -> Result<()> {

@@ -18,9 +18,9 @@ use swath_storage::object_store::{Objects, Scope, bucket_and_key};
 use swath_storage::table_format::TableFormat;
 
 use super::pattern::{Step, match_directory, match_path};
-use super::remote::{Deferral, RemoteAccess};
 use super::remote_cache::{Level, RemoteCache, url_of};
 use super::skip::{Verdict, classify, file_name, is_skipped_directory};
+use super::{Deferral, RemoteAccess};
 use crate::REQUESTS_MAX;
 use crate::file_selection::INSPECTED_FILES_MAX;
 use crate::hive_partitions::keys_in;
@@ -30,21 +30,34 @@ const LEVEL_LISTINGS_MAX: usize = 256;
 /// One recursive listing replaces those of the subdirectories if this share of them is needed.
 const NEEDED_SHARE_MIN: f64 = 0.75;
 
+/// One of the patterns that the braces of a location expand to.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Alternative {
+    /// The number of patterns.
+    pub count: usize,
+    /// Whether the location is large, and other patterns supply its sample.
+    pub has_sample: bool,
+}
+
 /// Lists the directories below `root` in which the steps can match. Returns their objects, and the
 /// directories that were deferred.
 pub(super) fn list_tree(
     root: &str,
     steps: &[Step],
+    alternative: Alternative,
     remote: &RemoteAccess,
     objects: &Objects,
 ) -> Result<(Vec<Arc<SourceFile>>, Vec<String>)> {
     let mut cache = remote.cache.lock();
     let (mut deferral, mut prefers_recursive) = (remote.deferral.as_ref(), false);
+    let is_sampled = !(alternative.has_sample && deferral.is_some_and(|it| it.may_exclude(root)));
     loop {
         let walk =
             Walk { cache: &cache, root, steps, defers: deferral.is_some(), prefers_recursive };
         let mut found = Found::default();
-        let size = walk.visit(root, Edges { is_first: true, is_last: true }, &mut found);
+        let size =
+            walk.visit(root, Edges { is_first: is_sampled, is_last: is_sampled }, &mut found);
+        let object_count = size.object_count.unwrap_or(0.0) * alternative.count as f64;
         let levels = found.requests.iter().filter(|(_, scope)| *scope == Scope::Children);
         if !prefers_recursive && levels.count() > LEVEL_LISTINGS_MAX {
             prefers_recursive = true;
@@ -52,7 +65,8 @@ pub(super) fn list_tree(
             let requests = found.requests;
             cache.fetch(root, requests, objects)?;
         } else if found.unlisted.is_empty()
-            || deferral.is_some_and(|deferral| walk.may_defer(deferral, &found, size))
+            || !is_sampled
+            || deferral.is_some_and(|deferral| walk.may_defer(deferral, &found, object_count))
         {
             return Ok((found.files.concat(), found.unlisted));
         } else {
@@ -201,10 +215,9 @@ impl<'a> Walk<'a> {
     }
 
     /// Whether the listed branches can stand for the others, and deferring those may save requests.
-    fn may_defer(&self, deferral: &Deferral, found: &Found<'_>, size: Size) -> bool {
+    fn may_defer(&self, deferral: &Deferral, found: &Found<'_>, object_count: f64) -> bool {
         let mut files = found.files.iter().copied().flatten();
-        if size.object_count.unwrap_or(0.0) <= INSPECTED_FILES_MAX as f64
-            || !files.any(|file| self.is_data_file(file))
+        if object_count <= INSPECTED_FILES_MAX as f64 || !files.any(|file| self.is_data_file(file))
         {
             return false;
         }
@@ -221,7 +234,7 @@ impl<'a> Walk<'a> {
         }
         match deferral {
             Deferral::Filter(mentioned) => !keys.is_disjoint(mentioned),
-            Deferral::Limit => true,
+            Deferral::Template | Deferral::Limit => true,
         }
     }
 

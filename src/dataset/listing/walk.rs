@@ -4,10 +4,12 @@
 //! form a loop or lead out of the sandbox. Large subtrees are walked on all cores.
 
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::error::{Error, Result};
+use swath_common::parallel::map_in_parallel;
 use swath_common::platform::identity::DirectoryId;
 use swath_common::platform::paths::{path_text, split_root};
 use swath_formats::source_file::{Identity, SourceFile, StreamSource};
@@ -17,14 +19,14 @@ use swath_storage::object_store;
 use swath_storage::sandbox::resolve_links;
 
 use super::archive::PendingArchive;
+use super::deferral::PendingDirectory;
 use super::directory::{Entry, read_entries, read_staged_entries};
-use super::pattern::{Named, Step, compile, has_glob, match_path};
+use super::pattern::{Glob, Named, Step, compile, has_glob, match_path};
 use super::skip::{
     SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
 };
 use super::uncommitted::is_commit_marker;
 use super::{Listing, StorageContext, core_count, remote, resolve, tables};
-use crate::in_parallel;
 
 /// The entries of a directory are walked in parallel if there are this many ...
 const PARALLEL_ENTRIES_MIN: usize = 512;
@@ -64,16 +66,45 @@ pub(super) fn walk_pattern(
     {
         listing.starts.insert(path.clone());
         record_pattern(Path::new(&path), &[], storage, listing);
+        if stops_at_start(Path::new(&path), &[], listing) {
+            return Ok(());
+        }
         return walk_named(Path::new(&path), &mut Vec::new(), listing);
     }
     let steps = compile(&patterns.join("/"), pattern, listing)?;
     listing.sandbox.check(or_working_directory(&start))?;
     listing.starts.insert(path_text(&start));
     record_pattern(or_working_directory(&start), patterns, storage, listing);
-    if listing.metadata(or_working_directory(&start)).is_ok() {
+    if listing.metadata(or_working_directory(&start)).is_ok()
+        && !stops_at_start(&start, &steps, listing)
+    {
         follow(&start, &steps, &mut Vec::new(), listing)?;
     }
     Ok(())
+}
+
+/// Decides where the walk from a path stops, and returns whether that is the path itself.
+fn stops_at_start(start: &Path, steps: &[Step], listing: &mut Listing) -> bool {
+    let directory = or_working_directory(start);
+    if listing.remote.deferral.is_none()
+        || !listing.sandbox.allows(directory)
+        || !directory.is_dir()
+    {
+        return false;
+    }
+    listing.choose_stop_depth(start, steps);
+    listing.stops_at(start, steps, &[])
+}
+
+/// Continues the walk in directories at which it has stopped.
+pub(super) fn resume(directories: &[PendingDirectory], listing: &mut Listing) -> Result<()> {
+    let is_large = directories.len() >= PARALLEL_DIRECTORIES_MIN;
+    visit_in_parts(directories.len(), is_large, listing, &|part, listing| {
+        directories[part].iter().try_for_each(|directory| {
+            let PendingDirectory { name, steps, ancestors } = directory;
+            follow(Path::new(name), steps, &mut ancestors.clone(), listing)
+        })
+    })
 }
 
 /// Records a directory at which a transaction starts to walk, before it does.
@@ -122,7 +153,6 @@ fn follow(
     if is_archive(at, listing) {
         return if listing.keeps_all { Ok(()) } else { enter_archive(at, steps, listing) };
     }
-    let is_archive_file = |path: &Path| is_archive_name(&path.to_string_lossy()) && path.is_file();
     match step {
         Step::Literal(name) => {
             let next = at.join(name);
@@ -135,6 +165,9 @@ fn follow(
                 if metadata.is_symlink() {
                     listing.starts.insert(path_text(&next));
                 }
+                if metadata.is_dir() && listing.stops_at(&next, rest, ancestors) {
+                    return Ok(());
+                }
                 if rest.is_empty() || metadata.is_dir() || next.is_dir() || is_archive_file(&next) {
                     follow(&next, rest, ancestors, listing)?;
                 }
@@ -142,29 +175,8 @@ fn follow(
             Ok(())
         }
         Step::Glob(glob) => {
-            let mut found = Vec::new();
-            for entry in entries(at, &directory_identity(at, listing)?, listing)? {
-                let (name, next) = (&entry.name, at.join(&entry.name));
-                if !glob.matches(name) {
-                    if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
-                        listing.skip(path_text(&next), SkipReason::OtherCase);
-                    } else if is_commit_marker(name) {
-                        listing.skip(path_text(&next), SkipReason::NotData);
-                    }
-                } else if !listing.keeps_all && glob.skips(name, || entry.is_dir()) {
-                    skip_hidden(&next, name, rest, listing);
-                } else if (rest.is_empty() || entry.is_dir() || is_archive_file(&next))
-                    && !leads_out(&next, listing)
-                {
-                    found.push(entry);
-                }
-            }
-            if rest.is_empty() {
-                return walk_all(at, &found, Named::ByGlob(&glob.text), ancestors, listing);
-            }
-            visit_all(at, &found, ancestors, listing, &|entry, ancestors, listing| {
-                follow(&at.join(&entry.name), rest, ancestors, listing)
-            })
+            let found = entries(at, &directory_identity(at, listing)?, listing)?;
+            follow_glob(at, &found, glob, rest, ancestors, listing)
         }
         Step::AnyDepth => {
             if rest.is_empty() {
@@ -172,14 +184,20 @@ fn follow(
             }
             let identity = directory_identity(at, listing)?;
             let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
-            follow(at, rest, ancestors, listing)?;
-            let found = entries(at, &identity, listing)?;
-            visit_all(at, &found, ancestors, listing, &|entry, ancestors, listing| {
-                let next = at.join(&entry.name);
+            let all = entries(at, &identity, listing)?;
+            match rest {
+                [Step::Glob(glob), rest @ ..] => {
+                    follow_glob(at, &all, glob, rest, ancestors, listing)?
+                }
+                _ => follow(at, rest, ancestors, listing)?,
+            }
+            let found =
+                Vec::from_iter(all.iter().filter(|it| it.is_dir() || is_archive_name(&it.name)));
+            visit_all(&found, ancestors, listing, &|entry, ancestors, listing| {
                 if !listing.keeps_all && is_skipped_directory(&entry.name) {
-                    skip_hidden(&next, &entry.name, steps, listing);
-                } else if (entry.is_dir() || is_archive_file(&next)) && !leads_out(&next, listing) {
-                    follow(&next, steps, ancestors, listing)?;
+                    skip_hidden(&at.join(&entry.name), &entry.name, steps, listing);
+                } else if may_enter(at, entry, listing) {
+                    descend(at, entry, steps, ancestors, listing)?;
                 }
                 Ok(())
             })?;
@@ -187,6 +205,63 @@ fn follow(
             Ok(())
         }
     }
+}
+
+/// Follows the entries of a directory that a glob matches.
+fn follow_glob(
+    at: &Path,
+    entries: &[Entry],
+    glob: &Glob,
+    rest: &[Step],
+    ancestors: &[Identity],
+    listing: &mut Listing,
+) -> Result<()> {
+    let mut found = Vec::new();
+    for entry in entries {
+        let (name, next) = (&entry.name, || at.join(&entry.name));
+        if !glob.matches(name) {
+            if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
+                listing.skip(path_text(&next()), SkipReason::OtherCase);
+            } else if is_commit_marker(name) {
+                listing.skip(path_text(&next()), SkipReason::NotData);
+            }
+        } else if !listing.keeps_all && glob.skips(name, || entry.is_dir()) {
+            skip_hidden(&next(), name, rest, listing);
+        } else if rest.is_empty() || may_enter(at, entry, listing) {
+            found.push(entry);
+        }
+    }
+    if rest.is_empty() {
+        return walk_all(at, &found, Named::ByGlob(&glob.text), ancestors, listing);
+    }
+    visit_all(&found, ancestors, listing, &|entry, ancestors, listing| {
+        descend(at, entry, rest, ancestors, listing)
+    })
+}
+
+fn is_archive_file(path: &Path) -> bool {
+    is_archive_name(&path.to_string_lossy()) && path.is_file()
+}
+
+/// Whether an entry is a directory or an archive within the sandbox.
+fn may_enter(directory: &Path, entry: &Entry, listing: &mut Listing) -> bool {
+    let at = directory.join(&entry.name);
+    (entry.is_dir() || is_archive_file(&at)) && !leads_out(&at, listing)
+}
+
+/// Follows the steps in an entry, unless the walk stops there.
+fn descend(
+    directory: &Path,
+    entry: &Entry,
+    steps: &[Step],
+    ancestors: &mut Vec<Identity>,
+    listing: &mut Listing,
+) -> Result<()> {
+    let at = directory.join(&entry.name);
+    if entry.is_plain_dir() && listing.stops_at(&at, steps, ancestors) {
+        return Ok(());
+    }
+    follow(&at, steps, ancestors, listing)
 }
 
 /// Records a hidden file, or the files in a hidden directory that the remaining steps match.
@@ -299,34 +374,41 @@ fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<
 
 type Visitor<'a> = dyn Fn(&Entry, &mut Vec<Identity>, &mut Listing) -> Result<()> + Sync + 'a;
 
-/// Visits entries of one directory. The result is the same whether or not threads are used.
+/// Visits entries of one directory.
 fn visit_all(
-    directory: &Path,
-    entries: &[Entry],
-    ancestors: &mut Vec<Identity>,
+    entries: &[&Entry],
+    ancestors: &[Identity],
     listing: &mut Listing,
     visit: &Visitor<'_>,
 ) -> Result<()> {
     let is_large = entries.len() >= PARALLEL_ENTRIES_MIN
         || entries.iter().filter(|entry| entry.is_plain_dir()).count() >= PARALLEL_DIRECTORIES_MIN;
+    visit_in_parts(entries.len(), is_large, listing, &|part, listing| {
+        let mut ancestors = ancestors.to_vec();
+        entries[part].iter().try_for_each(|entry| visit(entry, &mut ancestors, listing))
+    })
+}
+
+type PartVisitor<'a> = dyn Fn(Range<usize>, &mut Listing) -> Result<()> + Sync + 'a;
+
+/// Visits the positions below `count`. The result is the same whether or not threads are used.
+fn visit_in_parts(
+    count: usize,
+    is_large: bool,
+    listing: &mut Listing,
+    visit: &PartVisitor<'_>,
+) -> Result<()> {
     if !is_large || listing.is_fork {
-        return entries.iter().try_for_each(|entry| visit(entry, ancestors, listing));
+        return visit(0..count, listing);
     }
-    let part_len = entries.len().div_ceil(core_count() * PARTS_PER_THREAD);
-    let parts: Vec<&[Entry]> = entries.chunks(part_len).collect();
-    let visited = in_parallel(parts.len(), core_count(), |part: usize| {
-        let (mut ancestors, mut fork) = (ancestors.clone(), listing.fork());
-        let result =
-            parts[part].iter().try_for_each(|entry| visit(entry, &mut ancestors, &mut fork));
+    let part_len = count.div_ceil(core_count() * PARTS_PER_THREAD);
+    let starts = Vec::from_iter((0..count).step_by(part_len));
+    let visited = map_in_parallel(starts, core_count(), |start| {
+        let mut fork = listing.fork();
+        let result = visit(start..count.min(start + part_len), &mut fork);
         (fork, result)
     });
-    for part in visited {
-        let Some((fork, result)) = part else {
-            return Err(Error::data("cannot read file metadata")
-                .with_code(ErrorCode::IoError)
-                .at(Place::file(path_text(directory)))
-                .hint("run the statement again"));
-        };
+    for (fork, result) in visited {
         listing.merge(fork);
         result?;
     }
@@ -336,14 +418,15 @@ fn visit_all(
 /// Walks entries of one directory.
 fn walk_all(
     directory: &Path,
-    entries: &[Entry],
+    entries: &[&Entry],
     named: Named<'_>,
-    ancestors: &mut Vec<Identity>,
+    ancestors: &[Identity],
     listing: &mut Listing,
 ) -> Result<()> {
-    visit_all(directory, entries, ancestors, listing, &|entry, ancestors, listing| {
+    visit_all(entries, ancestors, listing, &|entry, ancestors, listing| {
         let at = directory.join(&entry.name);
-        if leads_out(&at, listing) {
+        if leads_out(&at, listing) || entry.is_plain_dir() && listing.stops_at(&at, &[], ancestors)
+        {
             return Ok(());
         }
         walk_with_metadata(&at, entry.metadata(), named, ancestors, listing)
@@ -390,7 +473,7 @@ fn walk_with_metadata(
             }
             !is_skipped
         });
-        walk_all(at, &found, Named::ByDirectory, ancestors, listing)?;
+        walk_all(at, &Vec::from_iter(&found), Named::ByDirectory, ancestors, listing)?;
         ancestors.pop();
         return Ok(());
     }

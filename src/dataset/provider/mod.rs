@@ -13,6 +13,7 @@ mod categorical;
 mod derived_columns;
 mod parquet_scan;
 mod partition_filter;
+mod path_values;
 mod required_files;
 mod row_scan;
 mod statistics;
@@ -165,7 +166,7 @@ impl DatasetTable {
     }
 
     /// Whether a filter can be decided from a file's path alone.
-    fn decides_by_path(&self, filter: &Expr) -> bool {
+    pub fn decides_by_path(&self, filter: &Expr) -> bool {
         let constants = self.file_constants();
         depends_only_on(filter, |name| constants.iter().any(|field| field.name() == name))
     }

@@ -3,20 +3,12 @@
 //! Invariant: a directory stays unlisted only if the filters are false for the keys in its path,
 //! whatever is below it, or if earlier files have all the rows that a `LIMIT` needs.
 
-use std::sync::Arc;
-
-use datafusion::arrow::array::{AsArray, BooleanArray, RecordBatch, RecordBatchOptions};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::catalog::Session;
-use datafusion::common::ToDFSchema;
 use datafusion::error::Result;
-use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, Operator};
-use datafusion::scalar::ScalarValue;
 use swath_storage::object_store::Scope;
 
-use super::DatasetTable;
+use super::{DatasetTable, depends_only_on};
 use crate::DatasetFile;
 use crate::unlisted::is_placeholder;
 
@@ -53,11 +45,12 @@ impl DatasetTable {
         let mut needed: Vec<Needed<'_>> = files.map(|file| (file, Scope::Recursive)).collect();
         needed.extend(self.needed_directories(state, filters)?);
         needed.sort_by(|(a, _), (b, _)| a.source.name.cmp(&b.source.name));
-        let mut are_counted = true;
+        let (mut are_counted, mut reads_whole_directories) = (true, !self.dataset.options.filename);
         if let Some(limit) = limit.filter(|_| filters.iter().all(|one| self.decides_by_path(one)))
             && let Some(counts) = self.dataset.selection.row_counts(self.dataset.id)
         {
             let names = needed.iter().map(|(file, _)| file.source.name.as_str());
+            reads_whole_directories = false;
             needed.truncate(counts.files_needed(names, limit));
             are_counted = needed.iter().all(|(file, _)| counts.contains(&file.source.name));
         }
@@ -65,7 +58,7 @@ impl DatasetTable {
             return Ok(needed.into_iter().map(|(file, _)| file).collect());
         }
         let sources = needed.iter().map(|(file, scope)| (file.source.as_ref(), *scope));
-        self.dataset.selection.request(sources)?;
+        self.dataset.selection.request(sources, reads_whole_directories)?;
         Ok(Vec::new())
     }
 
@@ -76,19 +69,9 @@ impl DatasetTable {
         if directories.is_empty() {
             return Ok(Vec::new());
         }
-        let fields = self.dataset.partitions.fields.clone();
-        let values = |idx: usize| {
-            ScalarValue::iter_to_array(
-                directories.iter().map(|one| one.partition_values[idx].clone()),
-            )
-        };
-        let arrays = (0..fields.len()).map(values).collect::<Result<Vec<_>>>()?;
-        let options = RecordBatchOptions::new().with_row_count(Some(directories.len()));
-        let keys =
-            RecordBatch::try_new_with_options(Arc::new(Schema::new(fields)), arrays, &options)?;
         let mut verdicts = vec![Verdict::Included; directories.len()];
         for filter in filters {
-            verdicts = combine(verdicts, self.judge(state, filter, &directories, &keys), Ord::min);
+            verdicts = combine(verdicts, self.judge(state, filter, &directories), Ord::min);
         }
         let needed =
             directories.into_iter().zip(verdicts).filter_map(|(one, verdict)| match verdict {
@@ -99,29 +82,29 @@ impl DatasetTable {
         Ok(needed.collect())
     }
 
-    /// The verdict of a filter on each directory. `keys` has their partition values.
+    /// The verdict of a filter on each directory.
     fn judge(
         &self,
         state: &dyn Session,
         filter: &Expr,
         directories: &[&DatasetFile],
-        keys: &RecordBatch,
     ) -> Vec<Verdict> {
         if let Expr::BinaryExpr(both) = filter
             && matches!(both.op, Operator::And | Operator::Or)
         {
-            let left = self.judge(state, &both.left, directories, keys);
-            let right = self.judge(state, &both.right, directories, keys);
+            let left = self.judge(state, &both.left, directories);
+            let right = self.judge(state, &both.right, directories);
             let pick = if both.op == Operator::And { Verdict::min } else { Verdict::max };
             return combine(left, right, pick);
         }
-        // A filter that fails here, such as one on `filename`, is left to the files.
-        let holds = self.decides_by_path(filter).then(|| evaluate(state, filter, keys));
+        // A filter that fails here, or that is on `filename`, is left to the files.
+        let keys = &self.dataset.partitions.fields;
+        let holds = depends_only_on(filter, |name| keys.iter().any(|key| key.name() == name))
+            .then(|| self.test_paths(state, filter, directories));
         let Some(Ok(holds)) = holds else { return vec![Verdict::Included; directories.len()] };
-        let (columns, path_keys) = (filter.column_refs(), &self.dataset.partitions.path_keys);
+        let columns = filter.column_refs();
         let verdict = |(directory, holds): (&&DatasetFile, Option<bool>)| {
-            if !columns.iter().all(|column| path_keys.has_key(&directory.source.name, &column.name))
-            {
+            if !self.fixes_columns(directory, &columns) {
                 Verdict::Undecided
             } else if holds == Some(true) {
                 Verdict::Included
@@ -139,12 +122,4 @@ fn combine(
     pick: impl Fn(Verdict, Verdict) -> Verdict,
 ) -> Vec<Verdict> {
     left.into_iter().zip(right).map(|(left, right)| pick(left, right)).collect()
-}
-
-fn evaluate(state: &dyn Session, filter: &Expr, batch: &RecordBatch) -> Result<BooleanArray> {
-    let holds = state
-        .create_physical_expr(unnormalize_col(filter.clone()), &batch.schema().to_dfschema()?)?
-        .evaluate(batch)?
-        .into_array(batch.num_rows())?;
-    Ok(cast(&holds, &DataType::Boolean)?.as_boolean().clone())
 }

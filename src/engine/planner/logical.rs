@@ -22,6 +22,7 @@ use swath_sql::{desugar, unsupported};
 use super::assignment::Writes;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
+use super::unseen_columns::needs_all_files;
 use super::{Planner, Request};
 use crate::catalog::session_catalog::SessionCatalog;
 
@@ -50,7 +51,6 @@ impl Planner<'_> {
         let BoundPlan { plan, logical_types: types, string_requests } = bound;
         self.executor.timer.check()?;
         unsupported::check_plan(&plan)?;
-        check_sample(&plan, self)?;
         if self.executor.files.has_provisional_layouts() {
             // The type of a column can matter although the optimized plan does not read it.
             for origin in Usage::find_used(&plan) {
@@ -124,6 +124,12 @@ impl Planner<'_> {
                 user: self.executor.runtime.user_name(),
             };
             let query = match binder::bind(statement, environment)? {
+                Binding::Plan(bound)
+                    if self.executor.files.is_partial()
+                        && needs_all_files(statement, &bound.plan, environment)? =>
+                {
+                    return Err(Unplanned::Needs(Need::AllFiles));
+                }
                 Binding::Plan(bound) => return Ok(bound),
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
@@ -186,15 +192,6 @@ pub(crate) fn is_query(plan: &LogicalPlan) -> bool {
             | LogicalPlan::Statement(_)
             | LogicalPlan::Copy(_)
     )
-}
-
-/// Asks for all files instead of a sample if a name that the sample lacks could resolve to an outer
-/// column, or if no scan would ask for them.
-fn check_sample(plan: &LogicalPlan, planner: &Planner<'_>) -> Planning<()> {
-    let needs_all = planner.executor.files.is_partial()
-        && (matches!(plan, LogicalPlan::DescribeTable(_))
-            || identifiers::has_outer_references(plan)?);
-    if needs_all { Err(Unplanned::Needs(Need::AllFiles)) } else { Ok(()) }
 }
 
 /// Desugars a statement. Returns whether its result depends on the order of rows in files.

@@ -5,7 +5,7 @@
 //! open      datasets are listed and inspected
 //! desugar   shorthand syntax is rewritten
 //! logical   the binder; then `lineage` finds how columns are used, and `column_use` acts on that
-//! physical  the optimizer and the physical planner
+//! physical  the optimizer, `dynamic_pruning` and the physical planner
 //! ```
 //!
 //! `rebind` is the entry point. It repeats these steps if they need more files or other types.
@@ -15,6 +15,7 @@ pub(super) mod bound_inputs;
 pub(super) mod column_use;
 mod constants;
 pub(super) mod definitions;
+mod dynamic_pruning;
 pub(super) mod expected_schema;
 mod information_schema;
 pub(crate) mod lineage;
@@ -36,6 +37,7 @@ pub(super) mod resolve;
 pub(super) mod scope;
 mod session_functions;
 pub(super) mod statement;
+mod unseen_columns;
 
 use std::sync::Arc;
 

@@ -24,6 +24,7 @@ use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
 use swath_optimizer::{PlanTarget, trace};
 use swath_sql::statement::Statement as SqlStatement;
 
+use super::dynamic_pruning::{Pruner, SharedPlans, reads_partitions};
 use super::materialized_view::MaterializedViews;
 use super::preserve_order::{is_expensive_scan, preserves_file_order};
 use super::rebind::{Need, Planning, Unplanned};
@@ -95,7 +96,7 @@ impl Planner<'_> {
         state: SessionState,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let (mut shared_count, mut logical) = (0, logical.clone());
+        let (mut shared, mut logical) = (SharedPlans::default(), logical.clone());
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
@@ -105,7 +106,8 @@ impl Planner<'_> {
         if !shared_ctes::has_markers(&logical)? {
             let (passes, state) = self.prepare_passes(state).await?;
             let optimized = passes.optimize(&state, logical).map_err(not_decorrelated)?;
-            return self.plan_optimized(&passes, state, optimized, &mut shared_count).await;
+            let optimized = self.prune_partitions(&state, optimized, &mut shared).await?;
+            return self.plan_optimized(&passes, state, optimized, &mut shared.count).await;
         }
         let mut local = self.clone();
         local.executor.remote = Remote::default();
@@ -124,19 +126,32 @@ impl Planner<'_> {
             };
             shared_ctes::optimize(&logical, &optimizers).map_err(not_decorrelated)?
         };
-        let is_in_order = cte_state.config().target_partitions() == 1;
         for SharedCte { table, plan, columns, .. } in ctes {
             let state = cte_state.clone();
-            let plan = local.plan_optimized(&cte_passes, state, plan, &mut shared_count).await?;
-            let plan = match is_in_order {
-                true => preserve_partition_order(plan)?,
-                false => preserve_file_order(preserve_order_where_observable(plan)?)?,
-            };
-            trace::record_operators(&plan);
-            shared_count += 1;
-            table.set_plan(shared_count, plan, &columns)?;
+            let plan = self.prune_partitions(&state, plan, &mut shared).await?;
+            shared.add_cte(&table, &plan, &state);
+            let plan = local.plan_optimized(&cte_passes, state, plan, &mut shared.count).await?;
+            let plan = order_shared_plan(plan, &cte_state)?;
+            shared.count += 1;
+            table.set_plan(shared.count, plan, &columns)?;
         }
-        self.plan_optimized(&passes, state, optimized, &mut shared_count).await
+        let optimized = self.prune_partitions(&state, optimized, &mut shared).await?;
+        self.plan_optimized(&passes, state, optimized, &mut shared.count).await
+    }
+
+    /// Prunes partitions by the rows of subqueries and joins. A load selects its own files.
+    async fn prune_partitions(
+        &self,
+        state: &SessionState,
+        optimized: LogicalPlan,
+        shared: &mut SharedPlans,
+    ) -> Planning<LogicalPlan> {
+        if !self.may_rewrite_inputs() || self.load.is_some() || !reads_partitions(&optimized)? {
+            return Ok(optimized);
+        }
+        let passes = &Passes { target: PlanTarget::Local, cache: None };
+        let mut pruner = Pruner { executor: &self.executor, passes, state, shared };
+        Box::pin(pruner.prune(optimized)).await
     }
 
     /// Plain plans, a cluster and the cache of a materialized view need the inputs as they are.
@@ -241,6 +256,19 @@ impl Planner<'_> {
             Unplanned::Needs(_) => Error::internal("a table with a declared schema was sampled"),
         })
     }
+}
+
+/// Finishes the plan of a shared table, whose rows keep the order of their files.
+pub(super) fn order_shared_plan(
+    plan: Arc<dyn ExecutionPlan>,
+    state: &SessionState,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let plan = match state.config().target_partitions() {
+        1 => preserve_partition_order(plan)?,
+        _ => preserve_file_order(preserve_order_where_observable(plan)?)?,
+    };
+    trace::record_operators(&plan);
+    Ok(plan)
 }
 
 /// Names are resolved once there is a logical plan, so a missing column at this point comes from a

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use swath_common::platform::paths::canonicalize;
-use swath_dataset::Dataset;
 use swath_dataset::listing::{self, StorageContext};
+use swath_dataset::{Dataset, is_placeholder};
 use swath_formats::source_file::SourceFile;
 use swath_storage::object_store::is_url;
 
@@ -43,6 +43,9 @@ impl ReadSet {
     pub(crate) fn add_files<'a>(&self, files: impl Iterator<Item = &'a Arc<SourceFile>>) {
         let directory = |file: &'a Arc<SourceFile>| -> Option<&'a Path> {
             let stored: &'a SourceFile = file.outermost();
+            if is_placeholder(stored) {
+                return Some(Path::new(&stored.name));
+            }
             let object = stored.as_object().map(|_| Path::new(&stored.name));
             stored.path().or(object)?.parent()
         };

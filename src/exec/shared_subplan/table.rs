@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::stats::Precision;
 use datafusion::common::{Result, Statistics, internal_datafusion_err};
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::PhysicalExpr;
@@ -51,6 +52,12 @@ impl SharedTable {
     ) -> Result<()> {
         let plan = SharedSubplanExec::new(id, inner, Arc::new(self.schema.project(columns)?));
         self.plan.set(plan).map_err(|_| internal_datafusion_err!("a CTE was planned twice"))
+    }
+
+    /// Replaces the estimate once the plan has run.
+    pub fn set_row_count(&mut self, count: usize) {
+        let unknown = Statistics::new_unknown(&self.schema);
+        self.estimate = Some(unknown.with_num_rows(Precision::Inexact(count.max(1))));
     }
 
     async fn plan_scan(

@@ -7,12 +7,10 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::common::TableReference;
-use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, VisitorMut,
 };
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_plan::inspect::any_node;
 
 use crate::ast::build;
 use crate::ast::visit::{visit_expressions, visit_relations, walk_mut};
@@ -49,11 +47,6 @@ pub fn mentioned_parts(statement: &Statement) -> HashSet<String> {
 pub(crate) fn ctes_of(query: &Query) -> impl Iterator<Item = String> {
     let with = query.with.iter().flat_map(|with| &with.cte_tables);
     with.map(|cte| cte.alias.name.value.to_lowercase())
-}
-
-/// Whether a subquery of a plan refers to columns of the enclosing query.
-pub fn has_outer_references(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
-    any_node(plan, |node| Ok(node.contains_outer_reference()))
 }
 
 /// Gives unquoted table names the case of the session's tables that they refer to.

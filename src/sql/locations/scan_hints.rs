@@ -3,12 +3,13 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, GroupByExpr, JoinConstraint, LimitClause, Query, Select, SetExpr, TableFactor,
-    TableWithJoins, Visitor, VisitorMut,
+    Expr, GroupByExpr, JoinConstraint, LimitClause, Query, Select, SelectItem, SetExpr,
+    TableFactor, TableWithJoins, Visitor, VisitorMut,
 };
 use swath_dataset::file_selection::ScanHints;
 use swath_functions::operators::compares;
 
+use crate::ast::inspect::{has_wildcard, is_called, passes_columns_on};
 use crate::ast::visit::{has, visit_relations, walk, walk_mut};
 use crate::binder::identifiers::{constraint_of, written_name};
 use crate::statement::Statement;
@@ -25,7 +26,18 @@ pub fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
         Statement::Explain(explain) => explain.statement.as_query().is_some(),
         other => matches!(other, Statement::Query(_) | Statement::Summarize(_)),
     };
-    ScanHints { limit: finder.0.limit.filter(|_| is_query), ..finder.0 }
+    let preview_rows = match statement {
+        Statement::Describe(_) => Some(0),
+        Statement::Query(query) if is_query && returns_stored_rows(query) => first_row_count(query),
+        _ => None,
+    };
+    ScanHints { limit: finder.0.limit.filter(|_| is_query), preview_rows, ..finder.0 }
+}
+
+/// Whether a query returns columns of all rows of one table, apart from its limit.
+fn returns_stored_rows(query: &Query) -> bool {
+    let SetExpr::Select(select) = query.body.as_ref() else { return false };
+    passes_columns_on(query) && select.selection.is_none() && select.qualify.is_none()
 }
 
 struct Finder(ScanHints);
@@ -35,13 +47,18 @@ impl Visitor for Finder {
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
         self.0.limit = self.0.limit.max(first_row_count(query));
+        self.0.has_extreme |=
+            query.order_by.is_some() && query.limit_clause.is_some() && !has_wildcard(query);
         ControlFlow::Continue(())
     }
 
     fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
         self.0.has_filter |= select.selection.is_some()
             || select.having.is_some()
+            || select.qualify.is_some()
             || select.from.iter().any(|table| !table.joins.is_empty());
+        self.0.has_extreme |= select.projection.len() == 1
+            && has(&select.projection, |expr| calls(expr, "min") || calls(expr, "max"));
         ControlFlow::Continue(())
     }
 }
@@ -72,6 +89,48 @@ fn first_row_count(query: &Query) -> Option<usize> {
 fn constant(expr: &Expr) -> Option<usize> {
     let Expr::Value(value) = expr else { return None };
     value.value.to_string().parse().ok()
+}
+
+fn calls(expr: &Expr, name: &str) -> bool {
+    matches!(expr, Expr::Function(call) if is_called(call, name))
+}
+
+/// Whether a statement chooses columns by a pattern or by their position in a table.
+pub fn picks_unnamed_columns(statement: &Statement) -> bool {
+    struct Picks;
+    impl Visitor for Picks {
+        type Break = ();
+
+        fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+            // EXCEPT also holds the name filters other than LIKE.
+            break_if(select.projection.iter().any(|item| {
+                matches!(item, SelectItem::Wildcard(it) | SelectItem::QualifiedWildcard(_, it)
+                    if it.opt_ilike.is_some() || it.opt_except.is_some())
+            }))
+        }
+
+        fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
+            break_if(match table {
+                TableFactor::Table { args: None, alias: Some(alias), .. } => {
+                    !alias.columns.is_empty()
+                }
+                TableFactor::Derived { subquery, alias: Some(alias), .. } => {
+                    !alias.columns.is_empty() && has_wildcard(subquery)
+                }
+                _ => false,
+            })
+        }
+
+        fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+            let is_position = matches!(expr, Expr::Identifier(name) if name.value.starts_with('#'));
+            break_if(is_position || calls(expr, "columns"))
+        }
+    }
+    walk(statement, &mut Picks).is_break()
+}
+
+fn break_if(is_found: bool) -> ControlFlow<()> {
+    if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }
 
 /// The join keys of a statement that are not expressions.

@@ -24,6 +24,7 @@ use swath_sql::binder::inferred_types::{Context, item_type};
 pub(super) use self::expr::Meeting;
 use self::expr::Operand;
 use super::assignment::{AssignedQuery, Target};
+use super::unseen_columns::ExtendedTable;
 
 /// A column of a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -446,7 +447,8 @@ impl<'a> Tracer<'a> {
     fn trace_scan(&self, scan: &TableScan) -> Vec<Flow> {
         let provider = source_as_provider(&scan.source).ok();
         let table = provider.as_ref().and_then(|provider| provider.downcast_ref::<DatasetTable>());
-        let Some(dataset) = table.map(DatasetTable::dataset) else {
+        let extended = || Some(&provider.as_ref()?.downcast_ref::<ExtendedTable>()?.dataset);
+        let Some(dataset) = table.map(DatasetTable::dataset).or_else(extended) else {
             let mut work_tables = self.work_tables.iter().rev();
             let found = work_tables.find(|(name, _)| name == scan.table_name.table());
             let Some((_, flows)) = found else {
@@ -467,7 +469,7 @@ impl<'a> Tracer<'a> {
         };
         match &scan.projection {
             Some(projection) => projection.iter().copied().map(flow).collect(),
-            None => (0..dataset.schema.fields().len()).map(flow).collect(),
+            None => (0..scan.projected_schema.fields().len()).map(flow).collect(),
         }
     }
 
@@ -521,8 +523,9 @@ fn basis_of(dataset: &Dataset, column: usize) -> Basis {
     let holds_numbers = |spec: &ColumnSpec| {
         spec.has_quoted_numbers || spec.majority.iter().any(|it| !it.data_type.is_integer())
     };
+    let field = dataset.schema.fields().get(column);
     match dataset.columns.get(column).filter(|spec| spec.guessed) {
-        _ if !value_type(dataset.schema.field(column).data_type()).is_string() => Basis::Columns,
+        _ if !field.is_some_and(|it| value_type(it.data_type()).is_string()) => Basis::Columns,
         Some(spec) if spec.has_no_values || holds_numbers(spec) => Basis::Columns,
         Some(_) => Basis::InferredStrings,
         None => Basis::DeclaredStrings,

@@ -1,0 +1,159 @@
+//! Decides whether a statement depends on columns that only files outside the sample may have.
+//!
+//! The statement is bound again with one more column in each sampled table. A column with a new name
+//! reaches the result through `*` or a whole row. One that is named like an alias or an outer column
+//! may take its place.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::{DataFusionError, internal_err};
+use datafusion::datasource::TableType;
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::physical_plan::ExecutionPlan;
+use swath_common::error::{ErrorCode, Result};
+use swath_common::forward_scan;
+use swath_dataset::Dataset;
+use swath_dataset::provider::DatasetTable;
+use swath_plan::inspect::{any_expr, any_node};
+use swath_sql::binder::identifiers::{is_same_name, mentioned_parts};
+use swath_sql::binder::{self, Binding, Environment, FoundTable};
+use swath_sql::locations::scan_hints::picks_unnamed_columns;
+use swath_sql::statement::Statement as SqlStatement;
+
+use super::lineage::{Origin, Usage};
+
+/// The name of a column that no statement mentions.
+const UNMENTIONED: &str = "column outside the sample";
+/// With more names to try, all files are inspected, so that planning time stays linear.
+const NAMES_MAX: usize = 32;
+
+/// Whether the sample is not enough to bind a statement, whose plan is `plan`.
+pub(super) fn needs_all_files(
+    statement: &SqlStatement,
+    plan: &LogicalPlan,
+    environment: Environment<'_>,
+) -> Result<bool> {
+    let tables = environment.tables.values().flatten();
+    let sampled: Vec<&Arc<Dataset>> = tables.filter_map(sampled_dataset).collect();
+    if sampled.is_empty() {
+        return Ok(false);
+    }
+    let mut names = find_shadowable_names(statement, plan)?;
+    names.retain(|name| sampled.iter().any(|dataset| lacks(dataset, name)));
+    if matches!(plan, LogicalPlan::DescribeTable(_)) || names.len() > NAMES_MAX {
+        return Ok(true);
+    }
+    let find_users = |name: &str| -> Vec<&Arc<Dataset>> {
+        let used = bind_with_column(statement, name, environment);
+        let is_used = |dataset: &&Arc<Dataset>| {
+            let added = Origin { dataset: dataset.id, column: dataset.schema.fields().len() };
+            used.as_ref().is_none_or(|used| used.contains(&added))
+        };
+        sampled.iter().copied().filter(is_used).collect()
+    };
+    let expanded =
+        if picks_unnamed_columns(statement) { sampled.clone() } else { find_users(UNMENTIONED) };
+    // The columns that `*` would gain are all NULL, which is not worth a request for each object.
+    if expanded.iter().any(|dataset| !dataset.is_remote())
+        || names.iter().any(|name| !find_users(name).is_empty())
+    {
+        return Ok(true);
+    }
+    expanded.iter().for_each(|dataset| dataset.report_sampling());
+    Ok(false)
+}
+
+fn sampled_dataset(table: &FoundTable) -> Option<&Arc<Dataset>> {
+    let dataset = table.provider.downcast_ref::<DatasetTable>()?.dataset();
+    dataset.files.iter().any(|file| !file.is_seen).then_some(dataset)
+}
+
+fn lacks(dataset: &Dataset, name: &str) -> bool {
+    !dataset.schema.fields().iter().any(|field| is_same_name(field.name(), name))
+}
+
+/// The mentioned names that are aliases or outer columns, over which a column takes precedence.
+fn find_shadowable_names(statement: &SqlStatement, plan: &LogicalPlan) -> Result<BTreeSet<String>> {
+    let (mentioned, mut names) = (mentioned_parts(statement), BTreeSet::new());
+    any_node(plan, |node| {
+        any_expr(node, |expr| {
+            let name = match expr {
+                Expr::Alias(alias) => Some(alias.name.to_lowercase()),
+                Expr::OuterReferenceColumn(_, column) => Some(column.name.to_lowercase()),
+                _ => None,
+            };
+            names.extend(name.filter(|name| mentioned.contains(name)));
+            Ok(false)
+        })
+    })?;
+    Ok(names)
+}
+
+/// The columns that the result depends on if each sampled table has a column with this name.
+/// `None` if that is not known.
+fn bind_with_column(
+    statement: &SqlStatement,
+    name: &str,
+    environment: Environment<'_>,
+) -> Option<BTreeSet<Origin>> {
+    let extend = |table: &FoundTable| FoundTable {
+        name: table.name.clone(),
+        provider: match sampled_dataset(table).filter(|dataset| lacks(dataset, name)) {
+            Some(dataset) => Arc::new(ExtendedTable::new(dataset, name)),
+            None => Arc::clone(&table.provider),
+        },
+        logical_types: table.logical_types.clone(),
+        needs_conversion: table.needs_conversion,
+    };
+    let mut tables = HashMap::new();
+    for (reference, table) in environment.tables {
+        tables.insert(reference.clone(), table.as_ref().map(extend).map_err(Clone::clone));
+    }
+    match binder::bind(statement, Environment { tables: &tables, ..environment }) {
+        Ok(Binding::Plan(bound)) => Some(Usage::find_used(&bound.plan)),
+        Ok(_) => None,
+        // As with an alias in GROUP BY, the statement has no other valid meaning.
+        Err(error) => matches!(error.code(), ErrorCode::AmbiguousColumn | ErrorCode::GroupingError)
+            .then(BTreeSet::new),
+    }
+}
+
+/// A dataset with one more column at its end. It is only bound, never read.
+#[derive(Debug)]
+pub(super) struct ExtendedTable {
+    pub(super) dataset: Arc<Dataset>,
+    schema: SchemaRef,
+}
+
+impl ExtendedTable {
+    fn new(dataset: &Arc<Dataset>, name: &str) -> Self {
+        let mut fields = dataset.schema.fields().to_vec();
+        fields.push(Arc::new(Field::new(name, DataType::Null, true)));
+        ExtendedTable { dataset: Arc::clone(dataset), schema: Arc::new(Schema::new(fields)) }
+    }
+
+    async fn plan_scan(
+        &self,
+        _state: &dyn Session,
+        _projection: Option<&Vec<usize>>,
+        _filters: &[Expr],
+        _limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
+        internal_err!("a table with an assumed column was scanned")
+    }
+}
+
+impl TableProvider for ExtendedTable {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    forward_scan!(ExtendedTable);
+}
