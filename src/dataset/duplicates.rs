@@ -49,7 +49,9 @@ pub(super) fn report_duplicates(
     };
     // The files of a partition share one allocation of its values.
     let group_of = |idx: usize| (values[idx].as_ptr().addr(), files[idx].identity.len);
-    let readable = (0..files.len()).filter(|idx| layouts[*idx].is_ok() && !files[*idx].is_stream());
+    // A preview has no rows of the later files.
+    let count = files.len().min(request.hints.preview_rows.unwrap_or(usize::MAX));
+    let readable = (0..count).filter(|idx| layouts[*idx].is_ok() && !files[*idx].is_stream());
     let groups = find_groups(readable.map(|idx| (group_of(idx), idx)).collect());
     let suspects =
         groups.into_iter().filter(|it| !it[1..].iter().all(|idx| is_chance(it[0], *idx)));
