@@ -6,6 +6,7 @@ mod file_splits;
 mod hidden_files;
 mod layouts;
 mod partition_keys;
+mod partition_pruning;
 #[cfg(unix)]
 mod roots;
 pub(crate) mod table_formats;

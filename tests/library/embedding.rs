@@ -246,21 +246,19 @@ fn files_pruned_by_path_are_not_sampled() {
         let notes: Vec<String> = answer.notes().iter().map(ToString::to_string).collect();
         (rows(&answer), notes.join("; "))
     };
-    let sampled = "schema inferred from";
     let narrow = "SELECT sum(value) AS s, count(*) AS n FROM 'DAYS' WHERE day BETWEEN 100 AND 109";
     let before = shown(narrow);
     assert_eq!(before.0, [["50", "20"]]);
-    assert!(before.1.contains(sampled) && !before.1.contains("`value`"), "{}", before.1);
+    assert_eq!(before.1, "");
     // Every file that is read is sampled, and a function of the partition column also prunes.
     for filter in ["day = 203", "day IN (203)", "day % 400 = 203", "filename LIKE '%day=203%'"] {
-        let (cells, notes) = shown(&format!("SELECT * EXCLUDE (day) FROM 'DAYS' WHERE {filter}"));
-        assert_eq!(cells, [["1", "none", "x"]], "{filter}");
-        assert!(notes.contains(sampled), "{notes}");
+        let (cells, _) = shown(&format!("SELECT id, value FROM 'DAYS' WHERE {filter}"));
+        assert_eq!(cells, [["1", "none"]], "{filter}");
     }
     // A column that the sample lacks is searched for in all files. All files are also inspected if
     // the filter is not on the path.
-    let (cells, notes) = shown("SELECT value, extra FROM 'DAYS' WHERE day = 203");
-    assert_eq!((cells, notes.contains(sampled)), (vec![vec!["none".into(), "x".into()]], false));
+    let (cells, _) = shown("SELECT value, extra FROM 'DAYS' WHERE day = 203");
+    assert_eq!(cells, [["none", "x"]]);
     let (cells, _) = shown("SELECT count(extra) AS n FROM 'DAYS' WHERE day < 100");
     assert_eq!(cells, [["0"]]);
     let (cells, notes) = shown("SELECT max(value) AS v FROM 'DAYS' WHERE id = 1");
@@ -383,9 +381,9 @@ fn words_in_string_literals_do_not_affect_planning() {
     let notes = |sql: &str| engine.session().query(sql).expect(sql).notes().to_vec();
     assert_eq!(notes("SUMMARIZE SELECT 1.5 AS a, 'range(' AS b"), []);
     assert_eq!(notes("SUMMARIZE FROM range(5)")[0].kind, NoteKind::Rounded);
-    let pruned = |label| notes(&format!("SELECT '{label}', count(*) FROM '{days}' WHERE day = 7"));
-    assert_ne!(pruned("a"), []);
-    assert_eq!(pruned("a NATURAL b"), pruned("a"));
+    // `value` would be VARCHAR if all files were inspected.
+    let pruned = format!("SELECT 'a NATURAL b', typeof(max(value)) FROM '{days}' WHERE day = 7");
+    assert_eq!(rows(&engine.query(&pruned).expect("runs"))[0][1], "BIGINT");
 }
 
 #[test]

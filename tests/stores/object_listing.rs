@@ -108,6 +108,32 @@ fn a_filter_on_partition_keys_lists_its_branch_and_a_sample() {
 }
 
 #[test]
+fn braces_lists_and_subqueries_do_not_defeat_pruning() {
+    let bucket = Bucket::with_days();
+    bucket.put("u/year=2026/month=03/day=01/a.csv", b"id\n-1\n");
+    for from in [
+        "'@t/year={2021..2025}/*/*/*.csv' WHERE year = 2023 AND month = 3",
+        "read_csv(['@t', '@u']) WHERE year > 2024 AND month = 3",
+        "'@t' WHERE year = (SELECT max(year) FROM '@t') AND month = 3",
+        "'@t' JOIN (VALUES (2023, 3)) v(year, month) USING (year, month)",
+    ] {
+        bucket.check(&format!("SELECT sum(id) FROM {from}"));
+        assert!(bucket.requests_with("year=2022").is_empty(), "{from}");
+        assert!(bucket.recursive_listings().iter().all(|it| it.contains("month=03")), "{from}");
+    }
+}
+
+#[test]
+fn a_sample_is_reported_only_if_it_decides_the_columns() {
+    let bucket = Bucket::with_days();
+    let notes = |sql: &str| format!("{:?}", bucket.query(sql).expect("a result").notes());
+    assert_eq!(notes("SELECT id FROM '@t' LIMIT 1"), "[]");
+    assert!(notes("FROM '@t' LIMIT 1").contains("plus a sample\""));
+    bucket.put("t/year=2025/month=12/day=06/b.csv", b"id,new\n1,2\n");
+    assert!(notes("FROM '@t' LIMIT 1").contains("their columns differ"));
+}
+
+#[test]
 fn a_query_that_needs_most_files_lists_them_at_once() {
     let bucket = Bucket::with_days();
     bucket.check("SELECT year, sum(id) FROM '@t/year=*/*/*/*.csv' GROUP BY year ORDER BY year");
