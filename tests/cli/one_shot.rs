@@ -363,14 +363,13 @@ fn statements_come_from_arguments_files_and_pipes() {
 }
 
 #[test]
-fn piped_data_is_read_once() {
+fn piped_data_is_read_like_a_file() {
     let sql = "SELECT id, sum(value) AS total FROM stdin GROUP BY id ORDER BY id";
     let input = std::fs::read_to_string("queries/seeds/pairs.csv").expect("the seed");
     let run = swath_with_input(&["--format", "csv", sql], Some(&input));
     assert_eq!(run.stdout, "id,total\n1,18\n2,22\n3,15\n");
-    let run = swath_with_input(&["SELECT * FROM stdin a, stdin b"], Some(&input));
-    assert_eq!(run.code, 1, "{}", run.stderr);
-    assert!(run.stderr.contains("read only once"), "{}", run.stderr);
+    let sql = "SELECT count(*) AS n FROM stdin a, stdin b";
+    assert_eq!(swath_with_input(&["--format", "csv", sql], Some("a\n1\n2\n")).stdout, "n\n4\n");
     let run =
         swath_with_input(&["--format", "csv", "SELECT * FROM stdin LIMIT 1"], Some("{\"b\":1}\n"));
     assert_eq!(run.stdout, "b\n1\n");

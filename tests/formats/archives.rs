@@ -133,7 +133,7 @@ fn an_archive_is_read_from_stdin() {
 }
 
 #[test]
-fn stdin_is_read_again_only_from_a_copy_under_each_of_its_names() {
+fn stdin_is_read_again_under_each_of_its_names() {
     let row = |n: u32| if n == 300_000 { "a,zz\n".to_string() } else { format!("a,{n}\n") };
     let text = format!("k,x\n{}", (0..900_000).map(row).collect::<String>());
     let archive = zip_with(CompressionMethod::STORE, &[("a.csv", text.as_bytes())]);
@@ -142,9 +142,9 @@ fn stdin_is_read_again_only_from_a_copy_under_each_of_its_names() {
             let builder = Engine::builder().stdin(Cursor::new(input.to_vec()));
             builder.build().expect("an engine").query(&format!("SELECT count(x) FROM {name}"))
         };
-        let error = count(text.as_bytes()).expect_err("a string").to_string();
-        assert!(error.contains("found \"zz\""), "{name}: {error}");
-        assert_eq!(crate::slt::rows(&count(&archive).expect("widened")), [["900000"]], "{name}");
+        for input in [text.as_bytes(), &archive] {
+            assert_eq!(crate::slt::rows(&count(input).expect("widened")), [["900000"]], "{name}");
+        }
     }
 }
 

@@ -103,15 +103,29 @@ fn a_late_key_is_copied() {
 }
 
 #[test]
-fn data_missing_from_the_sample_of_a_stream_is_reported() {
-    let answer = query_stdin(rows_ending_with(LATE_ROW), "SELECT count(t.user) FROM stdin t");
-    let notes = format!("{:?}", answer.expect("a result").notes());
-    assert!(notes.contains("key `extra`") && notes.contains("key `user.late`"), "{notes}");
-
-    let error = query_stdin(rows_ending_with(LATE_ROW), "SELECT sum(id) FROM stdin");
-    assert!(error.expect_err("a late fraction").hints()[0].contains("sample_size => -1"));
-    let sql = "SELECT sum(id) + max(t.user.late) FROM read_json('stdin', sample_size => -1) t";
-    assert_contains(&query_stdin(rows_ending_with(LATE_ROW), sql).expect("a result"), "40495507.5");
+fn late_keys_and_types_count_in_a_stream_and_in_an_object() {
+    let (store, root) = crate::stores::objects::private_store();
+    let (path, text) = (root.path().join("test/t.jsonl"), rows_ending_with(LATE_ROW));
+    std::fs::write(&path, &text).expect("written");
+    let show = |answer: swath::Result<Answer>| {
+        let answer = answer.expect("a result");
+        format!("{answer} {:?}", answer.notes())
+    };
+    for query in [
+        "SELECT sum(id) FROM {}",
+        "SELECT count(extra), max(t.user.late) FROM {} t",
+        "SELECT * EXCLUDE (id) FROM {} t WHERE t.user.name IS NULL",
+        "FROM {} ORDER BY id LIMIT 2",
+    ] {
+        let sql = |table: &str| query.replace("{}", table);
+        let expected = show(store.query(&sql(&format!("'{}'", path.display()))));
+        assert_eq!(show(store.query(&sql("'s3://test/t.jsonl'"))), expected, "{query}");
+        assert_eq!(show(query_stdin(text.clone(), &sql("stdin"))), expected, "{query}");
+    }
+    let all = store.query("FROM 's3://test/t.jsonl'").expect("a result");
+    assert!(all.schema().field_with_name("extra").is_ok());
+    let error = query_stdin(text, "SELECT typo FROM stdin").expect_err("no such key");
+    assert_eq!(error.code(), swath::ErrorCode::UndefinedColumn);
 }
 
 #[test]

@@ -54,8 +54,7 @@ impl Column {
         }
     }
 
-    /// Adds `count` files that have the same layout as `file`.
-    pub(super) fn add(&mut self, file: &str, found: &Found, count: usize) {
+    pub(super) fn add(&mut self, file: &str, found: &Found) {
         match found {
             Found::Typed(data_type) => {
                 if self.distinct.insert(data_type.clone()) {
@@ -63,7 +62,7 @@ impl Column {
                 }
             }
             Found::Sniffed(evidence) => {
-                merge_repeatedly(&mut self.evidence, evidence, count);
+                self.evidence.merge(evidence);
                 let own = evidence.decide().data_type;
                 if !evidence.is_empty() && self.sniffed.iter().all(|(seen, _)| *seen != own) {
                     self.sniffed.push((own, file.to_string()));
@@ -383,18 +382,6 @@ impl Column {
             "is read as VARCHAR because the files use different {cause}; read the files separately"
         );
         notes.add(kind, Some(NoteTag::ReadAsString), &message);
-    }
-}
-
-/// Adds the evidence of `count` files, by doubling it.
-fn merge_repeatedly(total: &mut Evidence, evidence: &Evidence, count: usize) {
-    if count % 2 == 1 {
-        total.merge(evidence);
-    }
-    if count > 1 {
-        let mut twice = evidence.clone();
-        twice.merge(evidence);
-        merge_repeatedly(total, &twice, count / 2);
     }
 }
 

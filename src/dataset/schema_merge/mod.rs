@@ -7,7 +7,8 @@
 //! Invariant: the order of the files affects only the order of the columns, and the chosen type
 //! changes no value in any sampled file. Conflicts are the exception (see `conflict`).
 //!
-//! Files that share a layout are merged at once, under the name of the first.
+//! A layout that files share has the evidence of them all. It is merged once, under the name of the
+//! first.
 
 mod column;
 mod column_notes;
@@ -71,7 +72,7 @@ pub(crate) fn merge_schemas(
     let mut has_json_shape = Vec::with_capacity(matched.len());
     for matched in &matched {
         let shape_type = nested_json::merged_type(matched, files, options, &mut type_mismatches);
-        let mut column = merge_column(matched, files, &counts, shape_type.as_ref());
+        let mut column = merge_column(matched, files, shape_type.as_ref());
         let first = || Some(matched.sources[0].own_type(files)).filter(|_| options.first_schema);
         column.unify_types(|| selection.requested_type(&matched.name).or_else(first));
         columns.push(column);
@@ -131,25 +132,23 @@ fn group_by_layout<'a>(
 fn merge_column(
     matched: &MatchedColumn,
     files: &[(&str, &FileLayout)],
-    counts: &[usize],
     shape_type: Option<&DataType>,
 ) -> Column {
     let mut column = Column::new(matched.name.clone());
     for sources in matched.sources.chunk_by(|one, other| one.file == other.file) {
         let (file, first) = (files[sources[0].file].0, sources[0].column(files));
-        let count = counts[sources[0].file];
         match (&first.found, shape_type, &sources[1..]) {
             (Found::Sniffed(_), Some(data_type), _) => {
-                column.add(file, &Found::Typed(data_type.clone()), count);
+                column.add(file, &Found::Typed(data_type.clone()));
             }
             // The objects of a JSON file spell the key in several ways.
             (Found::Sniffed(evidence), None, others @ [_, ..]) => {
                 let mut evidence = evidence.clone();
                 let others = others.iter().filter_map(|source| source.evidence(files));
                 others.for_each(|other| evidence.merge(other));
-                column.add(file, &Found::Sniffed(evidence), count);
+                column.add(file, &Found::Sniffed(evidence));
             }
-            (found, ..) => column.add(file, found, count),
+            (found, ..) => column.add(file, found),
         }
     }
     column
@@ -167,7 +166,7 @@ fn locate_in_files(
     }
     let cause = matched.sources.iter().find(|source| {
         let mut alone = Column::new(matched.name.clone());
-        alone.add(files[source.file].0, &source.column(files).found, 1);
+        alone.add(files[source.file].0, &source.column(files).found);
         alone.unify_types(|| None);
         alone.decide(options, &TypeMismatches::new(), &Notes::default()).is_err()
     });
