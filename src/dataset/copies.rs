@@ -111,9 +111,6 @@ pub(super) fn read_first_rows(
     layout: &FileLayout,
     columns: &[ColumnSpec],
 ) -> Result<Option<RecordBatch>> {
-    if layout.parquet().is_some_and(|parquet| parquet.row_count() == 0) {
-        return Ok(None);
-    }
     let request = Arc::new(ReadRequest {
         dataset: 0,
         schema: Arc::new(Schema::new(file_fields(columns))),
@@ -124,7 +121,6 @@ pub(super) fn read_first_rows(
         rejects: Arc::new(Rejects::counted(None)),
         notes: Notes::default(),
     });
-    let part = FilePart { row_group: layout.parquet().map(|_| 0), ..FilePart::default() };
-    let mut batches = layout.format.reader().open(file, layout, part, &request)?;
+    let mut batches = layout.format.reader().open(file, layout, FilePart::default(), &request)?;
     batches.find(|batch| !batch.as_ref().is_ok_and(|it| it.num_rows() == 0)).transpose()
 }

@@ -1,5 +1,6 @@
 //! Opens the data files that the log of a table has chosen, as an ordinary dataset.
 
+use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
@@ -38,6 +39,7 @@ pub(super) struct DataFileOpener {
     id: u64,
     format: FormatOptions,
     layouts: Arc<LayoutCache>,
+    mentioned: HashSet<String>,
     thread_count: usize,
     in_flight: InFlight,
     column_cache: Option<ColumnCache>,
@@ -79,6 +81,7 @@ impl DataFileOpener {
                 ..FormatOptions::default()
             },
             layouts: Arc::clone(request.layouts),
+            mentioned: request.mentioned.clone(),
             thread_count: request.thread_count,
             in_flight: request.in_flight.clone(),
             column_cache: request.column_cache.clone(),
@@ -181,6 +184,9 @@ impl DataFileOpener {
             cache: None,
             column_cache: self.column_cache.clone(),
             selection: FileSelection::default(),
+            stored_keys: Vec::new(),
+            mentioned: self.mentioned.clone(),
+            thread_count: self.thread_count,
         }
     }
 
@@ -205,10 +211,9 @@ impl DataFileOpener {
 }
 
 impl DatasetFile {
-    /// The file as its table sees it. Consecutive calls share their converted schema, so they
-    /// should not run in parallel.
+    /// The file as its table sees it.
     pub(super) fn with_view(mut self, view: TableView) -> Self {
-        let apply = |stored: Arc<_>| Arc::new(view).apply(&stored, &self.source.name).map(Arc::new);
+        let apply = |stored: Arc<_>| Arc::new(view).apply(&stored, &self.source);
         self.layout = self.layout.and_then(apply);
         self
     }
@@ -231,9 +236,8 @@ pub(super) fn open_for_limit<D: AsRef<[Dataset]>>(
         });
         if let Some(last) = last.filter(|last| last + 1 < file_count) {
             let opened = open(last + 1)?;
-            let files = opened.as_ref().iter().flat_map(|dataset| &dataset.files);
-            let footers = files.filter_map(|file| file.layout.as_ref().ok()?.parquet());
-            if footers.map(|footer| footer.row_count()).sum::<u64>() >= limit {
+            if opened.as_ref().iter().map(Dataset::parquet_row_count).sum::<Result<u64>>()? >= limit
+            {
                 return Ok(opened);
             }
         }

@@ -62,6 +62,9 @@ impl Dataset {
             cache: None,
             column_cache: None,
             selection: Default::default(),
+            stored_keys: Vec::new(),
+            mentioned: Default::default(),
+            thread_count: 1,
         })
     }
 }

@@ -110,7 +110,7 @@ fn find_groups<K: Ord>(mut keyed: Vec<(K, usize)>) -> Vec<Vec<usize>> {
 /// False only if a file is known to have no rows.
 pub(super) fn has_rows(file: &Arc<SourceFile>, layout: &FileLayout) -> bool {
     match layout.parquet() {
-        Some(parquet) => parquet.row_count() > 0,
+        Some(parquet) => !matches!(parquet.row_count(file), Ok(0)),
         None => !matches!(read_first_rows(file, layout, &[]), Ok(None)),
     }
 }
@@ -118,7 +118,7 @@ pub(super) fn has_rows(file: &Arc<SourceFile>, layout: &FileLayout) -> bool {
 /// Whether two files of the same length are small parts of a table of `file_count` files, with
 /// names that one writer has generated.
 pub(super) fn may_be_equal_by_chance(
-    file: &SourceFile,
+    file: &Arc<SourceFile>,
     layout: &FileLayout,
     other: &SourceFile,
     file_count: usize,
@@ -126,7 +126,7 @@ pub(super) fn may_be_equal_by_chance(
     let len = file.identity.len;
     let is_small = match (layout.csv(), layout.parquet()) {
         (Some(csv), _) => len.saturating_sub(csv.data_start) <= SMALL_CSV_DATA_MAX_BYTES,
-        (_, Some(parquet)) => parquet.row_count() <= SMALL_PARQUET_ROWS_MAX,
+        (_, Some(parquet)) => parquet.row_count(file).is_ok_and(|it| it <= SMALL_PARQUET_ROWS_MAX),
         _ => len <= SMALL_LEN_MAX_BYTES,
     };
     is_small && file_count >= PARTS_MIN && is_same_series(&file.name, &other.name)

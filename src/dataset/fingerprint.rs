@@ -86,7 +86,7 @@ fn find_sheet(file: &Arc<SourceFile>, options: &FormatOptions) -> Option<String>
 pub fn has_no_values(file: &Arc<SourceFile>, options: &FormatOptions) -> bool {
     let is_empty = |it: &FileColumn| matches!(&it.found, Found::Sniffed(seen) if seen.is_empty());
     inspect(file, options, Depth::Head).is_ok_and(|layout| match layout.parquet() {
-        Some(footer) => footer.row_count() == 0,
+        Some(footer) => footer.row_count(file).is_ok_and(|count| count == 0),
         None => layout.columns.iter().all(is_empty),
     })
 }

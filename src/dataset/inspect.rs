@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::nested_types::map_scalar_types;
-use swath_common::notes::{Counts, FileNote, NoteKind, Notes};
+use swath_common::notes::Counts;
 use swath_common::time_zone::{UTC, in_time_zone};
 use swath_formats::FileLayout;
 use swath_formats::csv::decode::ColumnSpec;
@@ -27,6 +27,7 @@ use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
 use super::sample::Sample;
 use super::snapshot::Snapshot;
+use super::stored_keys::take_stored_keys;
 use super::unlisted::add_placeholders;
 use super::{
     Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, in_parallel, is_worth_caching,
@@ -67,11 +68,13 @@ impl Dataset {
         let layouts = inspect_files(files, &seen, inspect_at, request.thread_count);
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
         request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());
+        let untyped = untype_null_columns(files, &layouts);
         let readable: Vec<(&str, &FileLayout)> = names
             .iter()
             .zip(&layouts)
             .filter_map(|(name, layout)| {
-                layout.as_ref().ok().map(|layout| (*name, layout.as_ref()))
+                let layout = layout.as_ref().ok()?;
+                Some((*name, untyped.get(&Arc::as_ptr(layout)).unwrap_or(layout)))
             })
             .collect();
         if readable.is_empty() {
@@ -117,7 +120,7 @@ impl Dataset {
             }),
         );
         check_unpartitioned_files(&readable, &columns, &partitions)?;
-        drop_shadowed(&mut columns, &partitions, notes);
+        let stored_keys = take_stored_keys(&mut columns, &partitions.fields);
         check_types_option(&options, &columns, &partitions)?;
         request
             .selection
@@ -164,6 +167,9 @@ impl Dataset {
             cache: request.cache.filter(|_| request.uses_zone_maps).cloned(),
             column_cache: request.column_cache.clone(),
             selection: request.selection.clone(),
+            stored_keys,
+            mentioned: request.mentioned.clone(),
+            thread_count: request.thread_count,
         };
         if let Some(limit) = limit {
             dataset.count_first_rows(limit);
@@ -184,10 +190,8 @@ fn merge_columns(
     for (column, strings) in entries.iter().flatten().flat_map(|entry| &entry.mismatches) {
         mismatches.entry(column.clone()).or_default().extend(strings.iter().cloned());
     }
-    let layouts = untype_null_columns(readable);
-    let files = readable.iter().zip(&layouts).map(|((name, _), layout)| (*name, layout.as_ref()));
     let mut columns = schema_merge::merge_schemas(
-        &files.collect::<Vec<_>>(),
+        readable,
         options,
         &mismatches,
         request.spelling,
@@ -256,8 +260,8 @@ fn check_unpartitioned_files(
             continue;
         }
         let outsider = files.iter().find(|(name, layout)| {
-            layout.columns.iter().any(|column| is_key(&column.name))
-                && !partitions.path_keys.has_key(name, key)
+            !partitions.path_keys.has_key(name, key)
+                && layout.columns.iter().any(|column| is_key(&column.name))
         });
         if let Some((name, _)) = outsider {
             let error =
@@ -268,21 +272,6 @@ fn check_unpartitioned_files(
         }
     }
     Ok(())
-}
-
-/// A partition column hides a column of the same name in the files.
-fn drop_shadowed(columns: &mut Vec<ColumnSpec>, partitions: &Partitions, notes: &Notes) {
-    for field in &partitions.fields {
-        let lower = field.name().to_lowercase();
-        let before = columns.len();
-        columns.retain(|column| column.name.to_lowercase() != lower);
-        if columns.len() < before {
-            let message = format!(
-                "`{lower}` is both a column and a partition key; using the value from the directory name"
-            );
-            notes.add_file_note(&FileNote::new(NoteKind::Layout, message).about([lower.as_str()]));
-        }
-    }
 }
 
 /// A type for a column that does not exist is most likely a misspelling.

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
 use swath_formats::csv::Depth;
+use swath_formats::parquet::{FooterCache, SharedLayouts};
 use swath_formats::source_file::{Identity, SourceFile};
 use swath_formats::{FileLayout, FormatOptions};
 
@@ -35,6 +36,7 @@ pub struct LayoutCache {
     /// The files that had a provisional layout. A file that is used again is worth inspecting.
     sampled: Mutex<HashSet<LayoutKey>>,
     comparisons: Mutex<HashMap<[FileState; 2], bool>>,
+    footers: FooterCache,
 }
 
 type FileState = (String, (Identity, i128));
@@ -46,6 +48,7 @@ pub(super) struct Layouts<'a> {
     session: &'a LayoutCache,
     options: &'a FormatOptions,
     options_hash: u64,
+    parquet: SharedLayouts,
     /// The entries from the disk cache, by [`SourceFile::state_key`].
     stored: HashMap<String, LayoutEntry>,
 }
@@ -81,7 +84,8 @@ impl<'a> Layouts<'a> {
             stored.into_iter().map(|stored| (stored.state.clone(), stored)).collect();
         let mut hasher = DefaultHasher::new();
         format!("{options:?}").hash(&mut hasher);
-        Layouts { session, options, options_hash: hasher.finish(), stored }
+        let parquet = SharedLayouts::new(session.footers.clone());
+        Layouts { session, options, options_hash: hasher.finish(), parquet, stored }
     }
 
     /// The layout of a file, which is inspected unless it is cached. With `may_sample`, the layout
@@ -95,8 +99,10 @@ impl<'a> Layouts<'a> {
         depth: Depth,
         may_sample: bool,
     ) -> Result<Arc<FileLayout>> {
-        let inspect_file =
-            |options: &FormatOptions| swath_formats::inspect(file, options, depth).map(Arc::new);
+        let inspect_file = |options: &FormatOptions| {
+            let inspect = || swath_formats::inspect(file, options, depth).map(Arc::new);
+            self.parquet.get_or_inspect(file, options, inspect)
+        };
         if !file.has_state() {
             return inspect_file(self.options);
         }
@@ -190,6 +196,10 @@ impl<'a> Layouts<'a> {
 }
 
 impl LayoutCache {
+    pub fn new(footers: FooterCache) -> Self {
+        LayoutCache { footers, ..LayoutCache::default() }
+    }
+
     fn get(&self, key: &LayoutKey) -> Option<Arc<FileLayout>> {
         self.layouts.lock().get(key).cloned()
     }

@@ -20,6 +20,7 @@ pub mod earlier_loads;
 mod file_notes;
 pub mod file_selection;
 pub mod fingerprint;
+mod footers;
 pub mod hive_partitions;
 #[cfg(feature = "iceberg")]
 pub(crate) mod iceberg;
@@ -39,6 +40,7 @@ pub mod row_ids;
 mod sample;
 pub mod schema_merge;
 pub mod snapshot;
+mod stored_keys;
 pub mod stray_value;
 pub mod subset;
 pub mod table_functions;
@@ -108,6 +110,12 @@ pub struct Dataset {
     pub column_cache: Option<ColumnCache>,
     /// Receives the requests of scans for files that were not inspected.
     pub selection: FileSelection,
+    /// The columns of the files that a partition key hides, each with the position of its key.
+    pub stored_keys: Vec<(usize, ColumnSpec)>,
+    /// [`OpenRequest::mentioned`]; empty if that is not known.
+    pub mentioned: HashSet<String>,
+    /// How many threads may read footers.
+    pub thread_count: usize,
 }
 
 /// One file of a dataset.

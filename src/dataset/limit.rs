@@ -86,7 +86,7 @@ impl Dataset {
 fn count_rows(file: &DatasetFile, request: &Arc<ReadRequest>, count_max: usize) -> Option<usize> {
     let layout = file.layout.as_ref().ok()?;
     if let Some(parquet) = layout.parquet() {
-        return usize::try_from(parquet.metadata.file_metadata().num_rows()).ok();
+        return usize::try_from(parquet.row_count(&file.source).ok()?).ok();
     }
     let batches = layout.format.reader().open(&file.source, layout, FilePart::default(), request);
     let mut count = 0;

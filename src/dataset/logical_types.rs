@@ -37,7 +37,8 @@ fn dataset_of(table: &dyn TableProvider) -> Option<&Dataset> {
 
 impl Dataset {
     fn logical_types(&self) -> LogicalTypes {
-        let layouts = || self.files.iter().filter_map(|file| file.layout.as_deref().ok());
+        let distinct = Vec::from_iter(self.distinct_layouts());
+        let layouts = || distinct.iter().copied();
         let has_recorded =
             layouts().filter_map(FileLayout::parquet).any(|file| !file.logical_types().is_empty());
         if !has_recorded && self.options.logical_types.is_empty() {

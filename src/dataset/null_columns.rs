@@ -4,31 +4,38 @@
 //! VARCHAR. Widening would then turn the timestamps or integers of the other files into strings
 //! or doubles.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::error::Result;
+use swath_formats::source_file::SourceFile;
 use swath_formats::text::type_inference::Evidence;
 use swath_formats::{FileLayout, Found};
 
 use super::schema_merge::widen;
 
-/// The layouts to merge: a Parquet column that has only NULLs loses its type if other files have
-/// values of another kind.
-pub(super) fn untype_null_columns<'a>(
-    files: &[(&str, &'a FileLayout)],
-) -> Vec<Cow<'a, FileLayout>> {
-    let mut layouts: Vec<_> = files.iter().map(|(_, layout)| Cow::Borrowed(*layout)).collect();
-    let schemas = || files.iter().map(|(_, layout)| layout.parquet().map(|footer| &footer.schema));
-    let Some(first) = schemas().flatten().next() else { return layouts };
-    if schemas().all(|schema| {
-        schema.is_some_and(|item| Arc::ptr_eq(item, first) || item.fields() == first.fields())
-    }) {
-        return layouts;
+/// Replacements for layouts, by their addresses: a Parquet column that has only NULLs in all files
+/// of a layout loses its type if other files have values of another kind.
+pub(super) fn untype_null_columns(
+    sources: &[Arc<SourceFile>],
+    layouts: &[Result<Arc<FileLayout>>],
+) -> HashMap<*const FileLayout, FileLayout> {
+    let mut groups: HashMap<_, (&FileLayout, Vec<&Arc<SourceFile>>)> = HashMap::new();
+    let mut untyped = HashMap::new();
+    let Some(first) = layouts.iter().flatten().find(|it| it.parquet().is_some()) else {
+        return untyped;
+    };
+    if layouts.iter().flatten().all(|layout| Arc::ptr_eq(layout, first)) {
+        return untyped;
     }
+    for (source, layout) in sources.iter().zip(layouts) {
+        let Ok(layout) = layout else { continue };
+        groups.entry(Arc::as_ptr(layout)).or_insert((layout, Vec::new())).1.push(source);
+    }
+    let groups = Vec::from_iter(groups.into_values());
     let mut columns: HashMap<String, Vec<Occurrence>> = HashMap::new();
-    for (file, (_, layout)) in files.iter().enumerate() {
+    for (group, (layout, _)) in groups.iter().enumerate() {
         for (position, column) in layout.columns.iter().enumerate() {
             let data_type = match &column.found {
                 Found::Typed(DataType::Null) => continue,
@@ -36,7 +43,7 @@ pub(super) fn untype_null_columns<'a>(
                 Found::Sniffed(evidence) if evidence.is_empty() => continue,
                 Found::Sniffed(evidence) => evidence.decide().data_type,
             };
-            let occurrence = Occurrence { file, position, data_type };
+            let occurrence = Occurrence { group, position, data_type };
             columns.entry(column.name.to_lowercase()).or_default().push(occurrence);
         }
     }
@@ -46,23 +53,27 @@ pub(super) fn untype_null_columns<'a>(
         }
         let (nulls, filled): (Vec<&Occurrence>, Vec<&Occurrence>) =
             column.iter().partition(|item| {
-                let layout = files[item.file].1;
+                let (layout, files) = &groups[item.group];
                 let name = &layout.columns[item.position].name;
-                layout.parquet().is_some_and(|footer| footer.is_all_null(name))
+                layout
+                    .parquet()
+                    .is_some_and(|footer| footer.is_all_null(name, files.iter().copied()))
             });
         for item in nulls {
             if !filled.iter().all(|other| is_same_kind(&item.data_type, &other.data_type)) {
-                let found = &mut layouts[item.file].to_mut().columns[item.position].found;
-                *found = Found::Sniffed(Evidence::default());
+                let layout = groups[item.group].0;
+                let copy =
+                    untyped.entry(std::ptr::from_ref(layout)).or_insert_with(|| layout.clone());
+                copy.columns[item.position].found = Found::Sniffed(Evidence::default());
             }
         }
     }
-    layouts
+    untyped
 }
 
-/// A column in one file.
+/// A column in the files of one layout.
 struct Occurrence {
-    file: usize,
+    group: usize,
     position: usize,
     data_type: DataType,
 }

@@ -21,7 +21,7 @@ use datafusion::scalar::ScalarValue;
 use swath_common::traverse::contains_subquery;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::zone_map::{ColumnBounds, Zone, ZoneMap};
-use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::Footer;
 
 /// Finds the files, row groups and byte ranges in which no row can match a filter.
 pub(crate) struct FilePruner {
@@ -51,14 +51,28 @@ impl FilePruner {
         Ok(predicate.map(|predicate| FilePruner { predicate, schema: Arc::clone(schema), names }))
     }
 
-    /// Which files may have matching rows, given their statistics over the columns of the table.
-    pub(crate) fn surviving_files(&self, mut statistics: Vec<Arc<Statistics>>) -> Vec<bool> {
+    #[cfg(feature = "delta")]
+    pub(crate) fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    /// The positions in the table of the columns that the filters refer to.
+    pub(crate) fn columns(&self) -> Vec<usize> {
+        collect_columns(self.predicate.orig_expr()).iter().map(|column| column.index()).collect()
+    }
+
+    /// Which files may have matching rows, given their statistics over some columns of the table.
+    pub(crate) fn surviving_files(
+        &self,
+        mut statistics: Vec<Arc<Statistics>>,
+        schema: &SchemaRef,
+    ) -> Vec<bool> {
         for column in collect_columns(self.predicate.orig_expr()) {
-            if let Ok(idx) = self.schema.index_of(column.name()) {
+            if let Ok(idx) = schema.index_of(column.name()) {
                 type_unknown_bounds(&mut statistics, idx);
             }
         }
-        self.prune(&PrunableStatistics::new(statistics, Arc::clone(&self.schema)))
+        self.prune(&PrunableStatistics::new(statistics, Arc::clone(schema)))
     }
 
     /// Which containers may have matching rows.
@@ -67,8 +81,8 @@ impl FilePruner {
     }
 
     /// Which row groups must be read.
-    pub(crate) fn surviving_row_groups(&self, layout: &ParquetLayout) -> Vec<bool> {
-        layout.surviving_row_groups(&self.predicate)
+    pub(crate) fn surviving_row_groups(&self, footer: &Footer) -> Vec<bool> {
+        footer.surviving_row_groups(&self.predicate)
     }
 
     /// Which ranges must be read.

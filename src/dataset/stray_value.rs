@@ -94,16 +94,9 @@ impl Dataset {
         };
         self.files_to_search(column).find_map(|file| {
             let layout = file.layout.as_ref().ok().filter(|_| commit_point.check().is_ok())?;
-            let row_groups: Vec<Option<usize>> = match layout.parquet() {
-                Some(footer) => (0..footer.metadata.num_row_groups()).map(Some).collect(),
-                None => vec![None],
-            };
-            let (received, _) = file.source.receive(0).ok()?;
-            let open = |row_group: Option<usize>| {
-                let part = FilePart { row_group, ..FilePart::default() };
-                layout.format.reader().open(&received, layout, part, &request).ok()
-            };
-            let batches = row_groups.into_iter().map_while(open).flatten().map_while(Result::ok);
+            let batches =
+                layout.format.reader().open(&file.source, layout, FilePart::default(), &request);
+            let batches = batches.ok()?.map_while(Result::ok);
             let mut batches = batches.take_while(|_| commit_point.check().is_ok());
             batches.any(has_text).then(|| {
                 let stray = majority_of(column)

@@ -60,7 +60,8 @@ impl Session {
         let runtime = Arc::new(SessionRuntime::new(engine, options));
         let catalog =
             Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine(), persistent));
-        Session { catalog, opener: Arc::default(), runtime, scope: Scope::new() }
+        let opener = Arc::new(DatasetOpener::new(runtime.engine()));
+        Session { catalog, opener, runtime, scope: Scope::new() }
     }
 
     pub(super) fn runner(&self) -> Runner {

@@ -38,6 +38,7 @@ use datafusion::physical_plan::{
 use futures::TryStreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 use swath_common::units::format_counted;
+use swath_formats::file_bundle::{FileBundle, count_members};
 use swath_formats::file_source::FilePlan;
 
 use super::parquet_scan::{FALLBACK_FILES, SelectiveParquetSource, count_fallback_files};
@@ -133,19 +134,27 @@ impl LateColumns {
         Ok(RecordBatch::try_new(Arc::clone(&self.schema), columns)?)
     }
 
+    fn find_file(&self, mut number: usize) -> Option<PartitionedFile> {
+        for entry in &self.files {
+            match (number.checked_sub(count_members(entry)), entry.extension::<FileBundle>()) {
+                (Some(rest), _) => number = rest,
+                (None, Some(bundle)) => return Some((bundle.member)(number)),
+                (None, None) => return Some(entry.clone()),
+            }
+        }
+        None
+    }
+
     /// A file with an access plan that selects only these rows.
     fn select_rows(&self, number: u32, mut rows: Vec<u64>) -> Result<PartitionedFile> {
-        let file = self.files.get(number as usize);
-        let layout = file
-            .and_then(|file| file.extension::<FilePlan>())
-            .and_then(|plan| plan.layout.parquet());
-        let (Some(file), Some(layout)) = (file, layout) else {
+        let Some(file) = self.find_file(number as usize) else {
             return internal_err!("a selected row refers to an unknown file");
         };
+        let footer = FilePlan::from_file(&file)?.footer(Some(&[]))?;
         rows.sort_unstable();
         let mut start = 0;
         let mut rest = rows.as_slice();
-        let access = layout.metadata.row_groups().iter().map(|group| {
+        let access = footer.metadata.row_groups().iter().map(|group| {
             let row_count = u64::try_from(group.num_rows()).unwrap_or(0);
             let end = start + row_count;
             let (group_rows, later) = rest.split_at(rest.partition_point(|row| *row < end));
@@ -163,7 +172,7 @@ impl LateColumns {
             (start, rest) = (end, later);
             access
         });
-        Ok(file.clone().with_extension(ParquetAccessPlan::new(access.collect())))
+        Ok(file.with_extension(ParquetAccessPlan::new(access.collect())))
     }
 }
 

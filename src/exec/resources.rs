@@ -22,6 +22,7 @@ use swath_common::error::{Error, Result};
 use swath_common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
 use swath_common::platform::usage::machine_bytes;
 use swath_formats::column_cache::ColumnCache;
+use swath_formats::parquet::FooterCache;
 
 use super::spill::files::{MERGED_RUNS_MAX, SpillFiles};
 
@@ -33,6 +34,8 @@ const MEMORY_FALLBACK_BYTES: usize = 4 << 30;
 const SPILL_PREFIX: &str = "swath-spill-";
 /// The column cache takes at most the memory limit divided by this.
 const COLUMN_CACHE_PART: usize = 4;
+/// The same for the footer cache.
+const FOOTER_CACHE_PART: usize = 8;
 pub(super) const REPORTED_CONSUMERS: NonZeroUsize =
     NonZeroUsize::new(3).expect("three is not zero");
 
@@ -46,12 +49,14 @@ pub fn default_threads() -> usize {
     swath_common::parallel::core_count()
 }
 
-/// The memory pool, column cache and spill directory that the statements of an engine share.
+/// The memory pool, caches and spill directory that the statements of an engine share.
 pub struct RuntimeResources {
     /// The bounded memory pool and the disk manager.
     pub environment: Arc<RuntimeEnv>,
     /// Uses the memory of the pool while no statement needs it.
     pub column_cache: ColumnCache,
+    /// Likewise.
+    pub footer_cache: FooterCache,
     /// The directory of the disk manager.
     pub spill_directory: SpillDirectory,
 }
@@ -65,13 +70,18 @@ pub fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeR
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), REPORTED_CONSUMERS);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
     let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
-    let pool = EvictingPool { pool, column_cache: column_cache.clone() };
+    let footer_cache = FooterCache::new(memory_bytes / FOOTER_CACHE_PART, &pool);
+    let pool = EvictingPool {
+        pool,
+        column_cache: column_cache.clone(),
+        footer_cache: footer_cache.clone(),
+    };
     let environment = RuntimeEnvBuilder::new()
         .with_memory_pool(Arc::new(pool))
         .with_disk_manager_builder(disk)
         .build_arc()?;
     hide_local_filesystem(&environment);
-    Ok(RuntimeResources { environment, column_cache, spill_directory: directory })
+    Ok(RuntimeResources { environment, column_cache, footer_cache, spill_directory: directory })
 }
 
 /// A new spill directory below the given one or that of the system, and its manager.
@@ -96,11 +106,12 @@ pub fn hide_local_filesystem(environment: &RuntimeEnv) {
     );
 }
 
-/// A memory pool that evicts the column cache before it refuses an allocation.
+/// A memory pool that evicts the caches before it refuses an allocation.
 #[derive(Debug)]
 struct EvictingPool {
     pool: Arc<dyn MemoryPool>,
     column_cache: ColumnCache,
+    footer_cache: FooterCache,
 }
 
 impl fmt::Display for EvictingPool {
@@ -136,7 +147,7 @@ impl MemoryPool for EvictingPool {
         additional: usize,
     ) -> datafusion::error::Result<()> {
         match self.pool.try_grow(reservation, additional) {
-            Err(_) if self.column_cache.release_memory() => {
+            Err(_) if self.column_cache.release_memory() | self.footer_cache.release_memory() => {
                 self.pool.try_grow(reservation, additional)
             }
             done => done,

@@ -164,9 +164,11 @@ impl ColumnCache {
         }
     }
 
-    /// Whether no read of any Parquet file has been recorded.
-    pub fn has_no_parquet_reads(&self) -> bool {
-        self.state().read.is_empty()
+    /// Whether a read of one of these Parquet files has been recorded.
+    pub fn has_reads_of<'a>(&self, files: impl Iterator<Item = &'a SourceFile>) -> bool {
+        let state = self.state();
+        !state.read.is_empty()
+            && files.filter_map(file_key).any(|key| state.read.contains_key(&key))
     }
 
     /// How many bytes of these chunks of a Parquet file were read before.

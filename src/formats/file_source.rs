@@ -30,6 +30,7 @@ use datafusion_datasource::projection::{ProjectionOpener, SplitProjection};
 use futures::StreamExt;
 use object_store::ObjectStore;
 use parking_lot::Mutex;
+use swath_common::error::Error;
 use swath_common::notes::{Counts, Notes};
 use swath_common::traverse::Traverse;
 
@@ -40,7 +41,8 @@ use super::csv::filter_pushdown::Prefilter;
 use super::csv::reject::{OnError, Rejects};
 use super::csv::zone_map::ZoneMapBuilder;
 use super::declared_schema::DeclaredSchemaOpener;
-use super::parquet::RowGroup;
+use super::file_bundle::FileBundle;
+use super::parquet::{Footer, RowGroup};
 use super::prefetch::{Prefetcher, SharedExtents};
 use super::source_file::SourceFile;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
@@ -87,6 +89,26 @@ impl FilePlan {
             skipped_ranges: SkippedRanges::default(),
             statistics: None,
             dataset_file_count,
+        }
+    }
+
+    /// The plan that is attached to a file of a scan.
+    ///
+    /// # Errors
+    /// When there is none, as for a [`FileBundle`].
+    pub fn from_file(file: &PartitionedFile) -> Result<&Self, Error> {
+        file.extension().ok_or_else(|| Error::internal("a scanned file has no `FilePlan`"))
+    }
+
+    /// The footer of a Parquet file, for some columns or for all.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    pub fn footer(&self, columns: Option<&[String]>) -> Result<Footer, Error> {
+        match (self.layout.parquet(), columns) {
+            (Some(layout), Some(columns)) => layout.select(columns).footer(&self.file),
+            (Some(layout), None) => layout.footer(&self.file),
+            (None, _) => Err(Error::internal("a scanned file is not a Parquet file")),
         }
     }
 
@@ -264,7 +286,8 @@ impl FileSource for RowSource {
         let opener = Arc::new(RowOpener { columns: self.columns.clone(), prefetcher, ..opener });
         let file_schema = self.table_schema.file_schema();
         let inner = ProjectionOpener::try_new(self.projection.clone(), opener, file_schema)?;
-        Ok(Arc::new(DeclaredSchemaOpener { inner, schema: base_config.projected_schema()? }))
+        let opener = DeclaredSchemaOpener { inner, schema: base_config.projected_schema()? };
+        Ok(FileBundle::opener(Arc::new(opener), |_| false))
     }
 
     fn table_schema(&self) -> &TableSchema {
@@ -429,10 +452,7 @@ impl RowOpener {
 
 impl FileOpener for RowOpener {
     fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
-        let plan = file
-            .extension::<FilePlan>()
-            .cloned()
-            .ok_or_else(|| DataFusionError::Internal("a scanned file has no `FilePlan`".into()))?;
+        let plan = FilePlan::from_file(&file)?.clone();
         let request = self.request_for(&file)?;
         let (read, prefetcher) = (self.read.clone(), self.prefetcher.clone());
         let cache_request =

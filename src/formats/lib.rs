@@ -16,6 +16,7 @@ pub mod csv;
 mod declared_schema;
 mod detect;
 pub mod excel;
+pub mod file_bundle;
 mod file_format;
 pub mod file_source;
 pub mod json;
@@ -155,7 +156,7 @@ pub enum FormatDetails {
     Csv(CsvLayout),
     /// The shapes of the columns and the positions at which the file can be split.
     Json(JsonLayout),
-    /// The footer, which is never serialized. Skipped variants must come last, because postcard
+    /// The schema, which is never serialized. Skipped variants must come last, because postcard
     /// numbers only the others when it deserializes.
     #[serde(skip)]
     Parquet(ParquetLayout),
@@ -183,7 +184,7 @@ impl FileLayout {
         self.json()?.confirmation.as_ref()
     }
 
-    /// The footer, if this is a Parquet file.
+    /// The schema and the metadata, if this is a Parquet file.
     pub fn parquet(&self) -> Option<&ParquetLayout> {
         match &self.details {
             FormatDetails::Parquet(parquet) => Some(parquet),

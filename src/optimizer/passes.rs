@@ -21,6 +21,7 @@ use swath_exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
 use swath_exec::ordered_coalesce::preserve_order_where_observable;
 use swath_exec::shared_subplan::SharedTable;
 use swath_exec::{external_sort, hash_aggregate, hash_join, loop_join};
+use swath_formats::file_bundle::AllowsBundles;
 use swath_plan::inspect::any_node;
 
 use super::analyzer::comparison_keys;
@@ -68,7 +69,7 @@ const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
     ("divide_row_groups", |plan, target| match target {
         // An executor runs only some of the partitions of its plan.
         PlanTarget::Cluster => Ok(plan),
-        _ => divide_row_groups::divide_for_expensive_calls(plan),
+        _ => divide_row_groups::divide_for_idle_tasks(plan),
     }),
     ("hash_join", |plan, target| {
         replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))
@@ -217,6 +218,10 @@ impl Passes {
         }
         let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
+        // The aggregate cache and the codec of a cluster need an entry for each file.
+        if self.target == PlanTarget::Local && self.cache.is_none() {
+            state.config_mut().set_extension(Arc::new(AllowsBundles));
+        }
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(unmet_distribution::is_unmet) {
             // A single partition satisfies every distribution requirement.

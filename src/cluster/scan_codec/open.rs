@@ -213,7 +213,7 @@ impl ExecutorState {
         let file = Arc::new(descriptor.version.resolve(self)?);
         let mut layout = self.layouts.get_or_inspect(&file, descriptor)?;
         if let Some(view) = &descriptor.view {
-            layout = Arc::new(Arc::clone(view).apply(&layout, &file.name)?);
+            layout = Arc::clone(view).apply(&layout, &file)?;
         }
         Ok(FilePlan::whole(file, layout, descriptor.dataset_file_count))
     }

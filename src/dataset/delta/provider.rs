@@ -58,8 +58,9 @@ impl DeltaTable {
         };
         let wanted: Vec<usize> = (0..table.version.columns.len()).filter(is_filtered).collect();
         let statistics = self.logged_statistics(&positions, &wanted);
-        let mut survives =
-            pruner.surviving_files(statistics.into_iter().map(Arc::new).collect()).into_iter();
+        let mut survives = pruner
+            .surviving_files(statistics.into_iter().map(Arc::new).collect(), pruner.schema())
+            .into_iter();
         positions.retain(|_| survives.next().unwrap_or(true));
         Ok(positions)
     }

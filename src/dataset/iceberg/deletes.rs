@@ -79,7 +79,7 @@ pub(super) fn find_deleted_rows(
         let rows = one | other;
         // First, because a few bytes of a bitmap can stand for billions of rows.
         if let Some(last) = rows.max()
-            && last >= footer_of(file)?.row_count()
+            && last >= file.parquet_row_count()?
         {
             return Err(invalid(
                 &file.source.name,

@@ -9,8 +9,11 @@
 //! as soon as it would be read.
 
 mod adapter;
+mod bundles;
+mod cached_row_groups;
 mod categorical;
 mod derived_columns;
+mod parquet_parts;
 mod parquet_scan;
 mod partition_filter;
 mod path_values;
@@ -19,7 +22,7 @@ mod row_scan;
 mod statistics;
 mod type_drift;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
 pub use adapter::CaselessAdapterFactory;
@@ -106,7 +109,7 @@ impl DatasetTable {
     /// Creates a table of all files of a dataset.
     pub fn new(dataset: Arc<Dataset>) -> Self {
         let known = dataset.files.iter().filter(|file| file.layout.is_ok());
-        let parquet_count = known.clone().filter(|file| is_parquet(file)).count();
+        let parquet_count = known.clone().filter(|file| file.is_parquet()).count();
         let row_count = known.count() - parquet_count;
         let total = dataset.files.len();
         let file_counts = (total - row_count, total - parquet_count);
@@ -225,7 +228,7 @@ impl DatasetTable {
     }
 
     fn plan_of(&self, file: &DatasetFile) -> Result<FilePlan> {
-        let file_count = match is_parquet(file) {
+        let file_count = match file.is_parquet() {
             true => self.file_counts.0,
             false => self.file_counts.1,
         };
@@ -269,7 +272,12 @@ fn file_scan(
     statistics: Option<Statistics>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let schema = source.table_schema().table_schema();
-    let indices = names.iter().map(|name| schema.index_of(name)).collect::<Result<Vec<_>, _>>()?;
+    let positions = schema.fields().iter().enumerate().rev();
+    let positions: HashMap<&str, usize> =
+        positions.map(|(idx, it)| (it.name().as_str(), idx)).collect();
+    let index_of =
+        |name: &&str| positions.get(name).map_or_else(|| schema.index_of(name), |it| Ok(*it));
+    let indices = names.iter().map(index_of).collect::<Result<Vec<_>, _>>()?;
     let mut builder = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
         .with_file_groups(groups)
         .with_limit(limit)
@@ -279,10 +287,6 @@ fn file_scan(
         builder = builder.with_statistics(statistics);
     }
     Ok(DataSourceExec::from_data_source(builder.build()))
-}
-
-fn is_parquet(file: &DatasetFile) -> bool {
-    file.layout.as_ref().is_ok_and(|layout| layout.parquet().is_some())
 }
 
 /// Distributes files in order over groups of about the same size, one for each task.
@@ -365,6 +369,10 @@ impl DatasetTable {
             }
         }
         let files = self.check_type_drift(state, files, projection, filters)?;
+        self.dataset.report_stored_keys(&files, |key| {
+            projection.iter().any(|idx| self.dataset.schema.field(*idx).name() == key)
+                || filters.iter().flat_map(Expr::column_refs).any(|column| column.name == key)
+        });
         let objects = files.iter().filter_map(|file| file.source.as_object());
         let (count, len) = objects.fold((0_u64, 0_u64), |(count, len), object| {
             (count + 1, len.saturating_add(object.len_bytes()))
@@ -377,16 +385,19 @@ impl DatasetTable {
             count => count,
         };
         let (parquet, rows): (Vec<&DatasetFile>, Vec<&DatasetFile>) =
-            files.into_iter().partition(|file| is_parquet(file));
+            files.into_iter().partition(|file| file.is_parquet());
         let pruner = self.build_pruner(state, filters)?;
         let mut scans = Vec::new();
         if !parquet.is_empty() {
             let pruner = pruner.as_ref();
+            // A limit counts the rows that pass the filters.
+            let limit = limit.filter(|_| filters.iter().all(|it| self.decides_by_path(it)));
             scans
                 .extend(self.parquet_scan(state, &parquet, projection, limit, task_count, pruner)?);
         }
         if !rows.is_empty() {
-            let scan = self.row_scan(&rows, projection, limit, task_count, pruner.as_ref())?;
+            let scan =
+                self.row_scan(state, &rows, projection, limit, task_count, pruner.as_ref())?;
             // Keeps the order of the files, as far as two scans can.
             let rows_first =
                 parquet.first().is_none_or(|first| rows[0].source.name < first.source.name);

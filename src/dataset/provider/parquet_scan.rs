@@ -1,16 +1,16 @@
-//! Parquet scan planning: file and row group pruning by footer statistics.
+//! Parquet scan planning. The schema of a scan has only the columns that it reads.
 //!
 //! The scan is planned with DataFusion's `ParquetSource`, which `exec::parquet_scan` may replace.
 //! If most of the projected columns were read before and fit into the column cache, it reads whole
 //! row groups through the cache instead.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::catalog::Session;
 use datafusion::common::Statistics;
-use datafusion::common::stats::Precision;
-use datafusion::datasource::listing::{FileRange, PartitionedFile};
+use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
@@ -22,18 +22,21 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use parking_lot::Mutex;
 use parquet::arrow::RowNumber;
-use parquet::file::metadata::{ColumnChunkMetaData, RowGroupMetaData};
 use swath_common::values::canonical_nan;
-use swath_formats::csv::decode::ColumnSpec;
-use swath_formats::file_source::{FilePlan, SkippedRanges};
-use swath_formats::parquet::{
-    ParquetReaderFactory, RowGroup, check_supported, source as parquet_source,
-};
+use swath_formats::file_source::FilePlan;
+use swath_formats::parquet::{ParquetReaderFactory, check_supported, source as parquet_source};
 use swath_formats::{InputFormat, Wanted};
 
-use super::{DatasetTable, distribute_files, file_fields};
+use super::bundles::Bundler;
+use super::parquet_parts::{ParquetPart, Survivors, files_for_limit};
+use super::{DatasetTable, distribute_files};
 use crate::DatasetFile;
+use crate::footers::with_distinct_layouts;
 use crate::pruning::FilePruner;
+
+/// The entries of a scan have statistics if they have at most this many columns together. Each takes
+/// about 300 bytes, whether it is known or not.
+const PLANNED_STATISTICS_MAX: usize = 200_000;
 
 impl DatasetTable {
     /// A scan over Parquet files, or `None` if all of them are pruned.
@@ -46,66 +49,113 @@ impl DatasetTable {
         task_count: usize,
         pruner: Option<&FilePruner>,
     ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-        for file in files {
-            let Ok(layout) = &file.layout else { continue };
+        let mut has_legacy_calendar = false;
+        for (file, layout) in with_distinct_layouts(files.iter().copied()) {
             let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
-            check_supported(layout, &file.source.name, columns.clone())?;
-            if let Some(parquet) = layout.parquet().filter(|it| it.has_legacy_calendar()) {
-                let names = Vec::from_iter(columns.map(|column| column.name.as_str()));
-                parquet.report_legacy_dates(&parquet.metadata, &names, &self.dataset.notes);
-            }
+            check_supported(layout, &file.source.name, columns)?;
+            has_legacy_calendar |= layout.parquet().is_some_and(|it| it.has_legacy_calendar());
+        }
+        let files = limit.map_or(Ok(files), |limit| files_for_limit(files, limit))?;
+        if has_legacy_calendar {
+            self.report_legacy_dates(files, projection)?;
         }
         if self.has_derived_columns(files, projection) {
             return self.derived_scan(state, files, projection, limit, task_count).map(Some);
         }
-        let parts = self.parquet_parts(files, projection, pruner);
+        let stored = self.stored_columns(projection, pruner);
+        let described = match limit {
+            Some(_) => Vec::new(),
+            None => self.described_columns(&stored, files.len(), pruner),
+        };
+        let cache = self.usable_column_cache(files).filter(|_| limit.is_none());
+        let bundler = cache.is_none().then(|| Bundler::new(self, state));
+        let fields = self.fields_at(&described);
+        let parts = self.parquet_parts(files, &fields, pruner, bundler)?;
         if parts.is_empty() {
             return Ok(None);
         }
-        let file_schema = Arc::new(Schema::new(file_fields(&self.dataset.columns)));
-        let mut builder = TableSchema::builder(Arc::clone(&file_schema))
-            .with_table_partition_cols(self.file_constants());
-        if let Some(name) = self.row_number_name() {
-            builder = builder.with_virtual_columns(vec![row_number_field(name)]);
-        }
-        let schema = builder.build();
+        let schema = TableSchema::builder(Arc::new(Schema::new(self.fields_at(&stored))))
+            .with_table_partition_cols(self.file_constants())
+            .with_virtual_columns(Vec::from_iter(self.row_number_name().map(row_number_field)))
+            .build();
+        let table = Arc::clone(schema.table_schema());
+        let widen = |known: &Statistics| self.widen_statistics(known, &described, &stored);
+        let has_room = parts.len() * table.fields().len() <= PLANNED_STATISTICS_MAX;
         let readers = self.parquet_readers(state);
-        let source = Arc::new(parquet_source(schema.clone(), Arc::clone(&readers) as _));
-        let planned = parts
-            .iter()
-            .map(|part| {
-                let plan = FilePlan {
-                    statistics: part.statistics.clone(),
-                    skipped_ranges: part.skipped(),
-                    ..self.plan_of(part.file)?
-                };
-                let mut planned =
-                    self.plan_file(part.file, plan).with_extension(Arc::clone(&readers));
-                planned.range = part.range();
-                planned.statistics = part.known();
-                Ok(planned)
-            })
-            .collect::<Result<Vec<_>>>()?;
-        let all_known = planned.iter().all(|file| file.statistics.is_some());
-        let groups = distribute_files(planned, task_count);
-        let (groups, statistics) = if all_known {
-            let schema = Arc::clone(schema.table_schema());
-            let (groups, statistics) =
-                datafusion_datasource::compute_all_files_statistics(groups, schema, true, false)?;
-            (groups, Some(statistics))
+        let planned = parts.iter().map(|part| {
+            self.plan_part(part, has_room.then(|| Arc::new(widen(&part.statistics))), &readers)
+        });
+        let groups = distribute_files(planned.collect::<Result<_>>()?, task_count);
+        let (groups, statistics) = if has_room {
+            datafusion_datasource::compute_all_files_statistics(groups, table, true, false)?
         } else {
-            (groups, None)
+            let all = parts.iter().map(|part| part.statistics.as_ref());
+            (groups, widen(&Statistics::try_merge_iter(all, &self.described_schema(&fields))?))
         };
-        let scan = match limit.is_none() && self.is_in_memory(&parts, projection) {
-            true => {
-                let groups = distribute_files(self.row_groups(&parts, projection)?, task_count);
-                let wanted = self.dataset.columns.iter().cloned().map(Wanted::Column).collect();
+        // The scan drops further row groups of the files that remain.
+        let is_exact = pruner.is_none() || has_room && parts.iter().all(|it| it.files.len() == 1);
+        let statistics = Some(if is_exact { statistics } else { statistics.to_inexact() });
+        let columns = schema.file_schema().fields();
+        let scan = match cache.and_then(|cache| self.cached_row_groups(cache, &parts, columns)) {
+            Some(row_groups) => {
+                let groups = distribute_files(row_groups, task_count);
+                let wanted = stored.iter().map(|idx| self.dataset.columns[*idx].clone());
+                let wanted = wanted.map(Wanted::Column).collect();
                 let source = self.row_source(schema, wanted, InputFormat::Parquet.reader().label());
                 self.build_scan(Arc::new(source), groups, projection, limit, statistics)?
             }
-            false => self.build_scan(source, groups, projection, limit, statistics)?,
+            None => {
+                let source = Arc::new(parquet_source(schema, readers));
+                self.build_scan(source, groups, projection, limit, statistics)?
+            }
         };
         canonicalize_nan(scan).map(Some)
+    }
+
+    fn report_legacy_dates(&self, files: &[&DatasetFile], projection: &[usize]) -> Result<()> {
+        let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
+        let names = columns.filter(|it| !it.data_type.is_numeric()).map(|it| it.name.clone());
+        let (names, notes) = (Vec::from_iter(names), &self.dataset.notes);
+        self.dataset
+            .read_each(files, |it| it.footer(&names).map(|it| it.report_legacy_dates(notes)))?;
+        Ok(())
+    }
+
+    /// The columns of the files that a scan refers to, in ascending order.
+    fn stored_columns(&self, projection: &[usize], pruner: Option<&FilePruner>) -> Vec<usize> {
+        let columns = &self.dataset.columns;
+        // Whether a name matches in another case depends on the other names of the table.
+        if columns.iter().any(|column| column.source_name.is_some()) {
+            return (0..columns.len()).collect();
+        }
+        let filtered = pruner.into_iter().flat_map(FilePruner::columns);
+        let used = BTreeSet::from_iter(projection.iter().copied().chain(filtered));
+        used.range(..columns.len()).copied().collect()
+    }
+
+    fn plan_part(
+        &self,
+        ParquetPart { files, survivors, .. }: &ParquetPart<'_>,
+        statistics: Option<Arc<Statistics>>,
+        readers: &Arc<ParquetReaderFactory>,
+    ) -> Result<PartitionedFile> {
+        let [file] = files[..] else {
+            return Ok(PartitionedFile {
+                statistics,
+                ..self.bundle(files, Some(Arc::clone(readers)))
+            });
+        };
+        let plan = FilePlan {
+            statistics: statistics.clone(),
+            skipped_ranges: survivors.as_ref().map(Survivors::skipped).unwrap_or_default(),
+            ..self.plan_of(file)?
+        };
+        let planned = self.plan_file(file, plan).with_extension(Arc::clone(readers));
+        let Some(survivors) = survivors else {
+            return Ok(PartitionedFile { statistics, ..planned });
+        };
+        let statistics = statistics.map(|whole| Arc::new(survivors.statistics(&whole)));
+        Ok(PartitionedFile { range: Some(survivors.range.clone()), statistics, ..planned })
     }
 
     /// The reader factory for the Parquet files of a scan.
@@ -121,159 +171,6 @@ impl DatasetTable {
             },
         })
     }
-
-    /// The files and row groups that remain after pruning by footer statistics.
-    fn parquet_parts<'a>(
-        &self,
-        files: &[&'a DatasetFile],
-        projection: &[usize],
-        pruner: Option<&FilePruner>,
-    ) -> Vec<ParquetPart<'a>> {
-        let parts = files.iter().map(|file| ParquetPart {
-            file,
-            statistics: self.file_statistics(file, projection).map(Arc::new),
-            survivors: None,
-        });
-        let mut parts: Vec<ParquetPart<'_>> = parts.collect();
-        let Some(pruner) = pruner else { return parts };
-        let unknown = Arc::new(Statistics::new_unknown(&self.dataset.schema));
-        let known = |part: &ParquetPart<'_>| {
-            part.statistics.clone().unwrap_or_else(|| Arc::clone(&unknown))
-        };
-        let mut keep = pruner.surviving_files(parts.iter().map(known).collect()).into_iter();
-        parts.retain(|_| keep.next().unwrap_or(true));
-        for part in &mut parts {
-            let layout = part.file.layout.as_ref().ok().and_then(|layout| layout.parquet());
-            // The bounds of a column that is read as another type cannot be used.
-            if let (Some(layout), Some(_)) = (layout, &part.statistics)
-                && layout.metadata.num_row_groups() > 1
-            {
-                part.survivors = Some(pruner.surviving_row_groups(layout));
-            }
-        }
-        parts.retain(|part| {
-            part.survivors.as_ref().is_none_or(|survivors| survivors.contains(&true))
-        });
-        parts
-    }
-
-    /// Whether to read these columns through the column cache: most of their bytes were read
-    /// before, and the cache has room.
-    fn is_in_memory(&self, parts: &[ParquetPart<'_>], projection: &[usize]) -> bool {
-        let Some(cache) = &self.dataset.column_cache else { return false };
-        let columns: Vec<&ColumnSpec> =
-            projection.iter().filter_map(|&idx| self.dataset.columns.get(idx)).collect();
-        if columns.is_empty()
-            || self.dataset.options.file_row_number
-            || cache.has_no_parquet_reads()
-        {
-            return false;
-        }
-        let (mut len_bytes, mut total, mut read) = (0_usize, 0, 0);
-        for ParquetPart { file, survivors, .. } in parts {
-            let Ok(layout) = &file.layout else { return false };
-            let Some(parquet) = layout.parquet() else { return false };
-            let mut chunks = Vec::new();
-            for column in &columns {
-                // A file that lacks the column has nothing to read.
-                let Some(idx) = layout.position_of(&column.name) else { continue };
-                let Some(of_column) = parquet.chunks(idx, &column.data_type) else { return false };
-                chunks.extend(surviving(of_column, survivors.as_deref()));
-            }
-            total += chunks.iter().map(|chunk| chunk.end - chunk.start).sum::<u64>();
-            let lens = chunks.iter().map(|chunk| chunk.decoded_len_bytes);
-            len_bytes = len_bytes.saturating_add(lens.sum());
-            read += cache.len_read(&file.source, chunks.into_iter());
-        }
-        // If less was read before, filter pushdown saves more than the cache would.
-        read > total / 2
-            && cache.has_room_for(parts.iter().map(|part| part.file.source.as_ref()), len_bytes)
-    }
-
-    /// One `PartitionedFile` for each row group that is read.
-    fn row_groups(
-        &self,
-        parts: &[ParquetPart<'_>],
-        projection: &[usize],
-    ) -> Result<Vec<PartitionedFile>> {
-        let mut planned = Vec::new();
-        for ParquetPart { file, survivors, .. } in parts {
-            let plan = self.plan_of(file)?;
-            let Some(parquet) = plan.layout.parquet() else { continue };
-            let mut lens = vec![0; parquet.metadata.num_row_groups()];
-            for column in projection.iter().filter_map(|&idx| self.dataset.columns.get(idx)) {
-                let idx = plan.layout.position_of(&column.name);
-                let chunks = idx.and_then(|idx| parquet.chunks(idx, &column.data_type));
-                let chunks = chunks.into_iter().flatten();
-                lens.iter_mut()
-                    .zip(chunks)
-                    .for_each(|(len, chunk)| *len += chunk.end - chunk.start);
-            }
-            let lens = surviving(lens.into_iter().enumerate(), survivors.as_deref());
-            planned.extend(lens.enumerate().map(|(nth, (idx, len_bytes))| {
-                let row_group = Some(RowGroup { idx, len_bytes, is_first: nth == 0 });
-                self.plan_file(file, FilePlan { row_group, ..plan.clone() })
-            }));
-        }
-        Ok(planned)
-    }
-}
-
-/// A Parquet file that was not pruned entirely.
-struct ParquetPart<'a> {
-    file: &'a DatasetFile,
-    /// The statistics of the whole file.
-    statistics: Option<Arc<Statistics>>,
-    /// Which row groups may have matching rows, or `None` if they were not checked.
-    survivors: Option<Vec<bool>>,
-}
-
-impl ParquetPart<'_> {
-    /// The number of pruned row groups.
-    fn skipped(&self) -> SkippedRanges {
-        let survivors = self.survivors.as_deref().unwrap_or_default();
-        let count = survivors.iter().filter(|survives| !**survives).count();
-        SkippedRanges { count, total: survivors.len() }
-    }
-
-    /// The byte range of the remaining row groups, if some are pruned. Work is distributed over
-    /// tasks by its length.
-    fn range(&self) -> Option<FileRange> {
-        let layout = self.file.layout.as_ref().ok()?.parquet()?;
-        if self.skipped().count == 0 {
-            return None;
-        }
-        let groups = surviving(layout.metadata.row_groups(), self.survivors.as_deref());
-        let columns =
-            groups.flat_map(RowGroupMetaData::columns).map(ColumnChunkMetaData::byte_range);
-        let (start, end) = columns.fold((u64::MAX, 0), |(start, end), (from, len)| {
-            (start.min(from), end.max(from + len))
-        });
-        Some(FileRange { start: i64::try_from(start).ok()?, end: i64::try_from(end).ok()? })
-    }
-
-    /// The statistics of the remaining row groups.
-    fn known(&self) -> Option<Arc<Statistics>> {
-        let statistics = self.statistics.clone()?;
-        if self.skipped().count == 0 {
-            return Some(statistics);
-        }
-        let layout = self.file.layout.as_ref().ok()?.parquet()?;
-        let groups = surviving(layout.metadata.row_groups(), self.survivors.as_deref());
-        let row_count: i64 = groups.map(RowGroupMetaData::num_rows).sum();
-        let num_rows = Precision::Inexact(usize::try_from(row_count).ok()?);
-        let all = Arc::unwrap_or_clone(statistics).to_inexact();
-        Some(Arc::new(Statistics { num_rows, ..all }))
-    }
-}
-
-/// The row groups that were not pruned.
-fn surviving<T>(
-    groups: impl IntoIterator<Item = T>,
-    survivors: Option<&[bool]>,
-) -> impl Iterator<Item = T> {
-    let survives = move |idx: usize| survivors.is_none_or(|survivors| survivors[idx]);
-    groups.into_iter().enumerate().filter(move |(idx, _)| survives(*idx)).map(|(_, group)| group)
 }
 
 /// A virtual column in which the decoder numbers the rows of each file from 0.

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::catalog::Session;
 use datafusion::common::Statistics;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::table_schema::TableSchema;
@@ -18,6 +19,7 @@ use swath_formats::csv::zone_map::{RANGE_LEN_BYTES, ZoneMap, ZoneMapBuilder, ran
 use swath_formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
 use swath_formats::{FileLayout, Wanted};
 
+use super::bundles::Bundler;
 use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
 use crate::options::ReadOptions;
 use crate::pruning::FilePruner;
@@ -33,6 +35,7 @@ impl DatasetTable {
     /// A scan over files that are not Parquet, or `None` if all of them are pruned.
     pub(super) fn row_scan(
         &self,
+        state: &dyn Session,
         files: &[&DatasetFile],
         projection: &[usize],
         limit: Option<usize>,
@@ -57,9 +60,20 @@ impl DatasetTable {
             1 => u64::MAX,
             _ => total.div_ceil(task_count as u64 * SPLITS_PER_TASK).max(RANGE_LEN_BYTES),
         };
-        let mut planned = Vec::with_capacity(files.len());
-        let mut statistics = Vec::new();
-        for file in files {
+        let mut bundler = Bundler::new(self, state);
+        let starts = (0..files.len()).filter(|&idx| {
+            let file = files[idx];
+            let has_zones = self.dataset.cache.is_some()
+                && file.layout.as_ref().is_ok_and(|layout| is_worth_caching(&file.source, layout));
+            !bundler.joins(file, !has_zones)
+        });
+        let starts = Vec::from_iter(starts.chain([files.len()]));
+        let (mut planned, mut statistics) = (Vec::new(), Vec::new());
+        for entry in starts.windows(2).map(|ends| &files[ends[0]..ends[1]]) {
+            let [file] = entry else {
+                planned.push(self.bundle(entry, None));
+                continue;
+            };
             let extent = ScanExtent::from_zone_map(file, pruner, &self.dataset.options)?;
             statistics.extend(match &extent {
                 ScanExtent::Ranges { zone_map, survivors } if survivors.contains(&false) => {

@@ -3,17 +3,19 @@
 //! Column statistics are merged only if every file has them. Otherwise the row count is estimated
 //! from the file sizes and marked as inexact.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::scalar::ScalarValue;
 use swath_formats::csv::zone_map::ZoneMap;
+use swath_formats::parquet::Footer;
 
 use super::DatasetTable;
-use crate::DatasetFile;
-use crate::pruning;
+use crate::pruning::{self, FilePruner};
+use crate::{Dataset, DatasetFile};
 
 /// The assumed length of a value in a text file, with its delimiter, if there is no row count.
 const VALUE_LEN_BYTES: usize = 8;
@@ -21,56 +23,95 @@ const VALUE_LEN_BYTES: usize = 8;
 const PAGE_HEADER_LEN_BYTES: usize = 16;
 /// If no dictionary page is longer than this, each is assumed to hold all values of its column.
 const SMALL_DICTIONARY_LEN_BYTES: usize = 4096;
+/// If the files have at most this many columns together, all get statistics.
+const FEW_COLUMNS_MAX: usize = 512;
+/// Beyond this many together, only the first few of those that the statement names do.
+const NAMED_COLUMNS_MAX: usize = 200_000;
+const FIRST_NAMED_COLUMNS: usize = 8;
+/// The statistics of a table are estimated from at most this many of its files.
+const SAMPLED_FILES_MAX: usize = 128;
 
 impl DatasetTable {
-    /// The row count and partition values of a Parquet file, with the min/max values of only some
-    /// columns, because files may have hundreds.
-    pub(super) fn file_statistics(
+    /// Those of some stored columns that are worth statistics. A plan asks about the columns that
+    /// it filters, joins, groups or sorts by, and a statement names those.
+    pub(super) fn described_columns(
         &self,
-        file: &DatasetFile,
-        wanted: &[usize],
-    ) -> Option<Statistics> {
-        let layout = file.layout.as_ref().ok()?;
-        let columns = &self.dataset.columns;
-        let wanted: Vec<usize> =
-            wanted.iter().copied().filter(|&idx| idx < columns.len()).collect();
-        let fields = wanted.iter().map(|&idx| Arc::clone(&self.dataset.schema.fields()[idx]));
-        let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-        let mut statistics = layout.parquet()?.statistics(&schema)?;
-        let mut all = vec![ColumnStatistics::new_unknown(); columns.len()];
-        for (idx, known) in wanted.into_iter().zip(statistics.column_statistics) {
-            all[idx] = known;
-        }
-        statistics.column_statistics = all;
-        let mut statistics = self.with_constants(file, statistics);
-        let row_number = self.row_number_name().map(|_| ColumnStatistics::new_unknown());
-        statistics.column_statistics.extend(row_number);
-        Some(statistics)
+        stored: &[usize],
+        file_count: usize,
+        pruner: Option<&FilePruner>,
+    ) -> Vec<usize> {
+        let Dataset { columns, mentioned, .. } = self.dataset.as_ref();
+        let takes_all = mentioned.is_empty() || file_count * stored.len() <= FEW_COLUMNS_MAX;
+        let is_named =
+            |idx: &usize| takes_all || mentioned.contains(&columns[*idx].name.to_lowercase());
+        let count_max = FIRST_NAMED_COLUMNS.max(NAMED_COLUMNS_MAX / file_count.max(1));
+        let named = stored.iter().copied().filter(is_named).take(count_max);
+        let all =
+            BTreeSet::from_iter(named.chain(pruner.into_iter().flat_map(FilePruner::columns)));
+        all.range(..columns.len())
+            .copied()
+            .filter(|it| columns[*it].source_name.is_none())
+            .collect()
     }
 
+    pub(super) fn fields_at(&self, columns: &[usize]) -> Vec<FieldRef> {
+        columns.iter().map(|idx| Arc::clone(&self.dataset.schema.fields()[*idx])).collect()
+    }
+
+    /// From statistics of the `described` columns and the constants, those of the `stored` columns,
+    /// the constants and the row number.
+    pub(super) fn widen_statistics(
+        &self,
+        known: &Statistics,
+        described: &[usize],
+        stored: &[usize],
+    ) -> Statistics {
+        let (columns, constants) = known.column_statistics.split_at(described.len());
+        let find = |idx| described.binary_search(idx).map(|at| columns[at].clone());
+        let stored = stored.iter().map(|idx| find(idx).unwrap_or_default());
+        let row_number = self.row_number_name().map(|_| ColumnStatistics::new_unknown());
+        let column_statistics = stored.chain(constants.iter().cloned()).chain(row_number).collect();
+        Statistics { column_statistics, ..*known }
+    }
+
+    /// Estimates from the files of a sample, which includes the first and the last.
     pub(super) fn table_statistics(&self) -> Statistics {
-        let schema = &self.dataset.schema;
+        let Dataset { schema, files, .. } = self.dataset.as_ref();
+        let step = files.len().div_ceil(SAMPLED_FILES_MAX).max(1);
+        let is_sampled = |idx: &usize| idx.is_multiple_of(step) || idx + 1 == files.len();
+        let sample = Vec::from_iter((0..files.len()).filter(is_sampled).map(|idx| &files[idx]));
         let all: Vec<usize> = (0..self.dataset.columns.len()).collect();
-        let mut row_count = 0;
-        let mut known = Vec::with_capacity(self.dataset.files.len());
-        for file in &self.dataset.files {
-            let statistics = match &file.zone_map {
-                Some(zone_map) => {
-                    Some(Statistics::clone(&self.whole_file_statistics(file, zone_map)))
-                }
-                None => self.file_statistics(file, &all),
-            };
-            row_count += match statistics.as_ref().and_then(|known| known.num_rows.get_value()) {
-                Some(count) => *count,
-                None => self.estimate_row_count(file),
-            };
-            known.extend(statistics);
+        let described = self.described_columns(&all, sample.len(), None);
+        let fields = self.fields_at(&described);
+        let names = Vec::from_iter(fields.iter().map(|field| field.name().clone()));
+        let (mut row_count, mut group_count, mut first) = (0_usize, 1, None);
+        let mut known = Vec::with_capacity(sample.len());
+        for file in &sample {
+            let columns = described.iter().map(|idx| &self.dataset.columns[*idx]);
+            let mut statistics = file.zone_map.as_ref().map(|it| pruning::statistics(it, columns));
+            if let Some(Ok(footer)) = file.is_parquet().then(|| file.footer(&names)) {
+                statistics = Some(footer.statistics(&fields));
+                group_count = group_count.max(footer.spans.len());
+                first.get_or_insert(footer);
+            }
+            let count = statistics.as_ref().and_then(|known| known.num_rows.get_value().copied());
+            row_count = row_count.saturating_add(count.unwrap_or(self.estimate_row_count(file)));
+            known.extend(statistics.map(|known| self.with_constants(file, known)));
         }
-        let merged = self.merge_statistics(&known, self.dataset.files.len(), schema);
+        let merged = self.merge_statistics(&known, sample.len(), &self.described_schema(&fields));
+        let merged = merged.map(|merged| self.widen_statistics(&merged, &described, &all));
         let mut statistics = merged.unwrap_or_else(|| Statistics::new_unknown(schema));
-        let layouts =
-            self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
-        let group_count = layouts.map(|layout| layout.metadata.num_row_groups()).max().unwrap_or(1);
+        if step > 1 {
+            let len = |file: &DatasetFile| file.source.identity.len as f64;
+            let sampled_len = sample.iter().copied().map(len).sum::<f64>().max(1.0);
+            let factor = files.iter().map(len).sum::<f64>() / sampled_len;
+            let scale = |count: usize| (count as f64 * factor) as usize;
+            (row_count, statistics) = (scale(row_count), statistics.to_inexact());
+            for column in &mut statistics.column_statistics {
+                column.byte_size = column.byte_size.map(scale);
+                column.null_count = column.null_count.map(scale);
+            }
+        }
         for (field, column) in schema.fields().iter().zip(&mut statistics.column_statistics) {
             // A stored count is that of one row group. Others may hold other values, as far as the
             // bounds have room for them.
@@ -80,34 +121,13 @@ impl DatasetTable {
                 *count = count.saturating_mul(group_count).min(room);
             }
             if column.distinct_count == Precision::Absent
-                && let Some(count) = self.estimate_distinct_strings(field.name(), column)
+                && let Some(first) = &first
+                && let Some(count) = estimate_distinct_strings(first, field.name(), column)
             {
                 column.distinct_count = Precision::Inexact(count);
             }
         }
         Statistics { num_rows: Precision::Inexact(row_count), ..statistics }
-    }
-
-    /// The distinct values of a string column, from the size of its small dictionary pages in the
-    /// first file. Most writers do not store distinct counts.
-    fn estimate_distinct_strings(&self, name: &str, column: &ColumnStatistics) -> Option<usize> {
-        let len = |bound: &Precision<ScalarValue>| Some(bound.get_value()?.try_as_str()??.len());
-        // Each value has a prefix of four bytes.
-        let value_len = 4 + (len(&column.min_value)? + len(&column.max_value)?) / 2;
-        let groups =
-            self.dataset.files.first()?.layout.as_ref().ok()?.parquet()?.metadata.row_groups();
-        let leaf = groups
-            .first()?
-            .columns()
-            .iter()
-            .position(|chunk| chunk.column_path().parts() == [name])?;
-        let page_len = groups.iter().try_fold(0, |longest: usize, group| {
-            let chunk = group.columns().get(leaf)?;
-            let len = chunk.data_page_offset().checked_sub(chunk.dictionary_page_offset()?)?;
-            Some(longest.max(usize::try_from(len).ok()?))
-        })?;
-        let count = page_len.saturating_sub(PAGE_HEADER_LEN_BYTES).div_ceil(value_len);
-        (page_len <= SMALL_DICTIONARY_LEN_BYTES).then_some(count.max(1))
     }
 
     /// The combined statistics of the files, if each of them has statistics.
@@ -156,12 +176,38 @@ impl DatasetTable {
     }
 
     /// Appends the statistics of the columns that are constant within a file.
-    fn with_constants(&self, file: &DatasetFile, mut statistics: Statistics) -> Statistics {
+    pub(super) fn with_constants(
+        &self,
+        file: &DatasetFile,
+        mut statistics: Statistics,
+    ) -> Statistics {
         let row_count = statistics.num_rows;
         let constants = self.constants_of(file).into_iter();
         statistics.column_statistics.extend(constants.map(|value| constant(value, row_count)));
         statistics
     }
+}
+
+/// The distinct values of a string column, from the size of its small dictionary pages in the
+/// first file. Most writers do not store distinct counts.
+fn estimate_distinct_strings(
+    first: &Footer,
+    name: &str,
+    column: &ColumnStatistics,
+) -> Option<usize> {
+    let len = |bound: &Precision<ScalarValue>| Some(bound.get_value()?.try_as_str()??.len());
+    // Each value has a prefix of four bytes.
+    let value_len = 4 + (len(&column.min_value)? + len(&column.max_value)?) / 2;
+    let groups = first.metadata.row_groups();
+    let leaf =
+        groups.first()?.columns().iter().position(|chunk| chunk.column_path().parts() == [name])?;
+    let page_len = groups.iter().try_fold(0, |longest: usize, group| {
+        let chunk = group.columns().get(leaf)?;
+        let len = chunk.data_page_offset().checked_sub(chunk.dictionary_page_offset()?)?;
+        Some(longest.max(usize::try_from(len).ok()?))
+    })?;
+    let count = page_len.saturating_sub(PAGE_HEADER_LEN_BYTES).div_ceil(value_len);
+    (page_len <= SMALL_DICTIONARY_LEN_BYTES).then_some(count.max(1))
 }
 
 /// The number of integers or dates from one bound to the other.

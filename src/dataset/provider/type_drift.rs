@@ -2,9 +2,10 @@
 //! such a column is read, and from which files.
 
 use std::collections::HashMap;
+use std::slice::from_ref;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::catalog::Session;
 use datafusion::common::stats::Precision;
 use datafusion::error::Result;
@@ -14,7 +15,7 @@ use swath_common::notes::{FileNote, NoteKind};
 use swath_formats::convert::Drift;
 use swath_formats::csv::decode::ColumnSpec;
 
-use super::{DatasetTable, is_parquet};
+use super::DatasetTable;
 use crate::DatasetFile;
 use crate::schema_merge::conflict::{holds, stored_field};
 
@@ -37,7 +38,7 @@ impl DatasetTable {
         let with = |drift: Drift| columns.clone().filter(move |column| column.drift == drift);
         let conflicting: Vec<&ColumnSpec> = with(Drift::Conflict).collect();
         if !conflicting.is_empty() {
-            files = self.prune_by_other_columns(state, files, projection, &conflicting, filters)?;
+            files = self.prune_by_other_columns(state, files, &conflicting, filters)?;
         }
         for column in conflicting {
             let (agreeing, others): (Vec<_>, Vec<_>) = stored_fields(&files, column)
@@ -60,7 +61,6 @@ impl DatasetTable {
         &self,
         state: &dyn Session,
         files: Vec<&'a DatasetFile>,
-        projection: &[usize],
         conflicting: &[&ColumnSpec],
         filters: &[Expr],
     ) -> Result<Vec<&'a DatasetFile>> {
@@ -68,16 +68,11 @@ impl DatasetTable {
         let mut filters = filters.to_vec();
         filters.retain(|filter| filter.column_refs().iter().all(|column| is_other(&column.name)));
         let Some(pruner) = self.build_pruner(state, &filters)? else { return Ok(files) };
-        let mut others = projection.to_vec();
-        others.retain(|idx| is_other(self.dataset.schema.field(*idx).name()));
-        let mut kept = Vec::new();
-        for file in files {
-            if !is_parquet(file)
-                || self.parquet_scan(state, &[file], &others, None, 1, Some(&pruner))?.is_some()
-            {
-                kept.push(file);
-            }
-        }
+        let (parquet, mut kept): (Vec<_>, Vec<_>) =
+            files.into_iter().partition(|it| it.is_parquet());
+        let described = self.fields_at(&self.described_columns(&[], 0, Some(&pruner)));
+        let parts = self.parquet_parts(&parquet, &described, Some(&pruner), None)?;
+        kept.extend(parts.into_iter().flat_map(|part| part.files));
         Ok(kept)
     }
 
@@ -113,8 +108,8 @@ fn stored_fields<'a>(
 }
 
 fn has_exact_bounds(file: &DatasetFile, stored: &Arc<Field>) -> Option<bool> {
-    let footer = file.layout.as_ref().ok()?.parquet()?;
-    let statistics = footer.statistics(&Arc::new(Schema::new(vec![Arc::clone(stored)])))?;
+    let footer = file.footer(from_ref(stored.name())).ok()?;
+    let statistics = footer.statistics(from_ref(stored));
     let bounds = statistics.column_statistics.first()?;
     let is_exact = |bound: &Precision<ScalarValue>| match bound.get_value() {
         Some(ScalarValue::Int64(Some(value))) => value.unsigned_abs() <= EXACT_INTEGER_MAX,
@@ -123,6 +118,6 @@ fn has_exact_bounds(file: &DatasetFile, stored: &Arc<Field>) -> Option<bool> {
     };
     Some(
         is_exact(&bounds.min_value) && is_exact(&bounds.max_value)
-            || footer.is_all_null(stored.name()),
+            || bounds.null_count == statistics.num_rows,
     )
 }

@@ -8,14 +8,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::{
     ArrayRef, Int64Array, RecordBatch, StringArray, TimestampSecondArray, UInt64Array,
 };
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::compute::{cast, concat_batches};
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::scalar::ScalarValue;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::statistics::Statistics;
 use swath_common::error::{Error, Result};
-use swath_formats::parquet::ParquetLayout;
 
 use crate::listing::SkipReason;
 use crate::{Dataset, DatasetFile, hive_partitions};
@@ -69,8 +68,7 @@ pub fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
 
 /// The row count of a file, from its footer or its zone map.
 fn known_rows(file: &DatasetFile) -> Option<u64> {
-    let footer = file.layout.as_ref().ok()?.parquet();
-    footer.map(ParquetLayout::row_count).or_else(|| Some(file.zone_map.as_ref()?.row_count()))
+    file.parquet_row_count().ok().or_else(|| Some(file.zone_map.as_ref()?.row_count()))
 }
 
 /// `year=2024/month=1`, or None outside of partitions.
@@ -119,12 +117,16 @@ pub fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFusionErro
 /// One row for each column of each row group of the Parquet files.
 ///
 /// # Errors
-/// None that a user can cause.
-pub fn parquet_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> {
-    chunks_table(dataset.files.iter().filter_map(|file| {
-        let footer = file.layout.as_ref().ok()?.parquet()?;
-        Some((file.source.name.as_str(), footer.metadata.as_ref()))
-    }))
+/// When a footer cannot be read.
+pub fn parquet_table(dataset: &Dataset) -> datafusion::error::Result<RecordBatch> {
+    let mut batches = vec![chunks_table([])?];
+    for DatasetFile { source, layout, .. } in &dataset.files {
+        if let Some(layout) = layout.as_ref().ok().and_then(|layout| layout.parquet()) {
+            batches
+                .push(chunks_table([(source.name.as_str(), &*layout.footer(source)?.metadata)])?);
+        }
+    }
+    Ok(concat_batches(&batches[0].schema(), &batches)?)
 }
 
 /// The rows of `parquet_metadata` for the names and footers of some files.

@@ -16,7 +16,7 @@ use parquet::basic::{ColumnOrder, ConvertedType, LogicalType, Repetition, TimeUn
 use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData};
 use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use swath_common::sql_type::sql_type_name;
-use swath_formats::compression::Compression;
+use swath_formats::parquet::Footer;
 use swath_formats::source_file::SourceFile;
 
 use super::contents::read_each;
@@ -40,8 +40,7 @@ pub(super) fn footer_table(part: FooterPart, files: &[Arc<SourceFile>]) -> Resul
 }
 
 fn describe(part: FooterPart, file: &Arc<SourceFile>) -> Result<RecordBatch> {
-    let layout = swath_formats::parquet::inspect(file, Compression::None)?;
-    let Some(footer) = layout.parquet() else { return internal_err!("no Parquet footer") };
+    let footer = Footer::read(file)?;
     let (name, metadata) = (file.name.as_str(), footer.metadata.file_metadata());
     let nested = |rows: RecordBatch| one_list(Arc::new(StructArray::from(rows)));
     match part {

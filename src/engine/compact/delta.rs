@@ -123,8 +123,7 @@ fn rewrite(
     job: &Job,
     notes: &Notes,
 ) -> Result<Vec<WrittenFile>> {
-    let footers = dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
-    let expected_count: u64 = footers.map(|footer| footer.row_count()).sum();
+    let expected_count = dataset.parquet_row_count()?;
     let schema = Arc::clone(&dataset.schema);
     let (target_len, memory_bytes) =
         (job.options.target_len_bytes, job.runtime.row_group_len_max_bytes());

@@ -12,6 +12,7 @@ use parquet::schema::types::TypePtr;
 use serde_json::Value;
 use swath_common::error::{Error, Result};
 use swath_formats::FileLayout;
+use swath_formats::parquet::Footer;
 use swath_output::{OutputFormat, ParquetConcat, StoredRowGroup};
 
 use super::directory::{Candidate, Output, Reason};
@@ -27,7 +28,7 @@ pub(super) struct Key {
 impl Key {
     pub(super) fn new(layout: &FileLayout) -> Result<Self, Reason> {
         let footer = layout.parquet().ok_or("not a Parquet file")?;
-        let file = footer.metadata.file_metadata();
+        let file = footer.file_metadata();
         for field in footer.schema.flattened_fields() {
             if let DataType::Dictionary(keys, _) = field.data_type()
                 && (keys.primitive_width() < Some(4) || field.dict_is_ordered() == Some(true))
@@ -71,17 +72,20 @@ fn remove_row_numbers(pandas: &mut String) -> Result<(), Reason> {
 
 /// Merges the first files into the output, and returns how many.
 pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> {
-    let first = files.first().and_then(|file| file.layout.parquet());
-    let first = first.ok_or_else(|| Error::internal("a Parquet file has no footer"))?;
-    let sample = files.iter().find_map(|file| row_groups(file).next());
+    let first = files.first().ok_or_else(|| Error::internal("there are no files to merge"))?;
+    let first = Footer::read(&first.source)?;
+    let filled = files.iter().flat_map(|it| Footer::read(&it.source)).find(|it| it.row_count() > 0);
+    let sample = filled.iter().flat_map(row_groups).next();
     let mut writer = ParquetConcat::new(output.file.handle(), &first.metadata, sample)?;
     let thread_count = output.job.runtime.thread_count() / output.task_count;
     let len_max = output.job.runtime.row_group_len_max_bytes() / output.task_count;
     let mut total_row_count = 0;
     let count = output.fill(files, |files| {
+        let footers = files.iter().map(|file| Footer::read(&file.source));
+        let footers = footers.collect::<Result<Vec<_>>>()?;
         let (mut pending, mut row_count, mut len) = (Vec::new(), 0, 0);
-        for file in files {
-            for group in row_groups(file) {
+        for (file, footer) in files.iter().zip(&footers) {
+            for group in row_groups(footer) {
                 output.job.commit_point.check()?;
                 let group_row_count = group.num_rows() as usize;
                 let is_full =
@@ -105,9 +109,8 @@ pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> 
 }
 
 /// The row groups of a file that have rows.
-fn row_groups(file: &Candidate) -> impl Iterator<Item = &RowGroupMetaData> {
-    let footer = file.layout.parquet().into_iter();
-    footer.flat_map(|footer| footer.metadata.row_groups()).filter(|group| group.num_rows() > 0)
+fn row_groups(footer: &Footer) -> impl Iterator<Item = &RowGroupMetaData> {
+    footer.metadata.row_groups().iter().filter(|group| group.num_rows() > 0)
 }
 
 fn read_row_group<'a>(

@@ -80,6 +80,11 @@ impl ObservedMismatch {
 }
 
 impl DatasetOpener {
+    pub(crate) fn new(engine: &Inner) -> Self {
+        let layouts = Arc::new(LayoutCache::new(engine.footer_cache.clone()));
+        DatasetOpener { layouts, ..DatasetOpener::default() }
+    }
+
     pub(crate) fn reject_options(&self, locations: &[String]) -> Option<ReadOptions> {
         self.reject_options.lock().get(locations).cloned()
     }
@@ -178,9 +183,11 @@ impl DatasetOpener {
             && !usage.reuses_aggregates
             && !executor.remote.is_set()
             && !engine.options.plain_plans;
-        // A layout holds the Parquet footer, whose statistics answer queries as cached columns do.
-        let layouts =
-            if settings.column_cache { Arc::clone(&self.layouts) } else { Arc::default() };
+        // A layout leads to cached footers, whose statistics answer queries as cached columns do.
+        let layouts = match settings.column_cache {
+            true => Arc::clone(&self.layouts),
+            false => Arc::new(LayoutCache::new(engine.footer_cache.clone())),
+        };
         let request = OpenRequest {
             id: source.id,
             locations: &source.locations,

@@ -318,7 +318,7 @@ impl EngineBuilder {
     pub(crate) fn start(mut self) -> Result<Arc<Inner>> {
         self.storage = self.storage.confined();
         self.storage.objects = self.storage.objects.with_temp_dir(self.spill_dir.clone());
-        let RuntimeResources { environment, column_cache, spill_directory } =
+        let RuntimeResources { environment, column_cache, footer_cache, spill_directory } =
             swath_exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let pool = Arc::clone(&environment.memory_pool);
         self.storage.objects = self.storage.objects.with_memory_pool(pool);
@@ -331,6 +331,7 @@ impl EngineBuilder {
             workers,
             environment,
             column_cache,
+            footer_cache,
             next_id: AtomicU64::new(1),
             options: self,
             spill_directory,

@@ -9,6 +9,7 @@ use swath_dataset::metadata_cache::MetadataCache;
 use swath_exec::aggregate_cache::AggregateCache;
 use swath_exec::resources::SpillDirectory;
 use swath_formats::column_cache::ColumnCache;
+use swath_formats::parquet::FooterCache;
 use swath_storage::disk_cache::DiskCache;
 use tokio::task::JoinHandle;
 
@@ -22,6 +23,7 @@ pub(crate) struct Inner {
     pub(crate) environment: Arc<RuntimeEnv>,
     /// Decoded columns that statements have read more than once.
     pub(crate) column_cache: ColumnCache,
+    pub(crate) footer_cache: FooterCache,
     /// Numbers the datasets of all sessions, so that the column cache can tell scans apart.
     pub(crate) next_id: AtomicU64,
     pub(crate) options: EngineBuilder,

@@ -532,7 +532,7 @@ impl Target {
         if let [input] = &reads.map(ReadSet::datasets).unwrap_or_default()[..]
             && !self.is_delta()
         {
-            let layouts = input.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+            let layouts = input.dataset.distinct_layouts();
             let footers: Option<Vec<_>> = layouts.map(|layout| layout.parquet()).collect();
             let template = footers.and_then(|all| ParquetTemplate::for_copy(all.into_iter()));
             self.file.template = template.map(Arc::new);

@@ -122,7 +122,7 @@ fn estimate_read_len(file: &SourceFile) -> u64 {
 fn count_rows(file: &Arc<SourceFile>) -> Option<u64> {
     let layout = swath_formats::inspect(file, &FormatOptions::default(), Depth::Deep).ok()?;
     if let Some(footer) = layout.parquet() {
-        return Some(footer.row_count());
+        return footer.row_count(file).ok();
     }
     let request = Arc::new(ReadRequest {
         dataset: 0,

@@ -262,15 +262,21 @@ fn is_checked_by_inference(given: &Field, stored: &DataType, format: OutputForma
 /// ignore the type of such a column.
 fn collect_evidence(stored: &Dataset, column: &ColumnSpec) -> Option<Evidence> {
     let (mut all, mut has_values) = (Evidence::default(), column.data_type.is_nested());
-    for layout in stored.files.iter().filter_map(|file| file.layout.as_ref().ok()) {
+    for layout in stored.distinct_layouts() {
         let Some(position) = layout.position_of_column(column) else { continue };
         let file_column = &layout.columns[position];
         match &file_column.found {
             Found::Sniffed(evidence) => all.merge(evidence),
             Found::Typed(DataType::Null) => {}
             Found::Typed(_) => {
-                has_values |=
-                    layout.parquet().is_none_or(|footer| !footer.is_all_null(&file_column.name));
+                let files = stored.files.iter();
+                let files = files
+                    .filter(|it| it.layout.as_deref().is_ok_and(|it| std::ptr::eq(it, layout)));
+                let sources = files.map(|file| &file.source);
+                has_values = has_values
+                    || layout
+                        .parquet()
+                        .is_none_or(|it| !it.is_all_null(&file_column.name, sources));
             }
         }
     }

@@ -26,6 +26,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use swath_common::units::{format_bytes, format_count, format_counted};
+use swath_formats::file_bundle::scanned_files;
 use swath_formats::file_source::{FilePlan, SkippedRanges};
 use swath_plan::work_table::WorkTableScanExec;
 
@@ -283,8 +284,11 @@ fn describe_aggregate(aggregate: &AggregateExec, mode: &str) -> String {
 /// Summarizes the files and columns that a scan reads.
 pub(crate) fn summarize_scan(config: &FileScanConfig) -> Scan {
     let files = config.file_groups.iter().flat_map(|group| group.files());
-    let plans = files.clone().filter_map(|file| file.extension::<FilePlan>());
-    let names: HashSet<&str> = plans.clone().map(|plan| plan.file.name.as_str()).collect();
+    let plans = scanned_files(config).filter_map(|file| {
+        file.extension::<FilePlan>().map(|plan| (Arc::clone(&plan.file), plan.dataset_file_count))
+    });
+    let plans = Vec::from_iter(plans);
+    let names: HashSet<&str> = plans.iter().map(|(file, _)| file.name.as_str()).collect();
     let columns = match config.projected_schema() {
         Ok(schema) => schema.fields().iter().map(|field| field.name().clone()).collect(),
         Err(_) => Vec::new(),
@@ -293,7 +297,7 @@ pub(crate) fn summarize_scan(config: &FileScanConfig) -> Scan {
         format: config.file_source().file_type().to_string(),
         location: common_directory(&names),
         file_count: names.len(),
-        file_total: plans.map(|plan| plan.dataset_file_count).max().unwrap_or(0),
+        file_total: plans.iter().map(|(_, count)| *count).max().unwrap_or(0),
         len_bytes: files.map(|file| file.effective_size()).sum(),
         columns,
     }

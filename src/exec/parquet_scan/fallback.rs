@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileScanConfig, ParquetSource};
+use swath_formats::file_bundle::scanned_files;
 
 use super::program::Program;
 use super::read_ahead::has_bloom_filters;
@@ -15,12 +16,13 @@ pub(crate) const FALLBACK_FILES: &str = "fallback_files";
 /// The number of files that DataFusion's Parquet source reads. It follows from their footers.
 pub(crate) fn count_fallback_files(config: &FileScanConfig) -> usize {
     let (source, mut program) = (config.file_source(), None);
-    let files = config.file_groups.iter().flat_map(|group| group.files());
-    let files = files.filter(|file| match source.downcast_ref::<SelectiveParquetSource>() {
-        Some(source) => !can_read(source, file, &mut program),
-        None => source.is::<ParquetSource>(),
+    let files = scanned_files(config).filter(|file| {
+        match source.downcast_ref::<SelectiveParquetSource>() {
+            Some(source) => !can_read(source, file, &mut program),
+            None => source.is::<ParquetSource>(),
+        }
     });
-    files.map(PartitionedFile::path).collect::<HashSet<_>>().len()
+    files.map(|file| file.path().clone()).collect::<HashSet<_>>().len()
 }
 
 /// Whether [`super::reader::FileReader::open`] accepts a file. `last` is the program of the one
@@ -31,11 +33,11 @@ fn can_read(
     last: &mut Option<Program>,
 ) -> bool {
     let Some((plan, _)) = file_plan(file) else { return false };
-    let Some(layout) = plan.layout.parquet() else { return false };
-    if !last.as_ref().is_some_and(|program| program.fits(layout)) {
-        *last = Program::new(source, plan).ok().flatten();
+    let Ok(footer) = &source.footer(plan) else { return false };
+    if !last.as_ref().is_some_and(|program| program.fits(footer)) {
+        *last = Program::new(source, footer).ok().flatten();
     }
     last.as_ref().is_some_and(|program| {
-        plan.file.as_object().is_none() || !has_bloom_filters(program, layout)
+        plan.file.as_object().is_none() || !has_bloom_filters(program, footer)
     })
 }

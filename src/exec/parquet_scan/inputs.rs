@@ -13,7 +13,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::physical_expr::expressions::{CastExpr, Column};
 use swath_common::traverse::Traverse;
-use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::Footer;
 use swath_formats::parquet::decode::{ColumnShape, FlatColumn, Usage};
 
 use crate::Expr;
@@ -37,7 +37,7 @@ enum Origin {
 
 /// The inputs that expressions can refer to.
 pub(super) struct Inputs<'a> {
-    layout: &'a ParquetLayout,
+    footer: &'a Footer,
     /// The leaves of each column of the file.
     leaves: Vec<Range<usize>>,
     all: Vec<(FieldRef, Origin)>,
@@ -46,35 +46,36 @@ pub(super) struct Inputs<'a> {
 }
 
 impl<'a> Inputs<'a> {
-    pub(super) fn new(layout: &'a ParquetLayout, table: &TableSchema) -> Self {
+    pub(super) fn new(footer: &'a Footer, table: &TableSchema) -> Self {
         let constants = table.table_partition_cols().iter().enumerate();
         let added: Vec<(FieldRef, Origin)> = constants
             .map(|(idx, field)| (Arc::clone(field), Origin::Constant(idx)))
             .chain(table.virtual_columns().iter().map(|it| (Arc::clone(it), Origin::RowNumber)))
             .collect();
-        let descriptor = layout.metadata.file_metadata().schema_descr();
-        let mut leaves: Vec<Range<usize>> = vec![Range::default(); layout.schema.fields().len()];
+        let descriptor = footer.metadata.file_metadata().schema_descr();
+        let mut leaves: Vec<Range<usize>> =
+            vec![Range::default(); footer.layout.schema.fields().len()];
         for leaf in 0..descriptor.num_columns() {
             if let Some(range) = leaves.get_mut(descriptor.get_column_root_idx(leaf)) {
                 *range = leaf - (range.end - range.start)..leaf + 1;
             }
         }
         let mut all = Vec::new();
-        for (idx, field) in layout.schema.fields().iter().enumerate() {
+        for (idx, field) in footer.layout.schema.fields().iter().enumerate() {
             // A partition key hides a column of the same name.
             if added.iter().any(|(other, _)| other.name() == field.name()) {
                 continue;
             }
             let mut field = field.as_ref().clone().with_nullable(true);
             if let Some(flat) =
-                FlatColumn::new(&layout.metadata, leaves[idx].start, field.data_type())
+                FlatColumn::new(&footer.metadata, leaves[idx].start, field.data_type())
             {
                 field = field.with_data_type(flat.data_type().clone());
             }
             all.push((Arc::new(field), Origin::File(vec![idx])));
         }
         all.extend(added);
-        Inputs { layout, leaves, all, extracted: HashMap::new() }
+        Inputs { footer, leaves, all, extracted: HashMap::new() }
     }
 
     pub(super) fn schema(&self) -> SchemaRef {
@@ -121,8 +122,9 @@ impl<'a> Inputs<'a> {
     pub(super) fn get(&self, idx: usize, usage: &Usage) -> Option<Input> {
         match &self.all[idx].1 {
             Origin::File(path) => {
-                let (column, leaves) = (self.layout.schema.field(path[0]), &self.leaves[path[0]]);
-                ColumnShape::new(&self.layout.metadata, column, leaves.clone(), &path[1..], usage)
+                let (column, leaves) =
+                    (self.footer.layout.schema.field(path[0]), &self.leaves[path[0]]);
+                ColumnShape::new(&self.footer.metadata, column, leaves.clone(), &path[1..], usage)
                     .map(Input::File)
             }
             Origin::Constant(idx) => Some(Input::Constant(*idx)),

@@ -40,16 +40,17 @@ use datafusion::physical_expr_adapter::PhysicalExprAdapterFactory;
 use datafusion::physical_expr_adapter::rewrite::expr_references_scalar_udf;
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::filter::{FilterExec, batch_filter};
-use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet, MetricBuilder};
 use datafusion::physical_plan::{DisplayFormatType, apply_expression_roots};
 use datafusion_datasource::morsel::Morselizer;
 use futures::{FutureExt, StreamExt};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 use swath_common::values::canonical_nan;
-use swath_formats::file_source::FilePlan;
-use swath_formats::parquet::ParquetReaderFactory;
+use swath_formats::file_bundle::{FileBundle, scanned_files};
+use swath_formats::file_source::{FilePlan, READ_BYTES};
 use swath_formats::parquet::decode::Usage;
+use swath_formats::parquet::{Footer, ParquetReaderFactory};
 
 pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
 use self::filter::Filters;
@@ -74,6 +75,8 @@ pub struct SelectiveParquetSource {
     fallback_filter: Option<(Expr, Option<Arc<[usize]>>)>,
     adapter: Arc<dyn PhysicalExprAdapterFactory>,
     projection: ProjectionExprs,
+    /// The names of the stored columns that the expressions refer to.
+    columns: Arc<[String]>,
     /// What is used of each column of the projection; empty if that is not known.
     usage: Vec<Usage>,
     /// Predicates that every returned row satisfies.
@@ -95,7 +98,7 @@ impl SelectiveParquetSource {
     /// When the expressions of the scan cannot be rewritten.
     pub fn new(config: &FileScanConfig) -> Result<Option<Self>> {
         let fallback = config.file_source();
-        let first = config.file_groups.iter().find_map(|group| group.files().first());
+        let first = scanned_files(config).next();
         let (true, Some(projection), Some(adapter), Some(first)) = (
             fallback.is::<ParquetSource>(),
             fallback.projection(),
@@ -114,7 +117,10 @@ impl SelectiveParquetSource {
         let pruning = fallback.filter().map(strip_adaptive_filters).transpose()?;
         let conjuncts = pruning.iter().flat_map(split_conjunction);
         let is_repeatable = |filter: &&Expr| !is_volatile(filter) && !has_expensive_call(filter);
+        let used = super::column_indices(projection.iter().map(|it| &it.expr).chain(&pruning));
+        let stored = config.file_schema().fields();
         let source = SelectiveParquetSource {
+            columns: used.iter().filter_map(|idx| Some(stored.get(*idx)?.name().clone())).collect(),
             fallback: Arc::clone(fallback),
             fallback_filter: None,
             adapter: Arc::clone(adapter),
@@ -127,8 +133,12 @@ impl SelectiveParquetSource {
             batch_rows: 1,
             read_ahead: Arc::default(),
         };
-        let program = file_plan(first).map(|(plan, _)| Program::new(&source, plan)).transpose()?;
-        Ok(program.flatten().map(|_| source))
+        let Some((plan, _)) = file_plan(&first) else { return Ok(None) };
+        Ok(Program::new(&source, &source.footer(plan)?)?.map(|_| source))
+    }
+
+    fn footer(&self, plan: &FilePlan) -> Result<Footer> {
+        Ok(plan.footer(Some(&self.columns))?)
     }
 
     /// The source that also does the work of a filter above it, if that computes nothing twice.
@@ -196,7 +206,7 @@ impl SelectiveParquetSource {
             && config.output_ordering.is_empty()
             && config.file_groups.len() > 1;
         match needs_morsels {
-            true => config.file_groups.iter().map(morsels::divide).collect(),
+            true => config.file_groups.iter().map(|group| morsels::divide(self, group)).collect(),
             false => config.file_groups.clone(),
         }
     }
@@ -244,15 +254,17 @@ impl FileSource for SelectiveParquetSource {
         // The limit counts filtered rows.
         config.limit.take_if(|_| self.fallback_filter.is_some());
         let fallback = self.fallback.with_batch_size(self.batch_rows);
-        Ok(Arc::new(Opener {
-            fallback: fallback.create_morselizer(object_store, &config, partition)?,
-            task: Arc::new(Task {
-                source: self.clone(),
-                partition,
-                read_ahead,
-                state: Mutex::default(),
-            }),
-        }))
+        let fallback = fallback.create_morselizer(object_store, &config, partition)?;
+        let task = Arc::new(Task {
+            source: self.clone(),
+            partition,
+            has_dynamic_filter: self.dynamic_filters().next().is_some(),
+            read_bytes: MetricBuilder::new(self.metrics()).counter(READ_BYTES, partition),
+            read_ahead,
+            state: Mutex::default(),
+        });
+        let opener = Arc::new(Opener { task: Arc::clone(&task), fallback });
+        Ok(FileBundle::opener(opener, move |bundle| task.rules_out(bundle)))
     }
 
     fn table_schema(&self) -> &TableSchema {
@@ -306,8 +318,18 @@ impl FileSource for SelectiveParquetSource {
 struct Task {
     source: SelectiveParquetSource,
     partition: usize,
+    has_dynamic_filter: bool,
+    read_bytes: Count,
     read_ahead: Option<Arc<Mutex<ReadAhead>>>,
     state: Mutex<TaskState>,
+}
+
+impl Task {
+    /// Whether the statistics of a file or a bundle show that no row passes the dynamic filters.
+    fn rules_out(&self, file: &PartitionedFile) -> bool {
+        let known = file.statistics.as_ref().filter(|_| self.has_dynamic_filter);
+        known.is_some_and(|known| self.state.lock().pruner.rules_out(&self.source, known))
+    }
 }
 
 /// What carries over from one file to the next.

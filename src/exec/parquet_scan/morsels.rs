@@ -11,14 +11,11 @@ use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::ParquetAccessPlan;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
 
-use super::file_plan;
 use super::reader::list_row_groups;
+use super::{SelectiveParquetSource, file_plan};
 
 /// Each morsel opens and prunes the file again.
 const MORSELS_PER_RANGE_MAX: usize = 8;
-
-/// A part of a row group has at least this many rows.
-const PART_ROWS_MIN: usize = 4096;
 
 /// An extension of a file: only these rows of one row group are read.
 ///
@@ -29,8 +26,10 @@ pub(super) struct RowGroupPart {
     pub(super) rows: Range<usize>,
 }
 
-/// One part of a row group for each task, in the same order, if a scan has few row groups.
-pub fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
+/// One part of a row group for each task, in the same order, if a scan has few row groups. A part
+/// has at least `rows_min` rows.
+pub fn divide_row_groups(config: &FileScanConfig, rows_min: usize) -> Option<Vec<FileGroup>> {
+    let source = config.file_source().downcast_ref::<SelectiveParquetSource>()?;
     let (task_count, mut row_groups) = (config.file_groups.len(), Vec::new());
     // Otherwise the plan relies on which rows each task has.
     if config.limit.is_some() || config.output_partitioning.is_some() || config.preserve_order {
@@ -38,9 +37,9 @@ pub fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
     }
     for file in config.file_groups.iter().flat_map(FileGroup::iter) {
         let (plan, _) = file_plan(file).filter(|(plan, _)| plan.file.as_object().is_none())?;
-        let layout = plan.layout.parquet()?;
-        let file_groups = list_row_groups(layout, file, None).into_iter();
-        row_groups.extend(file_groups.map(|(idx, _)| (file, &layout.metadata, idx)));
+        let footer = source.footer(plan).ok()?;
+        let file_groups = list_row_groups(&footer, file, None).into_iter();
+        row_groups.extend(file_groups.map(|(idx, _)| (file, footer.clone(), idx)));
         if 2 * row_groups.len() > task_count
             || file.extension::<ParquetAccessPlan>().is_some()
             || file.extension::<RowGroupPart>().is_some()
@@ -49,21 +48,17 @@ pub fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
         }
     }
     let (mut parts, count_max) = (Vec::new(), task_count.checked_div(row_groups.len())?);
-    for &(file, metadata, row_group) in &row_groups {
-        let start_of = |idx: usize| {
-            Some(metadata.row_groups().get(idx)?.columns().first()?.byte_range().0.cast_signed())
-        };
-        let (start, group_metadata) = (start_of(row_group)?, metadata.row_group(row_group));
-        let later = (0..metadata.num_row_groups()).filter(|idx| *idx != row_group);
-        let distances = later.filter_map(start_of).filter(|it| *it >= start).map(|it| it - start);
-        let len_bytes =
-            usize::try_from(distances.fold(group_metadata.compressed_size(), i64::min)).ok()?;
-        let row_count = usize::try_from(group_metadata.num_rows()).ok()?;
-        let count = count_max.min(row_count / PART_ROWS_MIN).max(1);
+    for &(file, ref footer, row_group) in &row_groups {
+        let Range { start, end } = footer.spans[row_group];
+        let others = footer.spans.iter().enumerate().filter(|(idx, _)| *idx != row_group);
+        let distances = others.filter_map(|(_, span)| span.start.checked_sub(start));
+        let len_bytes = usize::try_from(distances.fold(end - start, u64::min)).ok()?;
+        let row_count = usize::try_from(footer.metadata.row_group(row_group).num_rows()).ok()?;
+        let count = count_max.min(row_count / rows_min).max(1);
         let part_bytes = i64::try_from(len_bytes / count).ok().filter(|it| *it > 0)?;
         for idx in 0..count {
             let rows = row_count.checked_mul(idx)? / count..row_count.checked_mul(idx + 1)? / count;
-            let first = start.checked_add(part_bytes * idx as i64)?;
+            let first = start.cast_signed().checked_add(part_bytes * idx as i64)?;
             let part = file.clone().with_range(first, first.checked_add(part_bytes)?);
             parts.push(FileGroup::new(vec![part.with_extension(RowGroupPart { row_group, rows })]));
         }
@@ -75,9 +70,10 @@ pub fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
 }
 
 /// The same row groups in the same order, with the ranges of local files divided.
-pub(super) fn divide(group: &FileGroup) -> FileGroup {
-    let files =
-        group.iter().flat_map(|file| morsels_of(file).unwrap_or_else(|| vec![file.clone()]));
+pub(super) fn divide(source: &SelectiveParquetSource, group: &FileGroup) -> FileGroup {
+    let files = group
+        .iter()
+        .flat_map(|file| morsels_of(source, file).unwrap_or_else(|| vec![file.clone()]));
     let divided = FileGroup::new(files.collect());
     match group.file_statistics(None) {
         Some(statistics) => divided.with_statistics(Arc::new(statistics.clone())),
@@ -85,14 +81,15 @@ pub(super) fn divide(group: &FileGroup) -> FileGroup {
     }
 }
 
-fn morsels_of(file: &PartitionedFile) -> Option<Vec<PartitionedFile>> {
+fn morsels_of(
+    source: &SelectiveParquetSource,
+    file: &PartitionedFile,
+) -> Option<Vec<PartitionedFile>> {
     let range = file.range.as_ref()?;
     let (plan, _) = file_plan(file).filter(|(plan, _)| plan.file.as_object().is_none())?;
-    let groups = plan.layout.parquet()?.metadata.row_groups().iter();
-    let starts: Vec<i64> = groups
-        .filter_map(|group| Some(group.columns().first()?.byte_range().0.cast_signed()))
-        .filter(|start| range.contains(*start))
-        .collect();
+    let footer = source.footer(plan).ok()?;
+    let starts = footer.spans.iter().map(|span| span.start.cast_signed());
+    let starts: Vec<i64> = starts.filter(|start| range.contains(*start)).collect();
     starts.is_sorted().then(|| {
         let bounds = boundaries(range.start, &starts, range.end);
         bounds.windows(2).map(|ends| file.clone().with_range(ends[0], ends[1])).collect()

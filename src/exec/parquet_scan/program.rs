@@ -7,8 +7,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
 use datafusion::datasource::physical_plan::FileSource;
 use datafusion::physical_expr::simplifier::PhysicalExprSimplifier;
-use swath_formats::file_source::FilePlan;
-use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::Footer;
 use swath_formats::parquet::decode::{ColumnShape, FlatColumn, Usage};
 
 use super::SelectiveParquetSource;
@@ -36,10 +35,9 @@ pub(super) struct Program {
 
 impl Program {
     /// `None` if the scan needs a column that the decoder does not support.
-    pub(super) fn new(source: &SelectiveParquetSource, plan: &FilePlan) -> Result<Option<Self>> {
-        let Some(layout) = plan.layout.parquet() else { return Ok(None) };
+    pub(super) fn new(source: &SelectiveParquetSource, footer: &Footer) -> Result<Option<Self>> {
         let table = source.table_schema();
-        let mut inputs = Inputs::new(layout, table);
+        let mut inputs = Inputs::new(footer, table);
         let schema = inputs.schema();
         let adapter =
             source.adapter.create(Arc::clone(table.table_schema()), Arc::clone(&schema))?;
@@ -74,7 +72,7 @@ impl Program {
         let projection = remap(&projection, &projected)?;
         let projection = projection.iter().map(|expr| accelerate(expr, &projected_schema));
         let program = Program {
-            file_schema: Arc::clone(&layout.schema),
+            file_schema: Arc::clone(&footer.layout.schema),
             inputs,
             input_schema,
             required: remap(&required, &used)?,
@@ -84,13 +82,13 @@ impl Program {
             projected: (projected, projected_schema),
             output_schema: Arc::new(source.projection.project_schema(table.table_schema())?),
         };
-        Ok(program.fits(layout).then_some(program))
+        Ok(program.fits(footer).then_some(program))
     }
 
     /// Whether it can read a file. Files share a schema only if their Parquet types are the same.
-    pub(super) fn fits(&self, layout: &ParquetLayout) -> bool {
-        Arc::ptr_eq(&self.file_schema, &layout.schema)
-            && self.leaves().all(|leaf| leaf.has_supported_codecs(&layout.metadata))
+    pub(super) fn fits(&self, footer: &Footer) -> bool {
+        Arc::ptr_eq(&self.file_schema, &footer.layout.schema)
+            && self.leaves().all(|leaf| leaf.has_supported_codecs(&footer.metadata))
     }
 
     /// The leaf columns that are decoded. Several inputs may have the same one.

@@ -9,7 +9,7 @@ use datafusion::datasource::physical_plan::FileSource;
 use datafusion::physical_expr::utils::{Guarantee, LiteralGuarantee};
 use datafusion::physical_expr_common::physical_expr::snapshot_generation;
 use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
-use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::Footer;
 use swath_formats::parquet::decode::FlatColumn;
 
 use super::SelectiveParquetSource;
@@ -65,12 +65,12 @@ impl Survivors {
     pub(super) fn contains(
         &mut self,
         predicate: &Arc<PruningPredicate>,
-        layout: &ParquetLayout,
+        footer: &Footer,
         group: usize,
     ) -> bool {
         self.0.take_if(|(known, _)| !Arc::ptr_eq(known, predicate));
         self.0
-            .get_or_insert_with(|| (Arc::clone(predicate), layout.surviving_row_groups(predicate)))
+            .get_or_insert_with(|| (Arc::clone(predicate), footer.surviving_row_groups(predicate)))
             .1[group]
     }
 }

@@ -12,7 +12,7 @@ use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
-use swath_formats::parquet::ParquetLayout;
+use swath_formats::parquet::Footer;
 use swath_formats::source_file::SourceFile;
 use swath_storage::object_store::Lease;
 
@@ -44,8 +44,8 @@ pub(crate) fn prefetch(plan: &Arc<dyn ExecutionPlan>) {
 }
 
 /// Whether Bloom filters let DataFusion's source fetch less of an object.
-pub(super) fn has_bloom_filters(program: &Program, layout: &ParquetLayout) -> bool {
-    layout.metadata.row_groups().first().is_some_and(|group| {
+pub(super) fn has_bloom_filters(program: &Program, footer: &Footer) -> bool {
+    footer.metadata.row_groups().first().is_some_and(|group| {
         required_values(program)
             .iter()
             .any(|(column, _)| group.column(column.leaf).bloom_filter_offset().is_some())
@@ -53,14 +53,10 @@ pub(super) fn has_bloom_filters(program: &Program, layout: &ParquetLayout) -> bo
 }
 
 /// The column chunks that a program reads of a row group, with near ones merged.
-pub(super) fn chunk_ranges(
-    program: &Program,
-    layout: &ParquetLayout,
-    group: usize,
-) -> Vec<Range<u64>> {
+pub(super) fn chunk_ranges(program: &Program, footer: &Footer, group: usize) -> Vec<Range<u64>> {
     let chunks = program
         .leaves()
-        .map(|column| layout.metadata.row_group(group).column(column.leaf).byte_range());
+        .map(|column| footer.metadata.row_group(group).column(column.leaf).byte_range());
     let mut ranges: Vec<_> = chunks.map(|(start, len)| start..start + len).collect();
     ranges.sort_by_key(|range| range.start);
     ranges.dedup_by(|next, last| {
@@ -83,6 +79,8 @@ struct ScanFile {
     file: PartitionedFile,
     /// In reading order; listed when the window reaches the file.
     groups: Option<VecDeque<UnreadGroup>>,
+    /// Held for as long as `groups`.
+    footer: Option<Footer>,
     survivors: Survivors,
     is_opened: bool,
 }
@@ -113,6 +111,7 @@ impl ReadAhead {
             files.push(ScanFile {
                 file: file.clone(),
                 groups: None,
+                footer: None,
                 survivors: Survivors::default(),
                 is_opened: false,
             });
@@ -128,21 +127,21 @@ impl ReadAhead {
         source: &SelectiveParquetSource,
         position: usize,
     ) -> Option<VecDeque<UnreadGroup>> {
-        let file = &self.files[position].file;
-        let plan = file_plan(file)?.0;
-        let layout = plan.layout.parquet().filter(|_| plan.file.in_memory(&(0..0)).is_none())?;
-        if !self.program.as_ref().is_some_and(|program| program.fits(layout)) {
-            self.program = Program::new(source, plan).ok()?;
+        let ScanFile { file, footer, .. } = &mut self.files[position];
+        let (plan, _) = file_plan(file).filter(|(it, _)| it.file.in_memory(&(0..0)).is_none())?;
+        let footer = &*footer.insert(source.footer(plan).ok()?);
+        if !self.program.as_ref().is_some_and(|program| program.fits(footer)) {
+            self.program = Program::new(source, footer).ok()?;
         }
         let program =
-            self.program.as_ref().filter(|program| !has_bloom_filters(program, layout))?;
-        let order = source.preferred_order.as_ref().filter(|_| plan.statistics.is_some());
+            self.program.as_ref().filter(|program| !has_bloom_filters(program, footer))?;
+        let order = source.preferred_order.as_ref();
         let unread = |(idx, _)| UnreadGroup {
             idx,
-            ranges: chunk_ranges(program, layout, idx),
+            ranges: chunk_ranges(program, footer, idx),
             leases: Vec::new(),
         };
-        Some(list_row_groups(layout, file, order).into_iter().map(unread).collect())
+        Some(list_row_groups(footer, file, order).into_iter().map(unread).collect())
     }
 
     fn groups(
@@ -169,18 +168,18 @@ impl ReadAhead {
             {
                 continue;
             }
-            let ScanFile { file, groups, survivors, .. } = &mut self.files[position];
+            let ScanFile { file, groups, footer, survivors, .. } = &mut self.files[position];
             let Some((plan, _)) = file_plan(file) else { continue };
-            let Some((object, layout)) = plan.file.as_object().zip(plan.layout.parquet()) else {
+            let Some((object, footer)) = plan.file.as_object().zip(footer.as_ref()) else {
                 continue;
             };
-            let predicate = self.pruner.current(source).filter(|_| plan.statistics.is_some());
+            let predicate = self.pruner.current(source);
             for group in groups.iter_mut().flatten() {
                 if len_bytes >= window_bytes || request_count >= WINDOW_REQUESTS {
                     return;
                 }
                 if predicate
-                    .is_some_and(|predicate| !survivors.contains(predicate, layout, group.idx))
+                    .is_some_and(|predicate| !survivors.contains(predicate, footer, group.idx))
                 {
                     group.leases.clear();
                     continue;
@@ -226,6 +225,7 @@ impl FileCursor {
 
 impl Drop for FileCursor {
     fn drop(&mut self) {
-        self.scan.lock().files[self.position].groups = None;
+        let file = &mut self.scan.lock().files[self.position];
+        (file.groups, file.footer) = (None, None);
     }
 }

@@ -9,13 +9,12 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Int64Array, RecordBatch, RecordBatchOptions, UInt32Array};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::FileSource;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use futures::StreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 use swath_common::string_view;
 use swath_formats::parquet::decode::{Decoded, FlatColumn, ShapeReader};
-use swath_formats::parquet::{ParquetLayout, Reader};
+use swath_formats::parquet::{Footer, Reader};
 use swath_storage::object_store::Lease;
 
 use super::filter::Filters;
@@ -37,7 +36,7 @@ pub(super) struct FileReader {
     task: Arc<Task>,
     program: Arc<Program>,
     filters: Filters,
-    layout: ParquetLayout,
+    footer: Footer,
     source: Reader,
     constants: Vec<ScalarValue>,
     access: Option<ParquetAccessPlan>,
@@ -45,7 +44,7 @@ pub(super) struct FileReader {
     groups: VecDeque<(usize, i64)>,
     /// The only rows that are wanted, if the task has a part of one row group.
     part: Option<Range<usize>>,
-    /// Whether the bounds in the footer are of the types of the table.
+    /// Whether the footer has bounds that have not been compared with the filters yet.
     has_bounds: bool,
     survivors: Survivors,
     cursor: Option<FileCursor>,
@@ -86,37 +85,35 @@ impl FileReader {
     /// The batches of a file; `None` if it needs DataFusion's source.
     pub(super) fn open(task: &Arc<Task>, file: &PartitionedFile) -> Result<Option<Batches>> {
         let Some((plan, readers)) = file_plan(file) else { return Ok(None) };
-        let Some(layout) = plan.layout.parquet() else { return Ok(None) };
-        let (source, mut state) = (&task.source, task.state.lock());
         let cursor = task.read_ahead.as_ref().and_then(|scan| FileCursor::open(scan, file));
-        let is_dynamic = source.dynamic_filters().next().is_some();
-        if is_dynamic
-            && file.statistics.as_ref().is_some_and(|known| state.pruner.rules_out(source, known))
-        {
+        if task.rules_out(file) {
             return Ok(Some(futures::stream::empty().boxed()));
         }
-        let (program, filters) = match state.last.take_if(|(program, _)| program.fits(layout)) {
+        let (source, mut state) = (&task.source, task.state.lock());
+        let footer = &source.footer(plan)?;
+        let (program, filters) = match state.last.take_if(|(program, _)| program.fits(footer)) {
             Some(last) => last,
             None => {
-                let Some(program) = Program::new(source, plan)? else { return Ok(None) };
+                let Some(program) = Program::new(source, footer)? else { return Ok(None) };
                 let filters = Filters::new(&program)?;
                 (Arc::new(program), filters)
             }
         };
-        if plan.file.as_object().is_some() && has_bloom_filters(&program, layout) {
+        if plan.file.as_object().is_some() && has_bloom_filters(&program, footer) {
             return Ok(None);
         }
-        let has_bounds = plan.statistics.is_some() && layout.metadata.num_row_groups() > 1;
+        let has_bounds =
+            footer.spans.len() > 1 || task.has_dynamic_filter && file.statistics.is_none();
         let order = source.preferred_order.as_ref().filter(|_| has_bounds);
         let reader = FileReader {
             task: Arc::clone(task),
             bloom_lookups: required_values(&program),
             program,
             filters,
-            groups: list_row_groups(layout, file, order),
+            groups: list_row_groups(footer, file, order),
             part: file.extension::<RowGroupPart>().map(|part| part.rows.clone()),
-            layout: layout.clone(),
-            source: readers.open(task.partition, file, source.metrics())?,
+            footer: footer.clone(),
+            source: readers.open(task.partition, file, footer, task.read_bytes.clone())?,
             constants: file.partition_values.clone(),
             access: file.extension::<ParquetAccessPlan>().cloned(),
             has_bounds,
@@ -170,7 +167,7 @@ impl FileReader {
         if self.is_pruned(idx) {
             return Ok(None);
         }
-        let metadata = self.layout.metadata.row_group(idx);
+        let metadata = self.footer.metadata.row_group(idx);
         let (row_count, input_count) = (metadata.num_rows() as usize, self.program.inputs.len());
         let mut readers: Vec<_> = (0..input_count).map(|_| None).collect();
         let (mut widths, mut ranges) = (vec![0.0; input_count], Vec::<Range<u64>>::new());
@@ -191,7 +188,7 @@ impl FileReader {
         ranges.sort_by_key(|range| range.start);
         ranges.dedup();
         self.source.will_read(&ranges)?;
-        let blocks = self.source.hold(|| chunk_ranges(&self.program, &self.layout, idx))?;
+        let blocks = self.source.hold(|| chunk_ranges(&self.program, &self.footer, idx))?;
         if let Some(cursor) = &self.cursor {
             cursor.advance(&self.task.source, idx);
         }
@@ -203,11 +200,11 @@ impl FileReader {
         let mut state = self.task.state.lock();
         if self.has_bounds
             && let Some(predicate) = state.pruner.current(&self.task.source)
-            && !self.survivors.contains(predicate, &self.layout, group)
+            && !self.survivors.contains(predicate, &self.footer, group)
         {
             return true;
         }
-        let metadata = self.layout.metadata.row_group(group);
+        let metadata = self.footer.metadata.row_group(group);
         self.bloom_lookups
             .iter()
             .any(|(column, values)| self.source.lacks_all(metadata.column(column.leaf), values))
@@ -331,16 +328,16 @@ fn selected_rows(selection: &RowSelection) -> VecDeque<usize> {
 
 /// The row groups that start in the byte range of a task, each with the number of its first row.
 pub(super) fn list_row_groups(
-    layout: &ParquetLayout,
+    footer: &Footer,
     file: &PartitionedFile,
     order: Option<&(String, bool)>,
 ) -> VecDeque<(usize, i64)> {
-    let groups = layout.metadata.row_groups();
+    let groups = footer.metadata.row_groups();
     let is_in_range = |idx: usize| {
         if let Some(part) = file.extension::<RowGroupPart>() {
             return idx == part.row_group;
         }
-        let start = groups[idx].columns().first().map_or(0, |chunk| chunk.byte_range().0);
+        let start = footer.spans[idx].start;
         file.range.as_ref().is_none_or(|range| range.contains(start.cast_signed()))
     };
     let first_rows = groups.iter().scan(0_i64, |next, group| {
@@ -348,7 +345,7 @@ pub(super) fn list_row_groups(
     });
     let first_rows: Vec<i64> = first_rows.collect();
     let ordered =
-        order.and_then(|(column, is_descending)| layout.order_row_groups(column, *is_descending));
+        order.and_then(|(column, is_descending)| footer.order_row_groups(column, *is_descending));
     let indices = ordered.unwrap_or_else(|| (0..groups.len()).collect()).into_iter();
     indices.filter(|idx| is_in_range(*idx)).map(|idx| (idx, first_rows[idx])).collect()
 }

@@ -66,14 +66,15 @@ impl ParquetLayout {
         mut consume: impl FnMut(usize, Vec<Option<ArrayRef>>) -> Result<()>,
     ) -> Result<()> {
         let (name, file) = (source.name.as_str(), source.open()?);
+        let sanitized = Arc::clone(&self.footer(source)?.sanitized);
         let stored = Vec::from_iter(columns.iter().map(|it| self.schema.fields().find(it.name())));
         let roots = stored.iter().flatten().map(|(root, _)| *root);
-        let mask = ProjectionMask::roots(self.sanitized.file_metadata().schema_descr(), roots);
+        let mask = ProjectionMask::roots(sanitized.file_metadata().schema_descr(), roots);
         let footer = catch_decoder_errors(name, || {
             let options = ArrowReaderOptions::new().with_schema(Arc::clone(&self.schema));
-            ArrowReaderMetadata::try_new(Arc::clone(&self.sanitized), options)
+            ArrowReaderMetadata::try_new(Arc::clone(&sanitized), options)
         })?;
-        for (idx, group) in self.sanitized.row_groups().iter().enumerate() {
+        for (idx, group) in sanitized.row_groups().iter().enumerate() {
             let (mut chunks, row_count) = (Vec::new(), group.num_rows().unsigned_abs());
             for (_, chunk) in
                 group.columns().iter().enumerate().filter(|it| mask.leaf_included(it.0))
@@ -114,13 +115,13 @@ impl ParquetLayout {
 
     /// Whether any column has a field ID.
     pub fn has_field_ids(&self) -> bool {
-        let columns = self.metadata.file_metadata().schema().get_fields();
+        let columns = self.file_metadata().schema().get_fields();
         columns.iter().any(|column| column.get_basic_info().has_id())
     }
 
     /// Whether there is a leaf column at a path of names.
     pub fn has_leaf(&self, path: &[String]) -> bool {
-        let leaves = self.metadata.file_metadata().schema_descr().columns();
+        let leaves = self.file_metadata().schema_descr().columns();
         leaves.iter().any(|leaf| leaf.path().parts() == path)
     }
 }

@@ -14,7 +14,7 @@ use parquet::arrow::arrow_reader::{
 };
 use swath_common::error::{Detail, Error, ErrorCode, Place, Result};
 
-use super::inspect;
+use super::{Footer, inspect};
 use crate::compression::Compression;
 use crate::convert::with_time_unit;
 use crate::source_file::SourceFile;
@@ -36,8 +36,8 @@ pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
     if file.is_stream() {
         return None;
     }
-    let footer = match inspect(file, Compression::None) {
-        Ok(layout) => Arc::clone(&layout.parquet()?.sanitized),
+    let footer = match Footer::read(file) {
+        Ok(footer) => Arc::clone(&footer.sanitized),
         Err(error) => return Some(error),
     };
     let decode = || -> Result<(), String> {

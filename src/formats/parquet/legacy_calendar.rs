@@ -6,13 +6,13 @@
 //! INT96 columns have no bounds, so [`super::int96`] checks their values.
 
 use parquet::basic::{ConvertedType, LogicalType};
-use parquet::file::metadata::{ColumnChunkMetaData, FileMetaData, ParquetMetaData};
+use parquet::file::metadata::{ColumnChunkMetaData, FileMetaData};
 use parquet::file::statistics::Statistics;
 use swath_common::calendar::SECONDS_PER_DAY;
 use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_common::time_zone::is_utc;
 
-use super::ParquetLayout;
+use super::{Footer, ParquetLayout};
 
 /// 1582-10-15 and 1900-01-01, in days since 1970.
 const GREGORIAN_START: i64 = -141_427;
@@ -54,21 +54,19 @@ impl LegacyCalendar {
 }
 
 impl ParquetLayout {
-    /// Whether [`ParquetLayout::report_legacy_dates`] can find anything.
+    /// Whether [`Footer::report_legacy_dates`] can find anything.
     pub fn has_legacy_calendar(&self) -> bool {
         self.types.calendar.int64.is_some()
     }
+}
 
-    /// Warns of old dates and timestamps in the columns that are read, before any pruning.
-    pub fn report_legacy_dates(&self, footer: &ParquetMetaData, columns: &[&str], notes: &Notes) {
-        let Some(first_day) = self.types.calendar.int64 else { return };
-        for (leaf, column) in footer.file_metadata().schema_descr().columns().iter().enumerate() {
-            let root = &column.path().parts()[0];
-            if columns.iter().any(|name| name.eq_ignore_ascii_case(root))
-                && footer.row_groups().iter().any(|it| has_old_values(it.column(leaf), first_day))
-            {
-                report(&column.path().string(), notes);
-            }
+impl Footer {
+    /// Warns of old dates and timestamps in the selected columns, before any pruning.
+    pub fn report_legacy_dates(&self, notes: &Notes) {
+        let Some(first_day) = self.layout.types.calendar.int64 else { return };
+        let chunks = self.metadata.row_groups().iter().flat_map(|group| group.columns());
+        for chunk in chunks.filter(|chunk| has_old_values(chunk, first_day)) {
+            report(&chunk.column_path().string(), notes);
         }
     }
 }

@@ -11,7 +11,11 @@ mod column_reader;
 pub mod decode;
 mod diagnose;
 mod field_defaults;
+mod footer;
+mod footer_bytes;
+mod footer_cache;
 mod int96;
+mod layout;
 mod legacy_calendar;
 mod metadata;
 pub mod original;
@@ -19,8 +23,10 @@ mod periods;
 mod range_index;
 pub mod raw_types;
 mod reader;
+mod row_reader;
 mod sanitize;
 mod schema;
+mod shared_layouts;
 mod statistics;
 mod table_view;
 mod thrift;
@@ -28,24 +34,21 @@ pub mod uuid;
 mod validate_metadata;
 pub mod variant;
 
-use std::collections::{BTreeMap, HashSet};
-use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::arrow::datatypes::DataType;
 pub use diagnose::InFlight;
-use parquet::basic::Type as PhysicalType;
-use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 pub use range_index::RangeIndex;
 pub use reader::{ParquetReaderFactory, Reader, source};
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::logical_type::LogicalType;
 pub use table_view::TableView;
 
+pub use self::footer::{Footer, RowGroups};
+pub use self::footer_cache::FooterCache;
+pub use self::layout::ParquetLayout;
 pub use self::metadata::inspect;
-use self::schema::FileSchema;
 pub use self::schema::categorical_values;
-use super::column_cache::cached_type;
+pub use self::shared_layouts::SharedLayouts;
 use super::compression::Compression;
 use super::csv::Depth;
 use super::csv::decode::ColumnSpec;
@@ -115,10 +118,7 @@ impl FileFormat for ParquetFormat {
         part: FilePart<'_>,
         request: &Arc<ReadRequest>,
     ) -> Result<Rows> {
-        match part.row_group {
-            Some(group) => reader::open_row_group(file, layout, group, request),
-            None => Err(Error::internal("a Parquet file was opened without a row group")),
-        }
+        row_reader::open(file, layout, part.row_group, request)
     }
 
     fn validate(
@@ -128,83 +128,6 @@ impl FileFormat for ParquetFormat {
         _request: &Arc<ReadRequest>,
     ) -> Result<()> {
         diagnose::diagnose(file).map_or(Ok(()), Err)
-    }
-}
-
-/// The footer of a Parquet file, and what is derived from it.
-#[derive(Clone)]
-pub struct ParquetLayout {
-    /// The decoded footer.
-    pub metadata: Arc<ParquetMetaData>,
-    /// The footer for the `parquet` crate: with types that it reads, and with statistics that are
-    /// safe to prune with.
-    sanitized: Arc<ParquetMetaData>,
-    /// Its schema in the Arrow types that the `parquet` crate reads.
-    pub schema: SchemaRef,
-    /// The type information that `schema` lacks.
-    types: Arc<FileSchema>,
-    /// A column that is stored only in the metadata, and therefore not in `schema`.
-    pub range_index: Option<RangeIndex>,
-    /// Set if the file belongs to a table with a log.
-    pub view: Option<Arc<TableView>>,
-}
-
-impl fmt::Debug for ParquetLayout {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ParquetLayout({} columns)", self.schema.fields().len())
-    }
-}
-
-impl ParquetLayout {
-    /// The logical types that the file records, by column name.
-    pub fn logical_types(&self) -> &BTreeMap<String, LogicalType> {
-        &self.types.logical_types
-    }
-
-    /// The schema from which to derive a new Arrow hint. INT96 columns keep their hinted unit.
-    pub fn hinted_schema(&self) -> parquet::errors::Result<datafusion::arrow::datatypes::Schema> {
-        let file = self.sanitized.file_metadata();
-        parquet::arrow::parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
-    }
-
-    /// Rows in the file, without those that a table has deleted.
-    pub fn row_count(&self) -> u64 {
-        let stored = u64::try_from(self.metadata.file_metadata().num_rows()).unwrap_or(0);
-        stored.saturating_sub(self.deleted_rows().len() as u64)
-    }
-
-    /// The chunks of a column that is decoded as exactly this type; `None` if it is nested or needs
-    /// a cast.
-    pub fn chunks(&self, column_idx: usize, data_type: &DataType) -> Option<Vec<Chunk>> {
-        let found = self.schema.fields().get(column_idx)?.data_type();
-        let is_exact_type = match data_type {
-            DataType::Utf8View => viewed(found) == DataType::Utf8View,
-            other => found == other && (other.is_primitive() || *other == DataType::Boolean),
-        };
-        // The column cache holds whole row groups.
-        if !is_exact_type || !self.deleted_rows().is_empty() {
-            return None;
-        }
-        let schema = self.metadata.file_metadata().schema_descr();
-        let leaf = (0..schema.num_columns())
-            .find(|&leaf| schema.get_column_root_idx(leaf) == column_idx)?;
-        if schema.column(leaf).physical_type() == PhysicalType::INT96 {
-            // The decoder would return nanoseconds, whose range does not cover all INT96 values.
-            return None;
-        }
-        let chunk = |group: &RowGroupMetaData| {
-            let column = group.column(leaf);
-            let (start, len) = column.byte_range();
-            let (value_len, strings_len) = match data_type {
-                DataType::Utf8View => (size_of::<u128>(), column.uncompressed_size()),
-                other => (cached_type(other).primitive_width().unwrap_or(1), 0),
-            };
-            let row_count = usize::try_from(group.num_rows()).unwrap_or(usize::MAX);
-            let strings_len = usize::try_from(strings_len).unwrap_or(usize::MAX);
-            let decoded_len_bytes = row_count.saturating_mul(value_len).saturating_add(strings_len);
-            Chunk { start, end: start + len, decoded_len_bytes }
-        };
-        Some(self.metadata.row_groups().iter().map(chunk).collect())
     }
 }
 
@@ -252,22 +175,6 @@ pub struct Chunk {
     pub end: u64,
     /// Its estimated size in memory.
     pub decoded_len_bytes: usize,
-}
-
-/// The bytes that some columns take in a file, their nested ones included.
-pub fn compressed_len<'a>(
-    metadata: &ParquetMetaData,
-    names: impl IntoIterator<Item = &'a String>,
-) -> u64 {
-    let names: HashSet<String> = names.into_iter().map(|name| name.to_ascii_lowercase()).collect();
-    let schema = metadata.file_metadata().schema_descr();
-    let is_named =
-        |leaf: &usize| names.contains(&schema.get_column_root(*leaf).name().to_ascii_lowercase());
-    let leaves = (0..schema.num_columns()).filter(is_named);
-    leaves
-        .flat_map(|leaf| metadata.row_groups().iter().filter_map(move |it| it.columns().get(leaf)))
-        .map(|chunk| u64::try_from(chunk.compressed_size()).unwrap_or(0))
-        .sum()
 }
 
 /// The type in which a stored type is read. Strings and bytes become views, so that short values

@@ -18,19 +18,16 @@ use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
 use parquet::file::reader::ChunkReader;
-use swath_common::error::Error;
 
 use super::metadata::catch_decoder_errors;
 use super::raw_types::{decode_column, decoded_type, map_leaves};
 use super::validate_metadata::check_pages;
-use super::{ParquetLayout, inspect, int96, variant};
-use crate::FormatDetails;
-use crate::compression::Compression;
+use super::{Footer, ParquetLayout, int96, variant};
 use crate::source_file::{OpenFile, SourceFile};
 
 pub struct Original {
     /// Without the column mapping of a table.
-    pub layout: ParquetLayout,
+    pub footer: Footer,
     pub file: OpenFile,
     source: Arc<SourceFile>,
     /// The footer with its page index, if every chunk has a readable offset index.
@@ -41,17 +38,15 @@ pub struct Original {
 impl Original {
     pub fn open(source: &Arc<SourceFile>, memory_bytes: usize) -> Result<Self> {
         let file = source.open()?;
-        let FormatDetails::Parquet(layout) = inspect(source, Compression::None)?.details else {
-            return Err(Error::internal("a Parquet file has no footer").into());
-        };
+        let footer = Footer::read(source)?;
         let indexed = catch_decoder_errors(&source.name, || {
-            let reader = ParquetMetaDataReader::new_with_metadata(layout.metadata.as_ref().clone());
+            let reader = ParquetMetaDataReader::new_with_metadata(footer.metadata.as_ref().clone());
             let mut reader = reader.with_page_index_policy(PageIndexPolicy::Optional);
             reader.read_page_indexes(&file)?;
             reader.finish()
         });
         let indexed = indexed.ok().filter(|footer| footer.offset_index().is_some());
-        Ok(Original { layout, file, source: Arc::clone(source), indexed, memory_bytes })
+        Ok(Original { footer, file, source: Arc::clone(source), indexed, memory_bytes })
     }
 
     pub fn has_page_index(&self) -> bool {
@@ -60,13 +55,13 @@ impl Original {
 
     /// The name of the type in a column for which no values can be written, if any.
     pub fn unsupported_type(&self, column: &str) -> Option<&str> {
-        let stored = self.layout.schema.fields().find(column);
+        let stored = self.footer.layout.schema.fields().find(column);
         let variant = stored.filter(|(_, field)| variant::has_variants(field)).map(|_| "VARIANT");
-        self.layout.types.unsupported.get(column).map(String::as_str).or(variant)
+        self.footer.layout.types.unsupported.get(column).map(String::as_str).or(variant)
     }
 
     pub fn read_chunk(&self, group: usize, leaf: usize) -> Result<Bytes> {
-        let group = self.layout.metadata.row_group(group);
+        let group = self.footer.metadata.row_group(group);
         let (start, len) = group.column(leaf).byte_range();
         let bytes = self.file.get_bytes(start, usize::try_from(len)?)?;
         check_pages(&bytes, group.num_rows() as u64, Some(self.memory_bytes))?;
@@ -75,8 +70,8 @@ impl Original {
 
     /// The metadata for a copy of a chunk, with offsets from the start of the chunk.
     pub fn describe_chunk(&self, group: usize, leaf: usize) -> Result<ColumnCloseResult> {
-        let chunk = self.layout.metadata.row_group(group).column(leaf);
-        let sanitized = self.layout.sanitized.row_group(group).column(leaf);
+        let chunk = self.footer.metadata.row_group(group).column(leaf);
+        let sanitized = self.footer.sanitized.row_group(group).column(leaf);
         let start = chunk.byte_range().0 as i64;
         let metadata = (chunk.clone().into_builder())
             .set_dictionary_page_offset(chunk.dictionary_page_offset().map(|_| 0))
@@ -110,7 +105,7 @@ impl Original {
         });
         Ok(ColumnCloseResult {
             bytes_written: chunk.byte_range().1,
-            rows_written: self.layout.metadata.row_group(group).num_rows() as u64,
+            rows_written: self.footer.metadata.row_group(group).num_rows() as u64,
             metadata: metadata.build()?,
             bloom_filter: bloom_filter.ok().flatten(),
             column_index,
@@ -125,7 +120,8 @@ impl Original {
         root: usize,
         mut consume: impl FnMut(ArrayRef) -> Result<()>,
     ) -> Result<()> {
-        let ParquetLayout { sanitized, schema, types, .. } = &self.layout;
+        let (ParquetLayout { schema, types, .. }, sanitized) =
+            (&self.footer.layout, &self.footer.sanitized);
         let mask = ProjectionMask::roots(sanitized.file_metadata().schema_descr(), [root]);
         let chunks = sanitized.row_group(group).columns().iter().enumerate();
         for (leaf, chunk) in chunks.filter(|(leaf, _)| mask.leaf_included(*leaf)) {

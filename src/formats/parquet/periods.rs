@@ -17,7 +17,7 @@ struct PandasColumn {
 }
 
 /// A note for each column of periods, with the expression that gives their start.
-pub(super) fn report(schema: &Schema, file_name: &str) -> Vec<FileNote> {
+pub(super) fn report(schema: &Schema) -> Vec<FileNote> {
     let pandas = schema.metadata().get("pandas").filter(|text| text.contains("period["));
     let pandas = pandas.and_then(|text| serde_json::from_str::<PandasMetadata>(text).ok());
     let describe = |column: PandasColumn| {
@@ -27,11 +27,12 @@ pub(super) fn report(schema: &Schema, file_name: &str) -> Vec<FileNote> {
         let quoted = format!("\"{}\"", name.replace('"', "\"\""));
         let hint = format_start(frequency, &quoted).map(|it| format!("; to get their start: {it}"));
         let message = format!(
-            "{file_name}: `{name}` has pandas periods with the frequency {frequency}, which are \
+            "`{name}` has pandas periods with the frequency {frequency}, which are \
              read as integers that count from 1970{}",
             hint.unwrap_or_default()
         );
-        Some(FileNote::new(NoteKind::Dialect, message).about([name.as_str()]))
+        let note = FileNote::new(NoteKind::Dialect, message).about([name.as_str()]);
+        Some(FileNote { is_detached: true, ..note })
     };
     pandas.into_iter().flat_map(|pandas| pandas.columns).filter_map(describe).collect()
 }

@@ -29,15 +29,23 @@ struct PandasMetadata {
     index_columns: Vec<serde_json::Value>,
 }
 
+fn declared(schema: &Schema) -> Option<RangeIndex> {
+    let pandas: PandasMetadata = serde_json::from_str(schema.metadata().get("pandas")?).ok()?;
+    let range = pandas.index_columns.into_iter().find(|index| index["kind"] == "range")?;
+    serde_json::from_value(range).ok()
+}
+
+pub(super) fn is_declared(schema: &Schema) -> bool {
+    declared(schema).is_some()
+}
+
 /// The named range index of a file, unless a stored column has its name.
 pub(super) fn find(
     schema: &Schema,
     row_count: i64,
     notes: &mut Vec<FileNote>,
 ) -> Option<RangeIndex> {
-    let pandas: PandasMetadata = serde_json::from_str(schema.metadata().get("pandas")?).ok()?;
-    let range = pandas.index_columns.into_iter().find(|index| index["kind"] == "range")?;
-    let index: RangeIndex = serde_json::from_value(range).ok()?;
+    let index = declared(schema)?;
     let lower = index.name.to_lowercase();
     if schema.fields().iter().any(|field| field.name().to_lowercase() == lower) {
         return None;

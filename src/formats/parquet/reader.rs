@@ -1,16 +1,11 @@
-//! Parquet page reading: the `AsyncFileReader` for DataFusion, and a reader of whole row groups.
+//! Parquet page reading, for our decoder and as the `AsyncFileReader` of DataFusion.
 //!
-//! The former reuses the footer that was already read, verifies that the file is unchanged, and
-//! validates page headers before the decoder sees them. The latter fills the column cache.
+//! It verifies that the file is unchanged, and validates page headers before a decoder sees them.
 
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{RecordBatch, new_null_array};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::FieldRef;
-use datafusion::arrow::error::ArrowError;
 use datafusion::common::config::TableParquetOptions;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::ParquetFileReaderFactory;
@@ -21,10 +16,7 @@ use datafusion_datasource::TableSchema;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use parking_lot::Mutex;
-use parquet::arrow::ProjectionMask;
-use parquet::arrow::arrow_reader::{
-    ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
-};
+use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
@@ -35,11 +27,17 @@ use swath_storage::object_store::{Lease, Object};
 use super::buffer_pool::Buffer;
 use super::decode::ByteSource;
 use super::schema::FileSchema;
-use super::{InFlight, validate_metadata};
+use super::{Footer, InFlight, validate_metadata};
 use crate::column_cache::{ColumnCache, file_key};
 use crate::file_source::{FilePlan, READ_BYTES};
 use crate::source_file::{OpenFile, SourceFile};
-use crate::{FileLayout, ReadRequest, Rows};
+
+/// Column chunks within this many bytes are read with one system call, ...
+const COALESCED_LEN_MAX_BYTES: u64 = 256 << 10;
+/// ... which is worth copying this many unused bytes for each of them.
+const GAP_LEN_BYTES: u64 = 16 << 10;
+/// Announcing a shorter range takes as long as reading it.
+const ANNOUNCED_LEN_MIN_BYTES: u64 = 16 << 10;
 
 /// DataFusion's source for Parquet files with this schema.
 pub fn source(schema: TableSchema, readers: Arc<dyn ParquetFileReaderFactory>) -> ParquetSource {
@@ -48,64 +46,6 @@ pub fn source(schema: TableSchema, readers: Arc<dyn ParquetFileReaderFactory>) -
     ParquetSource::new(schema)
         .with_table_parquet_options(options)
         .with_parquet_file_reader_factory(readers)
-}
-
-/// Reads whole columns of a row group, for the column cache. DataFusion's source would skip the
-/// rows that a statement does not need.
-///
-/// # Errors
-/// When the file cannot be opened or decoded.
-pub(super) fn open_row_group(
-    file: &Arc<SourceFile>,
-    layout: &FileLayout,
-    group: usize,
-    request: &Arc<ReadRequest>,
-) -> Result<Rows> {
-    let fail = |error: ParquetError| {
-        Error::data(format!("cannot decode the file: {error}"))
-            .with_code(ErrorCode::BadFileFormat)
-            .at(Place::file(&file.name))
-    };
-    let Some(known) = layout.parquet() else {
-        return Err(fail(ParquetError::General("it has no footer".into())));
-    };
-    let options = ArrowReaderOptions::new();
-    let metadata =
-        ArrowReaderMetadata::try_new(Arc::clone(&known.sanitized), options).map_err(fail)?;
-    let builder = ParquetRecordBatchReaderBuilder::new_with_metadata(file.open()?, metadata);
-    let sources: Vec<Option<usize>> =
-        request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
-    let mut read: Vec<usize> = sources.iter().flatten().copied().collect();
-    read.sort_unstable();
-    read.dedup();
-    let mask = ProjectionMask::roots(builder.parquet_schema(), read.iter().copied());
-    let reader = builder
-        .with_projection(mask)
-        .with_row_groups(vec![group])
-        .with_batch_size(request.batch_rows)
-        .build()
-        .map_err(fail)?;
-    let (name, request) = (file.name.clone(), Arc::clone(request));
-    let batches = reader.map(move |batch| {
-        let fail = |error: ArrowError| {
-            Error::data(format!("cannot decode the file: {error}"))
-                .with_code(ErrorCode::BadFileFormat)
-                .at(Place::file(&name))
-        };
-        let batch = batch.map_err(fail)?;
-        Counts::bump(&request.notes.counts().rows_read, batch.num_rows() as u64);
-        let array = |(source, field): (&Option<usize>, &FieldRef)| {
-            match source.and_then(|source| read.binary_search(&source).ok()) {
-                // Strings become views; all other columns already have the type.
-                Some(position) => cast(batch.column(position), field.data_type()),
-                None => Ok(new_null_array(field.data_type(), batch.num_rows())),
-            }
-        };
-        let arrays = sources.iter().zip(request.schema.fields()).map(array);
-        let arrays = arrays.collect::<Result<_, _>>().map_err(fail)?;
-        RecordBatch::try_new(Arc::clone(&request.schema), arrays).map_err(fail)
-    });
-    Ok(Box::new(batches))
 }
 
 /// Opens files for DataFusion's Parquet source, reusing their footers and checking their identity.
@@ -117,8 +57,8 @@ pub struct ParquetReaderFactory {
     pub in_flight: InFlight,
     /// The cache for columns that are read more than once.
     pub columns: Option<ColumnCache>,
-    /// The names of the files that have been counted.
-    pub counted: Mutex<HashSet<String>>,
+    /// The addresses of the files that have been counted.
+    pub counted: Mutex<HashSet<usize>>,
     /// The memory limit, where it is known.
     pub memory_bytes: Option<usize>,
 }
@@ -133,31 +73,29 @@ impl ParquetReaderFactory {
         &self,
         partition: usize,
         file: &PartitionedFile,
-        metrics: &ExecutionPlanMetricsSet,
+        footer: &Footer,
+        read: Count,
     ) -> Result<Reader> {
         let notes = file.extension::<Notes>().unwrap_or(&self.notes);
-        let plan = file.extension::<FilePlan>();
-        let Some((file, layout)) = plan.and_then(|plan| Some((&plan.file, plan.layout.parquet()?)))
-        else {
-            return Err(Error::internal("a scanned Parquet file has no `FilePlan`"));
-        };
+        let file = &FilePlan::from_file(file)?.file;
         self.in_flight.opened(partition, file);
         // A file is opened once for each of its ranges, and again for late materialization.
-        if self.counted.lock().insert(file.name.clone()) {
+        if self.counted.lock().insert(Arc::as_ptr(file).addr()) {
             Counts::bump(&notes.counts().files_read, 1);
-            Counts::bump(&notes.counts().rows_read, layout.row_count());
+            Counts::bump(&notes.counts().rows_read, footer.row_count());
         }
-        let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
+        let group_rows = footer.metadata.row_groups().iter().map(|group| group.num_rows());
         Ok(Reader {
             column_cache: self.columns.clone().and_then(|columns| Some((columns, file_key(file)?))),
             file: Arc::clone(file),
             group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
             memory_bytes: self.memory_bytes,
-            metadata: Arc::clone(&layout.sanitized),
-            types: Arc::clone(&layout.types),
+            metadata: Arc::clone(&footer.sanitized),
+            types: Arc::clone(&footer.layout.types),
             open: None,
             notes: notes.clone(),
-            read: MetricBuilder::new(metrics).counter(READ_BYTES, partition),
+            read,
+            coalesced: (0, Vec::new()),
             progress_offset: None,
         })
     }
@@ -171,7 +109,9 @@ impl ParquetFileReaderFactory for ParquetReaderFactory {
         _metadata_size_hint: Option<usize>,
         metrics: &ExecutionPlanMetricsSet,
     ) -> Result<Box<dyn AsyncFileReader + Send>, DataFusionError> {
-        Ok(Box::new(self.open(partition_index, &file, metrics)?))
+        let footer = FilePlan::from_file(&file)?.footer(None)?;
+        let read = MetricBuilder::new(metrics).counter(READ_BYTES, partition_index);
+        Ok(Box::new(self.open(partition_index, &file, &footer, read)?))
     }
 }
 
@@ -185,6 +125,8 @@ pub struct Reader {
     open: Option<OpenFile>,
     notes: Notes,
     read: Count,
+    /// The offset and the bytes of small column chunks that were read together.
+    coalesced: (u64, Vec<u8>),
     /// The offset up to which the file has been read or skipped.
     progress_offset: Option<u64>,
     /// The column cache, which tracks the ranges that are read, and the key of the file in it.
@@ -235,16 +177,45 @@ impl Reader {
     fn open(&mut self) -> Result<&OpenFile> {
         Ok(match &mut self.open {
             Some(open) => open,
-            closed => closed.insert(self.file.open()?),
+            closed => closed.insert(self.file.open_unchecked()?),
         })
     }
 
-    /// Announces ranges to the operating system, so that it fetches them together.
+    /// Verifying the file after a read detects any write that preceded it.
+    fn read_verified(&mut self, buffer: &mut [u8], offset: u64) -> Result<()> {
+        let open = self.open()?;
+        let read = open.read_exact_at(buffer, offset);
+        open.verify().and(read)
+    }
+
+    fn in_memory(&self, range: &Range<u64>) -> Option<&[u8]> {
+        let (start, bytes) = &self.coalesced;
+        let at = |offset: u64| usize::try_from(offset.checked_sub(*start)?).ok();
+        self.file.in_memory(range).or_else(|| bytes.get(at(range.start)?..at(range.end)?))
+    }
+
+    /// Reads small ranges together, and announces large ones to the operating system.
     ///
     /// # Errors
     /// When the file cannot be opened.
     pub fn will_read(&mut self, ranges: &[Range<u64>]) -> Result<()> {
-        if ranges.len() > 1 {
+        let start = ranges.iter().map(|range| range.start).min().unwrap_or(0);
+        let span = start..ranges.iter().map(|range| range.end).fold(start, u64::max);
+        if self.file.as_object().is_some()
+            || self.file.in_memory(&span).is_some()
+            || span.is_empty()
+            || span.end > self.file.identity.len
+        {
+            return Ok(());
+        }
+        let (count, span_len) = (ranges.len() as u64, span.end - span.start);
+        let len: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
+        if span_len <= COALESCED_LEN_MAX_BYTES.min(len + count * GAP_LEN_BYTES) {
+            let mut bytes = std::mem::take(&mut self.coalesced.1);
+            bytes.resize(span_len as usize, 0);
+            self.read_verified(&mut bytes, start)?;
+            self.coalesced = (start, bytes);
+        } else if count > 1 && len >= count * ANNOUNCED_LEN_MIN_BYTES {
             self.open()?.will_read(ranges);
         }
         Ok(())
@@ -309,9 +280,10 @@ impl ByteSource for Reader {
         let range = offset..offset.saturating_add(buffer.len() as u64);
         self.check(&range)?;
         self.record_progress(&range);
-        let open = self.open()?;
-        open.read_exact_at(buffer, offset)?;
-        open.verify()?;
+        match self.in_memory(&range) {
+            Some(bytes) => buffer.copy_from_slice(bytes),
+            None => self.read_verified(buffer, offset)?,
+        }
         self.count(buffer.len() as u64);
         Ok(())
     }

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use parquet::arrow::{ARROW_SCHEMA_META_KEY, encode_arrow_schema, parquet_to_arrow_schema};
 use parquet::basic::{ConvertedType, LogicalType, Type as PhysicalType};
 use parquet::errors::Result;
-use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData, ParquetMetaDataBuilder};
+use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData};
 use parquet::schema::types::{
     ColumnDescPtr, ColumnDescriptor, SchemaDescPtr, SchemaDescriptor, Type, TypePtr,
 };
@@ -137,10 +137,38 @@ impl FileSchema {
         FileSchema { arrow, replacement, ..self.clone() }
     }
 
+    /// The schema of some `fields`, which have these `roots` and `leaves` in the Parquet schema.
+    pub(super) fn select(&self, fields: &[usize], roots: &[usize], leaves: &[usize]) -> Self {
+        let fields =
+            Vec::from_iter(fields.iter().map(|idx| Arc::clone(&self.arrow.fields()[*idx])));
+        let truncated = self.truncated_leaves.iter().flat_map(|leaf| leaves.binary_search(leaf));
+        let int96 = (self.int96_leaves.iter())
+            .filter_map(|(leaf, path)| Some((leaves.binary_search(leaf).ok()?, path.clone())));
+        let replacement = self.replacement.as_ref();
+        FileSchema {
+            arrow: Arc::new(Schema::new(fields)),
+            truncated_leaves: truncated.collect(),
+            int96_leaves: int96.collect(),
+            replacement: replacement.map(|(schema, _)| (select_roots(schema, roots), Vec::new())),
+            ..self.clone()
+        }
+    }
+
+    /// The columns as the `parquet` crate reads them without options.
+    pub(super) fn hinted_schema(&self, file: &FileMetaData) -> Result<Schema> {
+        match &self.replacement {
+            Some((schema, pairs)) => parquet_to_arrow_schema(schema, Some(pairs)),
+            None => parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata()),
+        }
+    }
+
     /// The footer from which the `parquet` crate reads the columns as [`FileSchema::arrow`].
     pub(super) fn readable_footer(&self, footer: Arc<ParquetMetaData>) -> Arc<ParquetMetaData> {
         match &self.replacement {
-            Some((schema, pairs)) => with_schema(&footer, schema, Some(pairs.clone())),
+            Some((schema, pairs)) => {
+                let file = with_schema(footer.file_metadata(), schema, Some(pairs.clone()));
+                Arc::new(ParquetMetaData::new(file, footer.row_groups().to_vec()))
+            }
             None => footer,
         }
     }
@@ -174,17 +202,21 @@ pub(super) fn with_binary_as_string(mut layout: FileLayout) -> FileLayout {
     layout
 }
 
-/// The same row groups under another schema with the same leaves.
+/// The same file under another schema with the same leaves.
 pub(super) fn with_schema(
-    footer: &ParquetMetaData,
+    file: &FileMetaData,
     schema: &SchemaDescPtr,
     pairs: Option<Vec<KeyValue>>,
-) -> Arc<ParquetMetaData> {
-    let file = footer.file_metadata();
+) -> FileMetaData {
     let (writer, orders) = (file.created_by().map(str::to_string), file.column_orders().cloned());
-    let schema = Arc::clone(schema);
-    let file = FileMetaData::new(file.version(), file.num_rows(), writer, pairs, schema, orders);
-    Arc::new(ParquetMetaDataBuilder::new(file).set_row_groups(footer.row_groups().to_vec()).build())
+    FileMetaData::new(file.version(), file.num_rows(), writer, pairs, Arc::clone(schema), orders)
+}
+
+pub(super) fn select_roots(schema: &SchemaDescriptor, roots: &[usize]) -> SchemaDescPtr {
+    let root = schema.root_schema();
+    let fields = roots.iter().map(|idx| Arc::clone(&root.get_fields()[*idx])).collect();
+    let root = Type::GroupType { basic_info: root.get_basic_info().clone(), fields };
+    Arc::new(SchemaDescriptor::new(Arc::new(root)))
 }
 
 fn stored_hint(file: &FileMetaData) -> Option<&str> {

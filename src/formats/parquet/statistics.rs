@@ -8,93 +8,102 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, UInt64Array};
-use datafusion::arrow::compute::cast;
 use datafusion::arrow::compute::{SortOptions, sort_to_indices};
-use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, SchemaRef};
 use datafusion::common::pruning::PruningStatistics;
 use datafusion::common::stats::Precision;
 use datafusion::common::{Column, ColumnStatistics, ScalarValue, Statistics};
 use datafusion::physical_optimizer::pruning::PruningPredicate;
 use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
 use parquet::arrow::arrow_reader::statistics::StatisticsConverter;
-use parquet::arrow::parquet_column;
-use parquet::errors::Result as ParquetResult;
 use parquet::file::metadata::RowGroupMetaData;
 
-use super::{ParquetLayout, categorical_values, viewed};
+use super::{Footer, ParquetLayout, viewed};
+use crate::convert::convert_column;
+use crate::source_file::SourceFile;
 
 impl ParquetLayout {
-    /// The row count, and the footer statistics of some columns of a table. `None` if one of them
-    /// is missing or is read as a type that may order its values differently.
-    pub fn statistics(&self, columns: &SchemaRef) -> Option<Statistics> {
-        let row_count = usize::try_from(self.row_count()).ok()?;
-        let column_statistics = columns.fields().iter().map(|field| {
-            let found = self.schema.field_with_name(field.name()).ok()?;
-            let decoded = match (found.data_type(), field.data_type()) {
-                (DataType::Timestamp(_, from), DataType::Timestamp(_, to))
-                    if from.is_some() == to.is_some() =>
-                {
-                    found
-                }
-                (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_)) => found,
-                (from, to) if viewed(from) == *to => field.as_ref(),
-                (from, to) if categorical_values(from).as_ref() == Some(to) => field.as_ref(),
-                _ => return None,
-            };
-            let known = self.column_statistics(decoded, field.data_type(), row_count);
+    /// Whether the footers of files with this layout show that a column has only NULLs.
+    pub fn is_all_null<'a>(
+        &self,
+        name: &str,
+        mut files: impl Iterator<Item = &'a Arc<SourceFile>>,
+    ) -> bool {
+        let selected = self.select(&[name.to_string()]);
+        files.all(|file| selected.footer(file).is_ok_and(|footer| footer.is_all_null(name)))
+    }
+}
+
+impl Footer {
+    /// The row count, and the statistics of some selected columns in the types of a table.
+    pub fn statistics(&self, columns: &[FieldRef]) -> Statistics {
+        let row_count = usize::try_from(self.row_count()).unwrap_or(usize::MAX);
+        let column_statistics = columns.iter().map(|field| {
+            let known = self.column_statistics(field, row_count).unwrap_or_default();
             // The extremes and the NULLs may be among the deleted rows.
-            Some(match self.deleted_rows() {
-                [] => known.unwrap_or_default(),
-                _ => known.unwrap_or_default().to_inexact(),
-            })
+            if self.layout.deleted_rows().is_empty() { known } else { known.to_inexact() }
         });
-        Some(Statistics {
+        Statistics {
             num_rows: Precision::Exact(row_count),
             total_byte_size: Precision::Absent,
-            column_statistics: column_statistics.collect::<Option<_>>()?,
-        })
+            column_statistics: column_statistics.collect(),
+        }
     }
 
-    /// Whether the footer shows that a column has no values besides NULL.
-    pub fn is_all_null(&self, name: &str) -> bool {
+    fn is_all_null(&self, name: &str) -> bool {
         let is_all_null =
-            |leaf| self.metadata.row_groups().iter().all(|group| is_null(group, leaf));
-        self.row_count() == 0 || self.leaf(name).is_some_and(is_all_null)
+            |(_, leaf)| self.metadata.row_groups().iter().all(|group| is_null(group, leaf));
+        self.row_count() == 0 || self.layout.find_column(name).flatten().is_some_and(is_all_null)
     }
 
-    /// The position among the leaves of a column that is not nested.
-    fn leaf(&self, name: &str) -> Option<usize> {
-        let leaves = self.metadata.file_metadata().schema_descr();
-        parquet_column(leaves, &self.schema, name).map(|(leaf, _)| leaf)
-    }
-
-    /// The statistics of a column that is decoded as `decoded` and then cast to `data_type`.
-    fn column_statistics(
+    /// The minimums or maximums of a column in some of the sanitized row groups. `None` if its type
+    /// in the table may order the stored values differently.
+    fn bounds<'a>(
         &self,
-        decoded: &Field,
-        data_type: &DataType,
-        row_count: usize,
-    ) -> Option<ColumnStatistics> {
-        let leaf = self.leaf(decoded.name())?;
-        let leaves = self.metadata.file_metadata().schema_descr();
+        column: &Field,
+        groups: impl Iterator<Item = &'a RowGroupMetaData>,
+        is_max: bool,
+    ) -> Option<ArrayRef> {
+        let (stored, leaf) = self.layout.find_column(column.name())??;
+        let to = column.data_type();
+        let decoded = match stored.data_type() {
+            DataType::Dictionary(_, values) if viewed(values) == *to => column,
+            from if viewed(from) == *to => column,
+            from if preserves_order(from, to) => stored.as_ref(),
+            _ => return None,
+        };
+        let leaves = self.sanitized.file_metadata().schema_descr();
         let converter = StatisticsConverter::from_column_index(leaf, decoded, leaves).ok()?;
+        let groups = Vec::from_iter(groups);
+        let bounds = match is_max {
+            true => converter.row_group_maxes(groups),
+            false => converter.row_group_mins(groups),
+        };
+        match bounds.ok()? {
+            bounds if decoded.data_type() == to => Some(bounds),
+            bounds => convert_column(&bounds, to).ok(),
+        }
+    }
+
+    fn column_statistics(&self, column: &Field, row_count: usize) -> Option<ColumnStatistics> {
+        let data_type = column.data_type();
+        let Some((_, leaf)) = self.layout.find_column(column.name())? else {
+            let null = ScalarValue::try_new_null(data_type).ok().filter(|_| !data_type.is_nested());
+            let bound = null.map(Precision::Exact).unwrap_or_default();
+            let missing = ColumnStatistics::default().with_null_count(Precision::Exact(row_count));
+            return Some(missing.with_min_value(bound.clone()).with_max_value(bound));
+        };
         // Row groups without values have no bounds, and need none.
         let groups = self.metadata.row_groups().iter().zip(self.sanitized.row_groups());
         let groups: Vec<&RowGroupMetaData> =
             groups.filter(|(stored, _)| !is_null(stored, leaf)).map(|(_, group)| group).collect();
         let known = |idx: usize| groups[idx].column(leaf).statistics();
-        let in_type = |bounds: ParquetResult<ArrayRef>| match bounds.ok()? {
-            bounds if decoded.data_type() == data_type => Some(bounds),
-            bounds => cast(&bounds, data_type).ok(),
-        };
-        let min = in_type(converter.row_group_mins(groups.iter().copied())).and_then(|mins| {
-            let is_exact = |idx| known(idx).is_some_and(|known| known.min_is_exact());
-            file_bound(&mins, min_batch(&mins).ok()?, is_exact)
-        });
-        let max = in_type(converter.row_group_maxes(groups.iter().copied())).and_then(|maxes| {
-            let is_exact = |idx| known(idx).is_some_and(|known| known.max_is_exact());
-            file_bound(&maxes, max_batch(&maxes).ok()?, is_exact)
-        });
+        let mins = self.bounds(column, groups.iter().copied(), false)?;
+        let maxes = self.bounds(column, groups.iter().copied(), true)?;
+        let min =
+            file_bound(&mins, min_batch, |idx| known(idx).is_some_and(|it| it.min_is_exact()));
+        let max =
+            file_bound(&maxes, max_batch, |idx| known(idx).is_some_and(|it| it.max_is_exact()));
         let all = self.metadata.row_groups();
         let null_count = all.iter().try_fold(0_usize, |sum, group| {
             sum.checked_add(usize::try_from(null_count(group, leaf)?).ok()?)
@@ -127,19 +136,33 @@ impl ParquetLayout {
     /// Which row groups may have rows that match a filter.
     pub fn surviving_row_groups(&self, filter: &PruningPredicate) -> Vec<bool> {
         let count = self.metadata.num_row_groups();
-        filter.prune(&RowGroupBounds(self)).unwrap_or_else(|_| vec![true; count])
+        filter
+            .prune(&RowGroupBounds { footer: self, table: filter.schema() })
+            .unwrap_or_else(|_| vec![true; count])
     }
 
     /// The row groups by the minimum of a column, or descending by its maximum, if it has bounds.
     pub fn order_row_groups(&self, column: &str, descending: bool) -> Option<Vec<usize>> {
-        let (bounds, column) = (RowGroupBounds(self), Column::new_unqualified(column));
-        let keys =
-            if descending { bounds.max_values(&column) } else { bounds.min_values(&column) }?;
+        let (stored, _) = self.layout.find_column(column)??;
+        let column = Field::new(column, viewed(stored.data_type()), true);
+        let keys = self.bounds(&column, self.sanitized.row_groups().iter(), descending)?;
         let order =
             sort_to_indices(&keys, Some(SortOptions { descending, nulls_first: true }), None)
                 .ok()?;
         (keys.null_count() < keys.len())
             .then(|| order.values().iter().map(|idx| *idx as usize).collect())
+    }
+}
+
+/// Whether converting values never reverses two of them, and never makes one NULL.
+fn preserves_order(from: &DataType, to: &DataType) -> bool {
+    use DataType::{Date32, Float32, Float64, Time32, Time64, Timestamp};
+    match (from, to) {
+        (Timestamp(_, from), Timestamp(_, to)) => from.is_some() == to.is_some(),
+        (Time32(_) | Time64(_), Time64(_)) | (Date32, Timestamp(_, None)) | (Float32, Float64) => {
+            true
+        }
+        _ => from.is_integer() && to.is_numeric() || from.is_decimal() && to.is_decimal(),
     }
 }
 
@@ -160,12 +183,13 @@ fn is_null(group: &RowGroupMetaData, leaf: usize) -> bool {
 /// It is a value of the column if it comes from a row group whose bound is exact.
 fn file_bound(
     bounds: &ArrayRef,
-    extreme: ScalarValue,
+    extreme: fn(&ArrayRef) -> datafusion::error::Result<ScalarValue>,
     is_exact: impl Fn(usize) -> bool,
 ) -> Option<Precision<ScalarValue>> {
     if bounds.logical_null_count() > 0 {
         return None;
     }
+    let extreme = extreme(bounds).ok()?;
     let is_extreme =
         |idx: usize| ScalarValue::try_from_array(bounds, idx).is_ok_and(|bound| bound == extreme);
     let is_value = (0..bounds.len()).all(&is_exact)
@@ -174,42 +198,43 @@ fn file_bound(
 }
 
 /// The statistics of each row group.
-struct RowGroupBounds<'a>(&'a ParquetLayout);
+struct RowGroupBounds<'a> {
+    footer: &'a Footer,
+    table: &'a SchemaRef,
+}
 
 impl RowGroupBounds<'_> {
-    fn column_values<T>(
-        &self,
-        column: &Column,
-        read: impl FnOnce(StatisticsConverter<'_>, &[RowGroupMetaData]) -> ParquetResult<T>,
-    ) -> Option<T> {
-        let metadata = &self.0.sanitized;
-        let schema = metadata.file_metadata().schema_descr();
-        let found = StatisticsConverter::try_new(&column.name, &self.0.schema, schema).ok()?;
-        read(found.with_missing_null_counts_as_zero(false), metadata.row_groups()).ok()
+    fn bounds(&self, column: &Column, is_max: bool) -> Option<ArrayRef> {
+        let (_, column) = self.table.fields().find(&column.name)?;
+        self.footer.bounds(column, self.footer.sanitized.row_groups().iter(), is_max)
     }
 }
 
 impl PruningStatistics for RowGroupBounds<'_> {
     fn min_values(&self, column: &Column) -> Option<ArrayRef> {
-        self.column_values(column, |found, groups| found.row_group_mins(groups))
+        self.bounds(column, false)
     }
 
     fn max_values(&self, column: &Column) -> Option<ArrayRef> {
-        self.column_values(column, |found, groups| found.row_group_maxes(groups))
+        self.bounds(column, true)
     }
 
     fn num_containers(&self) -> usize {
-        self.0.sanitized.num_row_groups()
+        self.footer.metadata.num_row_groups()
     }
 
     fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
-        let counts =
-            self.column_values(column, |found, groups| found.row_group_null_counts(groups))?;
-        Some(Arc::new(counts))
+        let Some((_, leaf)) = self.footer.layout.find_column(&column.name)? else {
+            return self.row_counts();
+        };
+        // A conversion that has no bounds may also add NULLs.
+        self.footer.bounds(self.table.fields().find(&column.name)?.1, std::iter::empty(), false)?;
+        let groups = self.footer.metadata.row_groups().iter();
+        Some(Arc::new(groups.map(|group| null_count(group, leaf)).collect::<UInt64Array>()))
     }
 
     fn row_counts(&self) -> Option<ArrayRef> {
-        let groups = self.0.sanitized.row_groups().iter();
+        let groups = self.footer.metadata.row_groups().iter();
         let counts: UInt64Array =
             groups.map(|group| u64::try_from(group.num_rows()).ok()).collect();
         Some(Arc::new(counts))

@@ -17,10 +17,13 @@ use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 
+use super::layout::Columns;
 use super::metadata::catch_decoder_errors;
 use super::schema::{FileSchema, with_schema};
 use super::{ParquetLayout, field_defaults, variant};
-use crate::{FileColumn, FileLayout, FormatDetails, Found};
+use crate::compression::Compression;
+use crate::source_file::SourceFile;
+use crate::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
 
 /// What the log of a table specifies for one of its files.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -31,33 +34,60 @@ pub struct TableView {
 }
 
 impl TableView {
-    /// The layout of the file `name` in the table.
-    pub fn apply(self: Arc<Self>, layout: &FileLayout, name: &str) -> Result<FileLayout> {
+    /// The layout of a file in the table. Files without deleted rows share it.
+    pub fn apply(
+        self: Arc<Self>,
+        layout: &FileLayout,
+        file: &Arc<SourceFile>,
+    ) -> Result<Arc<FileLayout>> {
         let invalid = |message: &str| {
-            Error::data(message).with_code(ErrorCode::BadFileFormat).at(Place::file(name))
+            Error::data(message).with_code(ErrorCode::BadFileFormat).at(Place::file(&file.name))
         };
         let stored =
             layout.parquet().ok_or_else(|| invalid("a data file is not a Parquet file"))?;
-        if self.deleted_rows.last().is_some_and(|row| *row >= stored.row_count()) {
+        let mut mapped = self.map_columns(stored, &file.name)?;
+        let Some(last_deleted) = self.deleted_rows.last() else { return Ok(mapped) };
+        let footer = stored.select(&[]).footer(file)?;
+        if *last_deleted >= footer.row_count() {
             return Err(invalid("the table deletes a row that the file does not have"));
         }
-        let mut viewed_layout = ParquetLayout { range_index: None, ..stored.clone() };
+        if let FormatDetails::Parquet(own) = &mut Arc::make_mut(&mut mapped).details {
+            let groups = footer.metadata.row_groups().iter();
+            own.group_rows = Some(groups.map(|group| group.num_rows().unsigned_abs()).collect());
+            own.view = Some(self);
+        }
+        Ok(mapped)
+    }
+
+    fn map_columns(&self, stored: &ParquetLayout, name: &str) -> Result<Arc<FileLayout>> {
+        let view = Arc::new(TableView { mapping: self.mapping.clone(), deleted_rows: Vec::new() });
+        let mut last = stored.columns.mapped.lock();
+        if let Some(last) = &*last
+            && last.parquet().is_some_and(|layout| layout.view.as_ref() == Some(&view))
+        {
+            return Ok(Arc::clone(last));
+        }
+        let mut viewed_layout = ParquetLayout {
+            range_index: None,
+            view: Some(view),
+            columns: Arc::new(Columns::all(stored.file_metadata().clone())),
+            ..stored.clone()
+        };
         if let Some(mapping) = &self.mapping {
             catch_decoder_errors(name, || viewed_layout.rename_columns(mapping))?;
             viewed_layout.add_field_defaults(mapping);
         }
-        viewed_layout.view = Some(self);
         let columns = viewed_layout.schema.fields().iter().map(|field| FileColumn {
             name: field.name().clone(),
             found: Found::Typed(viewed_layout.types.column_type(field)),
         });
-        Ok(FileLayout {
-            format: layout.format,
-            compression: layout.compression,
+        Ok(Arc::clone(last.insert(Arc::new(FileLayout {
+            format: InputFormat::Parquet,
+            compression: Compression::None,
             columns: columns.collect(),
             details: FormatDetails::Parquet(viewed_layout),
             notes: Vec::new(),
-        })
+        }))))
     }
 
     /// Identifies the view in the keys of caches.
@@ -78,10 +108,10 @@ impl ParquetLayout {
 
     /// The plan that skips the deleted rows, if there are any. Every scan of the file must use it.
     pub(crate) fn access_plan(&self) -> Option<ParquetAccessPlan> {
-        let mut rest = Some(self.deleted_rows()).filter(|rows| !rows.is_empty())?;
+        let mut rest = self.deleted_rows();
         let mut first_row = 0;
-        let groups = self.metadata.row_groups().iter().map(|group| {
-            let (start, row_count) = (first_row, group.num_rows().unsigned_abs());
+        let groups = self.group_rows.as_ref()?.iter().map(|&row_count| {
+            let start = first_row;
             first_row += row_count;
             let deleted;
             (deleted, rest) = rest.split_at(rest.partition_point(|row| *row < first_row));
@@ -103,22 +133,17 @@ impl ParquetLayout {
     }
 
     fn rename_columns(&mut self, mapping: &ColumnMapping) -> ParquetResult<()> {
-        let root = self.metadata.file_metadata().schema_descr().root_schema_ptr();
+        let root = self.file_metadata().schema_descr().root_schema_ptr();
         let renamed = rename(&root, root.name(), mapping)?;
         if is_unchanged(&root, &renamed) {
             return Ok(());
         }
         let schema = Arc::new(SchemaDescriptor::new(renamed));
-        let is_shared = Arc::ptr_eq(&self.metadata, &self.sanitized);
         // The key-value metadata is dropped, because it may hold an Arrow schema with the stored
         // names.
-        self.metadata = with_schema(&self.metadata, &schema, None);
-        self.types = FileSchema::from_footer(self.metadata.file_metadata())?;
+        self.columns = Arc::new(Columns::all(with_schema(self.file_metadata(), &schema, None)));
+        self.types = FileSchema::from_footer(self.file_metadata())?;
         self.schema = Arc::clone(&self.types.arrow);
-        self.sanitized = self.types.readable_footer(match is_shared {
-            true => Arc::clone(&self.metadata),
-            false => with_schema(&self.sanitized, &schema, None),
-        });
         Ok(())
     }
 
@@ -133,9 +158,8 @@ impl ParquetLayout {
             column.map_or_else(|| Arc::clone(field), |it| field_defaults::mark(field, &it.mapping))
         }));
         if marked[..] != self.schema.fields()[..] {
-            self.types = Arc::new(self.types.with_marks(self.metadata.file_metadata(), marked));
+            self.types = Arc::new(self.types.with_marks(self.file_metadata(), marked));
             self.schema = Arc::clone(&self.types.arrow);
-            self.sanitized = self.types.readable_footer(Arc::clone(&self.sanitized));
         }
     }
 }

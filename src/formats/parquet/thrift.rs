@@ -18,7 +18,21 @@ const UUID: u8 = 13;
 /// The unread bytes. Each method returns `None` if they are truncated or are not valid Thrift.
 pub(super) struct Thrift<'a>(pub(super) &'a [u8]);
 
-impl Thrift<'_> {
+impl<'a> Thrift<'a> {
+    /// The bytes that were read since `earlier` were the unread ones.
+    pub(super) fn read_since(&self, earlier: &'a [u8]) -> &'a [u8] {
+        &earlier[..earlier.len() - self.0.len()]
+    }
+
+    pub(super) fn binary(&mut self) -> Option<&'a [u8]> {
+        let len = usize::try_from(self.varint()?).ok()?;
+        self.0.split_off(..len)
+    }
+
+    pub(super) fn long(&mut self) -> Option<i64> {
+        self.varint().map(|zigzag| (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
+    }
+
     fn byte(&mut self) -> Option<u8> {
         self.0.split_off_first().copied()
     }
@@ -111,6 +125,32 @@ impl Thrift<'_> {
         }
     }
 
+    /// Skips a struct. Nested structs need no call, because field numbers do not matter.
+    pub(super) fn skip_struct(&mut self, depth: usize) -> Option<()> {
+        // A local copy stays in registers.
+        let (mut rest, mut open) = (Thrift(self.0), 1);
+        while open > 0 {
+            let head = rest.byte()?;
+            if (1..0x10).contains(&head) {
+                rest.varint()?;
+            }
+            match head & 0xf {
+                0 => open -= 1,
+                I16..=I64 => while rest.byte()? >= 0x80 {},
+                BINARY => _ = rest.binary()?,
+                TRUE | FALSE => {}
+                STRUCT if depth + open < DEPTH_MAX => open += 1,
+                kind => {
+                    self.0 = rest.0;
+                    self.skip(kind, depth + open)?;
+                    rest.0 = self.0;
+                }
+            }
+        }
+        self.0 = rest.0;
+        Some(())
+    }
+
     fn skip_container(&mut self, kind: u8, depth: usize) -> Option<()> {
         match kind {
             LIST | SET => {
@@ -125,7 +165,7 @@ impl Thrift<'_> {
                     self.skip_item(kinds & 0xf, depth)
                 })
             }
-            STRUCT => self.fields(|thrift, _, kind| thrift.skip(kind, depth + 1)),
+            STRUCT => self.skip_struct(depth),
             _ => None,
         }
     }

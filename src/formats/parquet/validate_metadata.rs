@@ -5,12 +5,12 @@
 //! instead of panicking, so these counts are checked first. Field numbers are those of
 //! `parquet.thrift`.
 
-use std::collections::BTreeSet;
+use std::ops::Range;
 
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_bytes;
 
-use super::thrift::{BINARY, DEPTH_MAX, FALSE, I16, I64, LIST, STRUCT, Thrift};
+use super::thrift::{BINARY, DEPTH_MAX, I16, I64, LIST, STRUCT, Thrift};
 
 /// The limit on the total size of column paths. The decoder copies the whole path for each column.
 const PATHS_LEN_MAX_BYTES: u64 = 256 << 20;
@@ -18,23 +18,39 @@ const PATHS_LEN_MAX_BYTES: u64 = 256 << 20;
 /// pages.
 const PAGE_LIMIT_MIN_BYTES: u64 = 128 << 20;
 
-/// Checks that a footer is safe to decode. Returns the leaf columns with a bound that is marked as
-/// inexact, because the decoder drops that mark for numbers.
-pub(super) fn check_footer(footer: &[u8]) -> Result<BTreeSet<usize>, String> {
-    let (mut elements, mut inexact) = (Vec::new(), BTreeSet::new());
+/// Positions in a footer.
+#[derive(Default)]
+pub(super) struct Sections {
+    pub(super) schema_end: usize,
+    pub(super) row_groups: Range<usize>,
+}
+
+/// Checks that a footer is safe to decode.
+pub(super) fn check_footer(footer: &[u8]) -> Result<Sections, String> {
+    let (mut elements, mut sections) = (Vec::new(), Sections::default());
     // The decoder identifies fields by number alone. If one had an unexpected type, the decoder
     // would parse other bytes than this check does.
-    let walked = Thrift(footer).fields(|thrift, id, kind| match (id, kind) {
-        (2, LIST) => (0..thrift.list()?.1).try_for_each(|_| {
-            elements.push(thrift.element()?);
-            Some(())
-        }),
-        (4, LIST) => thrift.structs(|thrift, _| thrift.row_group(&mut inexact)),
-        (1 | 3, I16..=I64) | (5 | 7, LIST) | (6, BINARY) | (8.., _) => thrift.skip(kind, 0),
-        _ => None,
+    let walked = Thrift(footer).fields(|thrift, id, kind| {
+        let start = thrift.read_since(footer).len();
+        match (id, kind) {
+            (2, LIST) => {
+                for _ in 0..thrift.list()?.1 {
+                    elements.push(thrift.element()?);
+                }
+                sections.schema_end = thrift.read_since(footer).len();
+            }
+            (4, LIST) if sections.row_groups.is_empty() => {
+                thrift.skip(LIST, 0)?;
+                sections.row_groups = start..thrift.read_since(footer).len();
+            }
+            (1 | 3, I16..=I64) | (5 | 7, LIST) | (6, BINARY) | (8.., _) => thrift.skip(kind, 0)?,
+            _ => return None,
+        }
+        Some(())
     });
     walked.ok_or("malformed footer")?;
-    check_schema(&elements).map(|()| inexact)
+    check_schema(&elements)?;
+    if sections.row_groups.is_empty() { Err("malformed footer".into()) } else { Ok(sections) }
 }
 
 /// A group or a column; a schema lists them depth first.
@@ -122,34 +138,6 @@ struct Page {
 }
 
 impl Thrift<'_> {
-    /// Reads a row group, and adds the columns with an inexact bound to `inexact`.
-    fn row_group(&mut self, inexact: &mut BTreeSet<usize>) -> Option<()> {
-        const COLUMNS: (i16, u8) = (1, LIST);
-        const META_DATA: (i16, u8) = (3, STRUCT);
-        const STATISTICS: (i16, u8) = (12, STRUCT);
-        self.field(COLUMNS, |columns| {
-            columns.structs(|chunk, leaf| {
-                chunk.field(META_DATA, |meta_data| {
-                    meta_data.field(STATISTICS, |statistics| {
-                        inexact.extend(statistics.has_inexact_bound()?.then_some(leaf));
-                        Some(())
-                    })
-                })
-            })
-        })
-    }
-
-    /// Reads statistics. Writers also mark absent bounds as inexact, which does not count.
-    fn has_inexact_bound(&mut self) -> Option<bool> {
-        let (mut has_bound, mut is_marked) = (false, false);
-        self.fields(|thrift, id, kind| {
-            has_bound |= matches!(id, 5 | 6);
-            is_marked |= matches!((id, kind), (7 | 8, FALSE));
-            thrift.skip(kind, 0)
-        })?;
-        Some(has_bound && is_marked)
-    }
-
     fn element(&mut self) -> Option<Element> {
         let mut element = Element::default();
         self.fields(|thrift, id, kind| match (id, kind) {

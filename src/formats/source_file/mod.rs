@@ -47,7 +47,7 @@ pub struct SourceFile {
     /// When the identity was read, or 0 if there is none.
     listed_ns: i128,
     /// The contents of a small file, after the first read.
-    small: OnceLock<CachedContents>,
+    small: OnceLock<Box<CachedContents>>,
     #[cfg(feature = "excel")]
     pub(super) sheet_cache: SheetCache,
 }

@@ -77,7 +77,7 @@ impl SourceFile {
     }
 
     /// Opens the file without checking its version. The caller must call [`OpenFile::verify`].
-    pub(super) fn open_unchecked(self: &Arc<Self>) -> Result<OpenFile> {
+    pub(crate) fn open_unchecked(self: &Arc<Self>) -> Result<OpenFile> {
         let bytes = match &self.bytes {
             Backing::Local(path, sandbox) => Handle::Local(
                 sandbox.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,

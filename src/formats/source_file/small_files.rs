@@ -40,7 +40,7 @@ impl SourceFile {
         let read = open.read_exact_at(&mut small.bytes, 0);
         // Verifying after the read detects any write that preceded it.
         open.verify().and(read)?;
-        Ok(Some(&self.small.get_or_init(|| small).bytes))
+        Ok(Some(&self.small.get_or_init(|| Box::new(small)).bytes))
     }
 
     /// The bytes of a range, if an earlier read has left them in memory.

@@ -26,9 +26,9 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use parquet::arrow::RowNumber;
 use swath_exec::late_materialization::{LateColumns, LateMaterializationExec};
 use swath_exec::{Expr, column_indices, remap_columns, substitute_columns};
-use swath_formats::parquet::compressed_len;
+use swath_formats::file_bundle::{FileBundle, count_members};
 
-use super::parquet_filter_pushdown::first_layout;
+use super::parquet_filter_pushdown::first_footer;
 use crate::rule::OperatorRule;
 
 /// More rows than this lie in so many pages that nothing is saved.
@@ -160,23 +160,35 @@ fn saves_decoding(chain: &Chain<'_>, early: &[usize], output: &[usize]) -> bool 
         columns.map(|column| column.name().to_string()).collect()
     };
     let (early, output) = (read(early), read(output));
-    let Some(layout) = first_layout(chain.scan) else { return false };
-    let file_count = chain.scan.file_groups.iter().map(FileGroup::len).sum::<usize>() as u64;
+    let Some(footer) = first_footer(chain.scan) else { return false };
+    let entries = chain.scan.file_groups.iter().flat_map(FileGroup::iter);
+    let file_count = entries.map(count_members).sum::<usize>() as u64;
     let rest = output.iter().filter(|name| !early.contains(name));
-    let rest_len = compressed_len(&layout.metadata, rest) * file_count;
-    let early_len = compressed_len(&layout.metadata, &early) * file_count;
+    let rest_len = footer.compressed_len(rest) * file_count;
+    let early_len = footer.compressed_len(&early) * file_count;
     rest_len >= REST_LEN_MIN_BYTES.max(early_len * REST_SHARE_MIN)
 }
 
 /// The files of a scan, each with its index as an additional partition value: as a list, and in
 /// their groups.
 fn number_files(scan: &FileScanConfig) -> Option<(Vec<PartitionedFile>, Vec<FileGroup>)> {
-    let mut files = Vec::new();
+    let (mut files, mut count) = (Vec::new(), 0_u32);
     let groups = scan.file_groups.iter().map(|group| {
         let group = group.files().iter().map(|file| {
             let mut file = file.clone();
-            let number = u32::try_from(files.len()).ok()?;
-            file.partition_values.push(ScalarValue::UInt32(Some(number)));
+            let first = count;
+            count = count.checked_add(u32::try_from(count_members(&file)).ok()?)?;
+            match file.extension::<FileBundle>().cloned() {
+                Some(FileBundle { file_count, member }) => {
+                    let member = Arc::new(move |idx: usize| {
+                        let mut file = member(idx);
+                        file.partition_values.push(ScalarValue::from(first + idx as u32));
+                        file
+                    });
+                    file = file.with_extension(FileBundle { file_count, member });
+                }
+                None => file.partition_values.push(ScalarValue::from(first)),
+            }
             if let Some(statistics) = &mut file.statistics {
                 let statistics: &mut Statistics = Arc::make_mut(statistics);
                 statistics.column_statistics.push(ColumnStatistics::new_unknown());

@@ -27,8 +27,9 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use swath_exec::expr::adaptive_filter::AdaptiveFilterExpr;
+use swath_formats::file_bundle::scanned_files;
 use swath_formats::file_source::FilePlan;
-use swath_formats::parquet::{ParquetLayout, compressed_len};
+use swath_formats::parquet::Footer;
 
 use crate::rule::OperatorRule;
 
@@ -93,9 +94,9 @@ fn push_adaptive_filters(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>
 }
 
 /// The footer of the first file, which is enough to estimate the sizes of columns.
-pub(crate) fn first_layout(config: &FileScanConfig) -> Option<&ParquetLayout> {
-    let first = config.file_groups.iter().find_map(|group| group.files().first())?;
-    first.extension::<FilePlan>()?.layout.parquet()
+pub(crate) fn first_footer(config: &FileScanConfig) -> Option<Footer> {
+    let names = Vec::from_iter(config.file_schema().fields().iter().map(|it| it.name().clone()));
+    scanned_files(config).next()?.extension::<FilePlan>()?.footer(Some(&names)).ok()
 }
 
 /// Whether the other columns that are read are much larger than those of the filter.
@@ -104,7 +105,7 @@ fn saves_decoding(
     source: &ParquetSource,
     filter: &Arc<dyn PhysicalExpr>,
 ) -> bool {
-    let Some(layout) = first_layout(config) else { return false };
+    let Some(footer) = first_footer(config) else { return false };
     let filter_columns: Vec<String> =
         collect_columns(filter).iter().map(|column| column.name().to_string()).collect();
     let read: Vec<String> = source
@@ -113,7 +114,6 @@ fn saves_decoding(
         .flat_map(|projection| projection.iter().flat_map(|expr| collect_columns(&expr.expr)))
         .map(|column| column.name().to_string())
         .collect();
-    let rest =
-        compressed_len(&layout.metadata, read.iter().filter(|it| !filter_columns.contains(it)));
-    rest as f64 >= compressed_len(&layout.metadata, &filter_columns) as f64 * REST_SHARE_MIN
+    let rest = footer.compressed_len(read.iter().filter(|it| !filter_columns.contains(it)));
+    rest as f64 >= footer.compressed_len(&filter_columns) as f64 * REST_SHARE_MIN
 }

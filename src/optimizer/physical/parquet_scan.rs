@@ -3,12 +3,15 @@
 //!
 //! The rule runs on a finished plan, so a replacement has the properties of what it replaces.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::physical_plan::{
+    FileGroup, FileScanConfig, FileScanConfigBuilder, ParquetSource,
+};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_expr::Partitioning;
 use datafusion::physical_expr::expressions::Column;
@@ -21,6 +24,7 @@ use swath_common::values::canonical_nan;
 use swath_exec::expr::has_expensive_call;
 use swath_exec::parquet_scan::SelectiveParquetSource;
 use swath_exec::property_barrier::PropertyBarrierExec;
+use swath_formats::file_bundle::{count_members, unbundle};
 
 use crate::tree::{Plan, replace_operators};
 
@@ -53,7 +57,9 @@ fn config_of(plan: &Plan) -> Option<&FileScanConfig> {
 
 fn replace_scan(plan: &Plan, directions: &HashMap<u64, bool>) -> Result<Option<Plan>> {
     let Some(config) = config_of(plan) else { return Ok(None) };
-    let Some(mut source) = SelectiveParquetSource::new(config)? else { return Ok(None) };
+    let Some(mut source) = SelectiveParquetSource::new(config)? else {
+        return Ok(list_all_files(config));
+    };
     let order = source.dynamic_filters().find_map(|filter| {
         let key = *filter.children().first()?;
         let column = canonical_nan::argument(key).unwrap_or(key).downcast_ref::<Column>()?;
@@ -65,6 +71,18 @@ fn replace_scan(plan: &Plan, directions: &HashMap<u64, bool>) -> Result<Option<P
     let groups = source.balanced_groups(config);
     let config = source.into_config(config).with_file_groups(groups).build();
     Ok(Some(DataSourceExec::from_data_source(config)))
+}
+
+/// The scan without its bundles, if it has some that its source cannot open.
+fn list_all_files(config: &FileScanConfig) -> Option<Plan> {
+    let mut entries = config.file_groups.iter().flat_map(FileGroup::iter);
+    if !config.file_source().is::<ParquetSource>() || entries.all(|it| count_members(it) == 1) {
+        return None;
+    }
+    let list = |group: &FileGroup| group.iter().flat_map(unbundle).map(Cow::into_owned).collect();
+    let groups = config.file_groups.iter().map(list).collect();
+    let listed = FileScanConfigBuilder::from(config.clone()).with_file_groups(groups);
+    Some(DataSourceExec::from_data_source(listed.build()))
 }
 
 /// A scan that does the work of `filter`, if `input` is one or distributes its batches.

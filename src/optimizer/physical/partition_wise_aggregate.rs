@@ -127,7 +127,9 @@ fn partition_scan(
         .collect();
     let mut taken = HashSet::new();
     used.retain(|idx| taken.insert(*idx));
-    if used.is_empty() {
+    // A bundle of files from several partitions has no values.
+    let mut entries = config.file_groups.iter().flat_map(FileGroup::iter);
+    if used.is_empty() || entries.any(|entry| entry.partition_values.len() < constants.len()) {
         return Ok(None);
     }
     let files: Vec<PartitionedFile> =

@@ -59,7 +59,7 @@ pub(super) struct Declaration {
 impl ParquetTemplate {
     /// For a file that joins this one in its directory.
     pub fn for_sibling(footer: &ParquetLayout) -> Self {
-        let (file, hints) = (footer.metadata.file_metadata(), footer.hinted_schema().ok());
+        let (file, hints) = (footer.file_metadata(), footer.hinted_schema().ok());
         let columns = footer.schema.fields().iter().filter_map(|field| {
             let node =
                 file.schema().get_fields().iter().find(|node| node.name() == field.name())?;
@@ -80,8 +80,7 @@ impl ParquetTemplate {
     pub fn for_copy<'a>(mut footers: impl Iterator<Item = &'a ParquetLayout>) -> Option<Self> {
         let first = footers.next()?;
         let mut template = ParquetTemplate { keeps_int96: false, ..Self::for_sibling(first) };
-        let pairs =
-            |footer: &'a ParquetLayout| footer.metadata.file_metadata().key_value_metadata();
+        let pairs = |footer: &'a ParquetLayout| footer.file_metadata().key_value_metadata();
         // INT96 is deprecated, so a copy does not have it.
         template.columns.retain(|column| column.field == column.hint);
         for footer in footers {
@@ -90,7 +89,7 @@ impl ParquetTemplate {
                 template.metadata.retain(|key, value| other.get(key) == Some(value));
             }
             // The values of a column may be JSON in one file and any string in another.
-            let nodes = footer.metadata.file_metadata().schema().get_fields();
+            let nodes = footer.file_metadata().schema().get_fields();
             template.columns.retain(|column| nodes.contains(&column.node));
         }
         Some(template)
@@ -202,7 +201,7 @@ fn read_metadata(footer: &ParquetLayout) -> BTreeMap<String, String> {
     let is_about_writer = |key: &str| {
         ["ARROW:", "org.apache.spark.", "swath.", "writer."].iter().any(|it| key.starts_with(it))
     };
-    let pairs = footer.metadata.file_metadata().key_value_metadata().into_iter().flatten();
+    let pairs = footer.file_metadata().key_value_metadata().into_iter().flatten();
     let pairs = pairs.filter(|it| !is_about_writer(&it.key) || SCHEMA_KEYS.contains(&&*it.key));
     let mut metadata = pairs.filter_map(|it| Some((it.key.clone(), it.value.clone()?))).collect();
     edit_json(&mut metadata, PANDAS, |pandas| {

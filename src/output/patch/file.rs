@@ -62,7 +62,7 @@ fn write_file(
     let edits = edits.into_iter().chain(more.into_iter().flatten());
     let mut edits = edits.filter(|edits| !edits.positions.is_empty()).peekable();
     let mut end = 0;
-    for (index, stored) in original.layout.metadata.row_groups().iter().enumerate() {
+    for (index, stored) in original.footer.metadata.row_groups().iter().enumerate() {
         let rows = end..end + stored.num_rows() as u64;
         end = rows.end;
         let mut own = Vec::new();
@@ -144,7 +144,7 @@ impl RowGroup<'_> {
     /// The new chunks of a top-level column.
     fn patch(&self, column: &Column) -> Result<Vec<(Chunk, ColumnCloseResult)>> {
         let runs = self.find_runs(column)?;
-        let stored = self.original.layout.metadata.row_group(self.index);
+        let stored = self.original.footer.metadata.row_group(self.index);
         let mut converted = self.convert_old_values(column)?.leaves.into_iter();
         let mut chunks = Vec::new();
         for (idx, new) in column.shred_edits(&self.edits)?.leaves.into_iter().enumerate() {

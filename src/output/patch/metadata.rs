@@ -29,7 +29,7 @@ const KEPT_ENCODINGS: [Encoding; 4] = [
 pub(super) fn file_properties(original: &Original, plan: &Plan) -> Result<WriterPropertiesPtr> {
     let properties = WriterProperties::builder()
         .set_created_by(concat!("swath ", env!("CARGO_PKG_VERSION")).to_string())
-        .set_sorting_columns(sorting_columns(original.layout.metadata.row_groups(), plan))
+        .set_sorting_columns(sorting_columns(original.footer.metadata.row_groups(), plan))
         .set_key_value_metadata(key_values(original, plan)?);
     Ok(Arc::new(properties.build()))
 }
@@ -86,8 +86,8 @@ fn is_stored(column: &Column) -> bool {
 }
 
 fn key_values(original: &Original, plan: &Plan) -> Result<Option<Vec<KeyValue>>> {
-    let file = original.layout.metadata.file_metadata();
-    let old = original.layout.hinted_schema()?;
+    let file = original.footer.metadata.file_metadata();
+    let old = original.footer.layout.hinted_schema()?;
     let mut metadata = old.metadata().clone();
     if file.schema().get_fields() != plan.root.get_fields() {
         metadata.retain(|key, _| !SCHEMA_KEYS.contains(&key.as_str()));

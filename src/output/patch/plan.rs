@@ -111,12 +111,12 @@ impl Plan {
         columns.retain(|column| {
             changes(column) || !matches!(column.origin, Origin::RangeIndex { .. })
         });
-        for (column, stored) in columns.iter_mut().zip(original.layout.schema.fields()) {
+        for (column, stored) in columns.iter_mut().zip(original.footer.layout.schema.fields()) {
             if changes(column) {
                 column.rewrite_categories(stored)?;
             }
         }
-        let name = original.layout.metadata.file_metadata().schema().name();
+        let name = original.footer.metadata.file_metadata().schema().name();
         let nodes = columns.iter().map(|column| Arc::clone(&column.node)).collect();
         let root = Arc::new(Type::group_type_builder(name).with_fields(nodes).build()?);
         Ok(Plan { root, columns, may_delete })
@@ -124,8 +124,8 @@ impl Plan {
 }
 
 fn list_columns(original: &Original) -> Result<Vec<Column>> {
-    let nodes = original.layout.metadata.file_metadata().schema().get_fields();
-    let fields = original.layout.schema.fields();
+    let nodes = original.footer.metadata.file_metadata().schema().get_fields();
+    let fields = original.footer.layout.schema.fields();
     if nodes.len() != fields.len() {
         return Err(ParquetError::NYI("it has a struct without fields".into()));
     }
@@ -136,7 +136,7 @@ fn list_columns(original: &Original) -> Result<Vec<Column>> {
         first_leaf += column.leaves.len();
         columns.push(column);
     }
-    if let Some(index) = &original.layout.range_index {
+    if let Some(index) = &original.footer.layout.range_index {
         let field = Field::new(&index.name, DataType::Int64, true);
         let origin = Origin::RangeIndex { start: index.start, step: index.step };
         columns.push(Column::from_field(field, origin, None)?);

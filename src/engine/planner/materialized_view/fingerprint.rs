@@ -164,6 +164,9 @@ fn dataset_version(dataset: &Dataset) -> Option<String> {
         cache: _,
         column_cache: _,
         selection: _,
+        stored_keys: _,
+        mentioned: _,
+        thread_count: _,
     } = dataset;
     let files = files.iter().map(|file| {
         let source = &file.source;

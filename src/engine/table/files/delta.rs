@@ -25,7 +25,7 @@ use swath_sql::statement::change::Verb;
 use swath_sql::statement::spark_conditions::parse_checks;
 use swath_storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
 
-use super::writer::{FileTable, FileWriter, Removed, count_rows};
+use super::writer::{FileTable, FileWriter, Removed};
 use super::{
     FileAppender, IsReopened, Location, cannot_modify, open_whole, parse_declarations, watch_reads,
     write_options,
@@ -190,7 +190,7 @@ impl FileTable for ChangedTable {
         let counts = self.reader.files().iter().map(|file| {
             let stored = match file.stored_row_count {
                 Some(count) => count,
-                None => count_rows(&self.reader.open_stored(file)?.0)?,
+                None => self.reader.open_stored(file)?.0.parquet_row_count()?,
             };
             Ok(stored.saturating_sub(file.deleted_row_count))
         });

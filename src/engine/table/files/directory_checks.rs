@@ -4,9 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
 use datafusion::arrow::array::{Array, AsArray, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
-use datafusion::common::ScalarValue;
-use parquet::arrow::arrow_reader::statistics::StatisticsConverter;
+use datafusion::arrow::datatypes::{DataType, FieldRef, Float64Type};
 use parquet::basic::ConvertedType;
 use swath_common::error::{Error, Result};
 use swath_common::sql_type::sql_type_name;
@@ -48,7 +46,7 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
     }
     let is_declared = |name: &str| dataset.options.types.contains_key(&name.to_lowercase());
     let declared: Vec<_> = dataset.columns.iter().filter(|it| is_declared(&it.name)).collect();
-    for layout in dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()) {
+    for layout in dataset.distinct_layouts() {
         for column in &declared {
             let found = layout.position_of_column(column).map(|idx| &layout.columns[idx].found);
             if matches!(found, Some(Found::Typed(stored)) if *stored != column.data_type && !stored.is_null())
@@ -68,7 +66,7 @@ pub(super) fn find_lossy_column(
 ) -> Option<String> {
     use parquet::basic::LogicalType as Annotation;
     for footer in footers(dataset) {
-        for leaf in footer.metadata.file_metadata().schema_descr().columns() {
+        for leaf in footer.file_metadata().schema_descr().columns() {
             let is_kept = match leaf.logical_type_ref() {
                 Some(Annotation::Time(time)) => !time.is_adjusted_to_u_t_c,
                 Some(Annotation::Uuid | Annotation::Json | Annotation::Bson | Annotation::Enum) => {
@@ -111,7 +109,7 @@ pub(super) fn find_lossy_column(
 
 /// Whether the GeoParquet metadata of some file describes a column.
 pub(super) fn is_geometry(dataset: &Dataset, column: &str) -> bool {
-    let pairs = footers(dataset).flat_map(|it| it.metadata.file_metadata().key_value_metadata());
+    let pairs = footers(dataset).flat_map(|it| it.file_metadata().key_value_metadata());
     let described = pairs.flatten().filter(|pair| pair.key == "geo").filter_map(|pair| {
         let mut geo: serde_json::Value = serde_json::from_str(pair.value.as_ref()?).ok()?;
         Some(std::mem::take(geo.get_mut("columns")?.as_object_mut()?))
@@ -141,49 +139,6 @@ pub(super) fn find_lossy_move(dataset: &Dataset, rows: &RecordBatch) -> Option<S
         }
     }
     None
-}
-
-/// Why the column of a file that a partition key hides would be lost.
-pub(super) fn find_stored_key_conflict(dataset: &Dataset) -> Option<String> {
-    for file in &dataset.files {
-        let Some(footer) = file.layout.as_ref().ok().and_then(|it| it.parquet()) else { continue };
-        for (key, value) in dataset.partitions.fields.iter().zip(&*file.partition_values) {
-            let stored =
-                footer.schema.fields().iter().find(|it| is_same_name(it.name(), key.name()));
-            if stored.is_some_and(|stored| has_other_values(footer, stored, value).unwrap_or(true))
-            {
-                let (file, key) = (&file.source.name, key.name());
-                return Some(format!(
-                    "{file} has a column `{key}` that differs from the partition key"
-                ));
-            }
-        }
-    }
-    None
-}
-
-/// Whether the statistics of a column show a value other than this one. `None` if it is of another
-/// kind.
-fn has_other_values(footer: &ParquetLayout, column: &Field, value: &ScalarValue) -> Option<bool> {
-    let leaves = footer.metadata.file_metadata().schema_descr();
-    let converter = StatisticsConverter::try_new(column.name(), &footer.schema, leaves).ok()?;
-    let groups = footer.metadata.row_groups();
-    for bounds in [converter.row_group_mins(groups).ok()?, converter.row_group_maxes(groups).ok()?]
-    {
-        for row in (0..bounds.len()).filter(|row| bounds.is_valid(*row)) {
-            let bound = ScalarValue::try_from_array(&bounds, row).ok()?;
-            let is_string = bound.try_as_str().is_some();
-            // `01` is the key 1, and a timestamp is not the key of its day.
-            let is_same = match is_string && value.data_type().is_integer() {
-                true => bound.cast_to(&value.data_type()).ok()? == *value,
-                false => bound == value.cast_to(&bound.data_type()).ok()?,
-            };
-            if !is_same {
-                return Some(true);
-            }
-        }
-    }
-    Some(false)
 }
 
 /// Rejects deleting all rows below a directory that is more than one table.
@@ -222,5 +177,5 @@ pub(super) fn stored_fields(dataset: &Dataset) -> impl Iterator<Item = &FieldRef
 }
 
 pub(super) fn footers(dataset: &Dataset) -> impl Iterator<Item = &ParquetLayout> {
-    dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet())
+    dataset.distinct_layouts().filter_map(|layout| layout.parquet())
 }

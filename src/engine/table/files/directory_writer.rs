@@ -33,10 +33,10 @@ use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
 use super::directory::define_directory;
 use super::directory_checks::{
-    check_one_table, find_lossy_move, find_obstacle, find_stored_key_conflict,
-    find_unwritable_column, footers, is_parquet, stored_fields,
+    check_one_table, find_lossy_move, find_obstacle, find_unwritable_column, footers, is_parquet,
+    stored_fields,
 };
-use super::writer::{FileTable, Removed, count_rows};
+use super::writer::{FileTable, Removed};
 use super::{
     IsReopened, Location, cannot_modify, open_whole, unsupported_location, watch_reads,
     write_options,
@@ -288,12 +288,12 @@ impl FileTable for ChangedDirectory {
         if self.only_deletes {
             check_one_table(&self.dataset, &self.path, &self.shown)?;
         }
-        (0..self.dataset.files.len()).map(|idx| count_rows(&self.replace(idx)?.0)).collect()
+        (0..self.dataset.files.len()).map(|idx| self.replace(idx)?.0.parquet_row_count()).collect()
     }
 
     fn check_delete_without_where(&self, count: u64) -> Result<()> {
         // A join in USING may select only some of the rows.
-        if count < footers(&self.dataset).map(|footer| footer.row_count()).sum::<u64>() {
+        if count < self.dataset.parquet_row_count()? {
             return Ok(());
         }
         check_one_table(&self.dataset, &self.path, &self.shown)
@@ -336,7 +336,7 @@ impl FileTable for ChangedDirectory {
 
     fn check_moved(&mut self, rows: &RecordBatch) -> Result<()> {
         let is_first = !std::mem::replace(&mut self.has_moved_rows, true);
-        let conflict = is_first.then(|| find_stored_key_conflict(&self.dataset)).flatten();
+        let conflict = is_first.then(|| self.dataset.find_stored_key_conflict()).flatten();
         match conflict.or_else(|| find_lossy_move(&self.dataset, rows)) {
             Some(reason) => Err(lossy_move_error(&reason)),
             None => Ok(()),

@@ -93,7 +93,7 @@ impl<T: FileTable> FileWriter<T> {
 
     fn start_file(&mut self, idx: usize) -> Result<Arc<Progress>> {
         let (file, deleted_rows, create) = self.table.replace(idx)?;
-        let row_count = count_rows(&file)?.saturating_sub(deleted_rows.len() as u64);
+        let row_count = file.parquet_row_count()?.saturating_sub(deleted_rows.len() as u64);
         let progress = Arc::new(Progress { row_count: row_count.into(), len: OnceLock::new() });
         let options = PatchOptions {
             fields: self.fields.clone(),
@@ -182,12 +182,6 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
         }
         Ok(Staged::new(move || table.commit(removed, added.unwrap_or_default())))
     }
-}
-
-/// The number of rows in the footer of a file.
-pub(super) fn count_rows(file: &DatasetFile) -> Result<u64> {
-    let count = file.layout.clone()?.parquet().map(|footer| footer.row_count());
-    count.ok_or_else(|| Error::internal("a changed file is not a Parquet file"))
 }
 
 /// The state of the replacement of one file.

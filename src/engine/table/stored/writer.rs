@@ -135,8 +135,7 @@ impl ChangeWriter for StoredWriter {
 
     fn truncate(&mut self) -> Result<u64> {
         (self.files, self.small_files) = Default::default();
-        let footers = self.dataset.files.iter().filter_map(|it| it.layout.as_ref().ok()?.parquet());
-        Ok(footers.map(|footer| footer.row_count()).sum())
+        self.dataset.parquet_row_count()
     }
 
     fn stage(mut self: Box<Self>) -> Result<Staged> {
