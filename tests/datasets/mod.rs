@@ -5,6 +5,7 @@ mod file_splits;
 #[cfg(unix)]
 mod hidden_files;
 mod layouts;
+mod many_files;
 mod partition_keys;
 mod partition_pruning;
 #[cfg(unix)]

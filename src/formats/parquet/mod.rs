@@ -14,6 +14,8 @@ mod field_defaults;
 mod footer;
 mod footer_bytes;
 mod footer_cache;
+#[cfg(test)]
+mod footer_tests;
 mod int96;
 mod layout;
 mod legacy_calendar;
