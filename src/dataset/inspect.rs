@@ -26,12 +26,13 @@ use super::metadata_cache::Entry;
 use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
 use super::sample::Sample;
+use super::siblings::inspect_files;
 use super::snapshot::Snapshot;
 use super::stored_keys::take_stored_keys;
 use super::unlisted::add_placeholders;
 use super::{
-    Dataset, DatasetFile, OpenRequest, REQUESTS_MAX, file_selection, in_parallel, is_worth_caching,
-    options_key, provider, schema_merge,
+    Dataset, DatasetFile, OpenRequest, in_parallel, is_worth_caching, options_key, provider,
+    schema_merge,
 };
 
 impl Dataset {
@@ -59,13 +60,7 @@ impl Dataset {
             Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
         let names = snapshot.file_names();
         let (sample, seen) = Sample::choose(files, &partitions, limit, request);
-        let (depth, may_sample) = (|idx| sample.depth(idx), sample.allows_provisional);
-        let json_samples = request.selection.json_samples();
-        let inspect_at = |idx: usize| {
-            let layout = known.get_or_inspect(&files[idx], depth(idx), may_sample)?;
-            json_samples.track(&files[idx], layout, &options.format)
-        };
-        let layouts = inspect_files(files, &seen, inspect_at, request.thread_count);
+        let layouts = inspect_files(files, &seen, &sample, &known, request);
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
         request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());
         let untyped = untype_null_columns(files, &layouts);
@@ -111,14 +106,7 @@ impl Dataset {
             true => report_duplicates(files, &layouts, &known, &partitions.values, request),
             false => Vec::new(),
         };
-        let inspected = files.iter().zip(&layouts).zip(fingerprints).enumerate();
-        known.store(
-            request.cache,
-            &location_key,
-            inspected.map(|(idx, ((file, layout), fingerprint))| {
-                (file, layout, depth(idx), fingerprint)
-            }),
-        );
+        known.store(request.cache, &location_key, files, fingerprints);
         check_unpartitioned_files(&readable, &columns, &partitions)?;
         let stored_keys = take_stored_keys(&mut columns, &partitions.fields);
         check_types_option(&options, &columns, &partitions)?;
@@ -291,34 +279,4 @@ fn check_types_option(
         }
     }
     Ok(())
-}
-
-/// Inspects the files for which `seen` is set, in parallel.
-fn inspect_files(
-    files: &[Arc<SourceFile>],
-    seen: &[bool],
-    inspect: impl Fn(usize) -> Result<Arc<FileLayout>> + Sync,
-    thread_count: usize,
-) -> Vec<Result<Arc<FileLayout>>> {
-    let is_remote = files.first().is_some_and(|file| file.outermost().as_object().is_some());
-    let thread_count = match is_remote {
-        // These threads mostly wait for the network.
-        true => REQUESTS_MAX,
-        false => thread_count.min(files.len() / 4),
-    };
-    let inspect_at = |idx: usize| match seen[idx] {
-        true => inspect(idx),
-        false => Err(file_selection::not_inspected()),
-    };
-    let died = |idx: usize| {
-        Error::data("cannot decode the file: malformed data")
-            .with_code(ErrorCode::BadFileFormat)
-            .at(Place::file(&files[idx].name))
-    };
-    let results = in_parallel(files.len(), thread_count, inspect_at);
-    results
-        .into_iter()
-        .enumerate()
-        .map(|(idx, layout)| layout.unwrap_or_else(|| Err(died(idx))))
-        .collect()
 }

@@ -1,9 +1,10 @@
 //! Layout cache: the results of file inspection, cached per file within a session and per location
-//! on disk.
+//! on disk. Both are bounded in bytes, and give large files precedence, because their inspection
+//! may take a full pass.
 //!
-//! Invariant: a cached layout belongs to one version of its file, inspected with the same options
-//! and depth, so results do not depend on the contents of the cache. A provisional layout is
-//! never cached.
+//! Invariant: an entry is the result of a function of one version of its file, and its key covers
+//! all other arguments. So results do not depend on the contents of the cache. A provisional layout
+//! is never cached.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,54 +15,136 @@ use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
 use swath_formats::csv::Depth;
 use swath_formats::parquet::{FooterCache, SharedLayouts};
-use swath_formats::source_file::{Identity, SourceFile};
-use swath_formats::{FileLayout, FormatOptions};
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FileLayout, FormatOptions, packed_layout};
 
+use super::CACHED_LEN_MIN_BYTES;
 use super::duplicates::same_content;
 use super::metadata_cache::MetadataCache;
 
-/// Inspecting fewer files is faster than loading their layouts from disk.
+/// Inspecting fewer small files is faster than loading their layouts from disk.
 const FILES_MIN: usize = 8;
-/// The layout of a JSON file of this length is stored even if it is alone, because inspection reads
-/// the whole file.
-const LARGE_LEN_MIN_BYTES: u64 = 8 * 1024 * 1024;
-/// The maximum number of entries in each map of a session's cache.
-const ENTRIES_MAX: usize = 200_000;
+/// The size limit of the entries of a session, and of those of one location on disk.
+const LEN_MAX_BYTES: usize = 64 * 1024 * 1024;
+/// The memory of an entry besides its value.
+const ENTRY_LEN_BYTES: usize = 2 * size_of::<(Key, Value)>();
+/// About the memory of a column in a layout that is not packed.
+const COLUMN_LEN_BYTES: usize = 1024;
 
-/// The layouts that a session has inspected, by file identity and options, and the results of its
-/// comparisons of files.
+/// What a session has found out about files.
 #[derive(Debug, Default)]
 pub struct LayoutCache {
-    layouts: Mutex<HashMap<LayoutKey, Arc<FileLayout>>>,
-    /// The files that had a provisional layout. A file that is used again is worth inspecting.
-    sampled: Mutex<HashSet<LayoutKey>>,
-    comparisons: Mutex<HashMap<[FileState; 2], bool>>,
+    entries: Mutex<Entries>,
     footers: FooterCache,
 }
 
-type FileState = (String, (Identity, i128));
-type LayoutKey = (String, (Identity, i128), u64, Depth);
+impl LayoutCache {
+    pub fn new(footers: FooterCache) -> Self {
+        LayoutCache { footers, ..LayoutCache::default() }
+    }
+}
+
+/// A hash that is wide enough to stand for the value.
+pub(super) type Digest = [u64; 2];
+
+pub(super) fn digest(value: &impl Hash) -> Digest {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    let first = hasher.finish();
+    hasher.write_u8(0);
+    [first, hasher.finish()]
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Key {
+    file: Digest,
+    /// The hash of the other arguments.
+    question: u64,
+    is_large: bool,
+}
+
+impl Key {
+    fn new(file: &SourceFile, question: &impl Hash) -> Self {
+        Key {
+            file: digest(&(&file.name, file.state())),
+            question: digest(question)[0],
+            is_large: file.identity.len >= CACHED_LEN_MIN_BYTES,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Value {
+    /// The layout of a text file.
+    Packed(Arc<[u8]>),
+    /// The file does not fit a template.
+    Mismatch,
+    /// A checksum of the first and last bytes of the file.
+    Fingerprint(u32),
+    /// Whether the file has the content of another.
+    IsDuplicate(bool),
+    /// The file had a provisional layout. A file that is used again is worth inspecting.
+    Sampled,
+    /// The layout of a format that declares its schema, which is quick to read. It is never
+    /// serialized, so it must come last.
+    #[serde(skip)]
+    Shared(Arc<FileLayout>),
+}
+
+#[derive(Debug, Default)]
+struct Entries {
+    values: HashMap<Key, Value>,
+    /// The addresses of the shared layouts, each of which counts once.
+    shared: HashSet<usize>,
+    len_bytes: usize,
+    is_changed: bool,
+}
+
+impl Entries {
+    fn has_room_for(&self, key: Key) -> bool {
+        key.is_large || self.len_bytes < LEN_MAX_BYTES
+    }
+
+    fn insert(&mut self, key: Key, value: Value) {
+        if self.has_room_for(key) {
+            self.make_room();
+            self.add(key, value);
+        }
+    }
+
+    fn add(&mut self, key: Key, value: Value) {
+        self.len_bytes += match &value {
+            Value::Packed(bytes) => ENTRY_LEN_BYTES + bytes.len(),
+            Value::Shared(layout) if self.shared.insert(Arc::as_ptr(layout).addr()) => {
+                ENTRY_LEN_BYTES + layout.columns.len() * COLUMN_LEN_BYTES
+            }
+            _ => ENTRY_LEN_BYTES,
+        };
+        self.values.insert(key, value);
+        self.is_changed = true;
+    }
+
+    /// If the limit is reached, keeps only large files, up to half of it.
+    fn make_room(&mut self) {
+        if self.len_bytes >= LEN_MAX_BYTES {
+            for (key, value) in std::mem::take(self).values {
+                if key.is_large && self.len_bytes < LEN_MAX_BYTES / 2 {
+                    self.add(key, value);
+                }
+            }
+        }
+    }
+}
 
 /// The layouts of the files of one location, from the session cache, the disk cache or inspection.
 #[derive(Debug)]
 pub(super) struct Layouts<'a> {
-    session: &'a LayoutCache,
+    session: &'a Mutex<Entries>,
     options: &'a FormatOptions,
-    options_hash: u64,
+    options_id: Digest,
     parquet: SharedLayouts,
-    /// The entries from the disk cache, by [`SourceFile::state_key`].
-    stored: HashMap<String, LayoutEntry>,
-}
-
-/// The layout of one file in the disk cache.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct LayoutEntry {
-    /// [`SourceFile::state_key`].
-    state: String,
-    depth: Depth,
-    layout: FileLayout,
-    /// A checksum of its first and last bytes, if another file had the same length.
-    fingerprint: Option<u32>,
+    /// The entries from the disk cache and those to be added, if it is worth using.
+    stored: Option<Mutex<Entries>>,
 }
 
 impl<'a> Layouts<'a> {
@@ -73,19 +156,25 @@ impl<'a> Layouts<'a> {
         files: &[Arc<SourceFile>],
         options: &'a FormatOptions,
     ) -> Self {
-        let has_large_file = || files.iter().any(|file| file.identity.len >= LARGE_LEN_MIN_BYTES);
-        let stored = match cache {
-            Some(cache) if files.len() >= FILES_MIN || has_large_file() => {
-                cache.load_layouts(location_key)
+        session.entries.lock().make_room();
+        let has_large_file = || files.iter().any(|file| file.identity.len >= CACHED_LEN_MIN_BYTES);
+        let stored = cache.filter(|_| files.len() >= FILES_MIN || has_large_file()).map(|cache| {
+            let mut entries = Entries::default();
+            cache.load_layouts(location_key).into_iter().for_each(|it| entries.add(it.0, it.1));
+            // A full cache takes no more entries, so it would never drop those of old files.
+            if entries.len_bytes >= LEN_MAX_BYTES {
+                let current = select_current(std::mem::take(&mut entries), files);
+                current.into_iter().for_each(|it| entries.add(it.0, it.1));
             }
-            _ => Vec::new(),
-        };
-        let stored: HashMap<_, _> =
-            stored.into_iter().map(|stored| (stored.state.clone(), stored)).collect();
-        let mut hasher = DefaultHasher::new();
-        format!("{options:?}").hash(&mut hasher);
-        let parquet = SharedLayouts::new(session.footers.clone());
-        Layouts { session, options, options_hash: hasher.finish(), parquet, stored }
+            Mutex::new(Entries { is_changed: false, ..entries })
+        });
+        Layouts {
+            session: &session.entries,
+            options,
+            options_id: digest(&format!("{options:?}")),
+            parquet: SharedLayouts::new(session.footers.clone()),
+            stored,
+        }
     }
 
     /// The layout of a file, which is inspected unless it is cached. With `may_sample`, the layout
@@ -99,33 +188,101 @@ impl<'a> Layouts<'a> {
         depth: Depth,
         may_sample: bool,
     ) -> Result<Arc<FileLayout>> {
-        let inspect_file = |options: &FormatOptions| {
-            let inspect = || swath_formats::inspect(file, options, depth).map(Arc::new);
-            self.parquet.get_or_inspect(file, options, inspect)
+        self.inspect_with(file, (self.options, self.options_id), depth, may_sample)
+    }
+
+    /// The same with other options, which come with their digest.
+    pub(super) fn inspect_with(
+        &self,
+        file: &Arc<SourceFile>,
+        (options, options_id): (&FormatOptions, Digest),
+        depth: Depth,
+        may_sample: bool,
+    ) -> Result<Arc<FileLayout>> {
+        let key = Key::new(file, &(options_id, depth));
+        let may_sample = match self.get(file, key) {
+            Some(Value::Shared(layout)) => return Ok(layout),
+            Some(Value::Packed(bytes)) => match packed_layout::unpack(&bytes) {
+                Some(layout) => return Ok(Arc::new(layout)),
+                None => false,
+            },
+            known => may_sample && known.is_none() && file.has_state(),
         };
-        if !file.has_state() {
-            return inspect_file(self.options);
-        }
-        let key = (file.name.clone(), file.state(), self.options_hash, depth);
-        if let Some(known) = self.session.get(&key) {
-            return Ok(known);
-        }
-        let layout = match self.stored(file).filter(|stored| stored.depth == depth) {
-            Some(stored) => Arc::new(stored.layout.clone()),
-            None if may_sample && !self.session.sampled.lock().contains(&key) => {
-                inspect_file(&FormatOptions { may_sample, ..self.options.clone() })?
-            }
-            None => inspect_file(self.options)?,
-        };
-        if layout.confirmation().is_some() || !file.has_just_changed() {
-            self.session.put(key, &layout);
-        }
+        let layout = self.parquet.get_or_inspect(file, options, || {
+            let options = FormatOptions { may_sample, ..options.clone() };
+            swath_formats::inspect(file, &options, depth).map(Arc::new)
+        })?;
+        self.put(file, key, Some(&layout));
         Ok(layout)
+    }
+
+    /// The layout of a file according to a template, unless it does not fit.
+    ///
+    /// # Errors
+    /// Those of `verify`, which is called if the result is not cached.
+    pub(super) fn get_or_verify(
+        &self,
+        file: &SourceFile,
+        template_id: Digest,
+        depth: Depth,
+        verify: impl FnOnce() -> Result<Option<FileLayout>>,
+    ) -> Result<Option<Arc<FileLayout>>> {
+        let key = Key::new(file, &(template_id, depth));
+        let known = match self.get(file, key) {
+            Some(Value::Mismatch) => return Ok(None),
+            Some(Value::Packed(bytes)) => packed_layout::unpack(&bytes),
+            _ => None,
+        };
+        if let Some(layout) = known {
+            return Ok(Some(Arc::new(layout)));
+        }
+        let layout = verify()?.map(Arc::new);
+        self.put(file, key, layout.as_ref());
+        Ok(layout)
+    }
+
+    fn get(&self, file: &SourceFile, key: Key) -> Option<Value> {
+        let get = |entries: &Mutex<Entries>| entries.lock().values.get(&key).cloned();
+        if !file.has_state() {
+            return None;
+        }
+        let stored = self.stored.as_ref().and_then(get);
+        stored.or_else(|| get(self.session).inspect(|value| self.put_on_disk(file, key, value)))
+    }
+
+    fn put(&self, file: &SourceFile, key: Key, layout: Option<&Arc<FileLayout>>) {
+        let is_provisional = layout.is_some_and(|layout| layout.confirmation().is_some());
+        let mut caches = self.stored.iter().chain([self.session]);
+        if !file.has_state()
+            || file.has_just_changed() && !is_provisional
+            || !caches.any(|entries| entries.lock().has_room_for(key))
+        {
+            return;
+        }
+        let value = match layout {
+            None => Value::Mismatch,
+            Some(_) if is_provisional => Value::Sampled,
+            Some(layout) => packed_layout::pack(layout)
+                .map_or_else(|| Value::Shared(Arc::clone(layout)), |it| Value::Packed(it.into())),
+        };
+        self.put_on_disk(file, key, &value);
+        self.session.lock().insert(key, value);
+    }
+
+    fn put_on_disk(&self, file: &SourceFile, key: Key, value: &Value) {
+        if let (Some(stored), Value::Packed(_) | Value::Mismatch) = (&self.stored, value)
+            && file.is_settled()
+        {
+            stored.lock().insert(key, value.clone());
+        }
     }
 
     /// The cached checksum of the first and last bytes of a file.
     pub(super) fn fingerprint(&self, file: &SourceFile) -> Option<u32> {
-        self.stored(file)?.fingerprint
+        match self.stored.as_ref()?.lock().values.get(&Key::new(file, &()))? {
+            Value::Fingerprint(fingerprint) => Some(*fingerprint),
+            _ => None,
+        }
     }
 
     /// Whether two files of the same length have the same content. The result is cached until one
@@ -134,91 +291,44 @@ impl<'a> Layouts<'a> {
         if [one, other].iter().any(|file| !file.has_state() || file.has_just_changed()) {
             return same_content(one, other);
         }
-        let key = [one, other].map(|file| (file.name.clone(), file.state()));
-        let comparisons = || self.session.comparisons.lock();
-        if let Some(known) = comparisons().get(&key) {
-            return *known;
+        let key = Key::new(one, &Key::new(other, &()));
+        if let Some(Value::IsDuplicate(known)) = self.get(one, key) {
+            return known;
         }
         let are_duplicates = same_content(one, other);
-        let mut known = comparisons();
-        if known.len() >= ENTRIES_MAX {
-            known.clear();
-        }
-        known.insert(key, are_duplicates);
+        self.session.lock().insert(key, Value::IsDuplicate(are_duplicates));
         are_duplicates
     }
 
-    fn stored(&self, file: &SourceFile) -> Option<&LayoutEntry> {
-        if self.stored.is_empty() {
-            return None;
-        }
-        self.stored.get(&file.state_key()?)
-    }
-
-    /// Writes the layouts to the disk cache if any of them is new.
-    ///
-    /// Only CSV and JSON layouts are stored. Other formats declare their schema, which is quick to
-    /// read.
-    pub(super) fn store<'f>(
+    /// Writes the entries of text files to the disk cache if any of them is new.
+    pub(super) fn store(
         self,
         cache: Option<&MetadataCache>,
         location_key: &str,
-        inspected: impl Iterator<
-            Item = (&'f Arc<SourceFile>, &'f Result<Arc<FileLayout>>, Depth, Option<u32>),
-        >,
+        files: &[Arc<SourceFile>],
+        fingerprints: Vec<Option<u32>>,
     ) {
-        let Some(cache) = cache else { return };
-        let (mut is_new, mut has_large_json) = (false, false);
-        let mut now = Vec::new();
-        for (file, layout, depth, fingerprint) in inspected {
-            let Ok(layout) = layout else {
-                // This statement may not have inspected the file.
-                now.extend(self.stored(file).cloned());
-                continue;
-            };
-            let is_inferred = layout.csv().is_some()
-                || layout.json().is_some() && layout.confirmation().is_none();
-            let Some(state) = is_inferred.then(|| file.state_key()).flatten() else { continue };
-            has_large_json |= layout.json().is_some() && file.identity.len >= LARGE_LEN_MIN_BYTES;
-            let known = self.stored.get(&state).filter(|known| known.depth == depth);
-            if known.is_none_or(|known| known.fingerprint != fingerprint) {
-                if !file.is_settled() {
-                    continue;
+        let stored = self.stored.map(Mutex::into_inner).filter(|it| !it.values.is_empty());
+        let (Some(cache), Some(mut stored)) = (cache, stored) else { return };
+        for (file, fingerprint) in files.iter().zip(fingerprints) {
+            if let Some(fingerprint) = fingerprint.filter(|_| file.has_state() && file.is_settled())
+            {
+                let key = Key::new(file, &());
+                if !stored.values.contains_key(&key) {
+                    stored.insert(key, Value::Fingerprint(fingerprint));
                 }
-                is_new = true;
             }
-            now.push(LayoutEntry { state, depth, layout: layout.as_ref().clone(), fingerprint });
         }
-        if is_new && (now.len() >= FILES_MIN || has_large_json) {
-            cache.store_layouts(location_key, &now);
+        if stored.is_changed {
+            cache.store_layouts(location_key, &select_current(stored, files));
         }
     }
 }
 
-impl LayoutCache {
-    pub fn new(footers: FooterCache) -> Self {
-        LayoutCache { footers, ..LayoutCache::default() }
-    }
-
-    fn get(&self, key: &LayoutKey) -> Option<Arc<FileLayout>> {
-        self.layouts.lock().get(key).cloned()
-    }
-
-    fn put(&self, key: LayoutKey, layout: &Arc<FileLayout>) {
-        if layout.confirmation().is_some() {
-            let mut sampled = self.sampled.lock();
-            if sampled.len() >= ENTRIES_MAX {
-                sampled.clear();
-            }
-            sampled.insert(key);
-            return;
-        }
-        let mut known = self.layouts.lock();
-        if known.len() >= ENTRIES_MAX {
-            known.clear();
-        }
-        known.insert(key, Arc::clone(layout));
-    }
+/// The entries that belong to the current versions of the files.
+fn select_current(entries: Entries, files: &[Arc<SourceFile>]) -> Vec<(Key, Value)> {
+    let current: HashSet<Digest> = files.iter().map(|file| Key::new(file, &()).file).collect();
+    entries.values.into_iter().filter(|(key, _)| current.contains(&key.file)).collect()
 }
 
 #[cfg(test)]
@@ -226,42 +336,17 @@ mod tests {
     use std::path::Path;
     use std::time::{Duration, SystemTime};
 
-    use swath_common::notes::NoteKind;
-
     use super::*;
 
-    fn write(path: &Path, text: &str, age: Duration) {
+    fn list(path: &Path) -> Arc<SourceFile> {
+        let metadata = std::fs::metadata(path).expect("metadata");
+        Arc::new(SourceFile::local(path.display().to_string(), path.into(), &metadata))
+    }
+
+    fn write_old(path: &Path, text: &str) {
         std::fs::write(path, text).expect("written");
         let open = std::fs::File::options().write(true).open(path).expect("opens");
-        open.set_modified(SystemTime::now() - age).expect("dated");
-    }
-
-    fn listed(dir: &Path) -> Vec<Arc<SourceFile>> {
-        let file = |idx: usize| {
-            let path = dir.join(format!("{idx}.csv"));
-            let metadata = std::fs::metadata(&path).expect("metadata");
-            Arc::new(SourceFile::local(format!("{idx}.csv"), path, &metadata))
-        };
-        (0..FILES_MIN).map(file).collect()
-    }
-
-    /// Inspects all files in a new session and stores their layouts.
-    fn inspect_all(
-        cache: &MetadataCache,
-        files: &[Arc<SourceFile>],
-        depth: Depth,
-    ) -> Vec<Arc<FileLayout>> {
-        let (session, options) = (LayoutCache::default(), FormatOptions::default());
-        let known = Layouts::load(&session, Some(cache), "location", files, &options);
-        let layouts: Vec<_> =
-            files.iter().map(|file| known.get_or_inspect(file, depth, false)).collect();
-        let inspected = files.iter().zip(&layouts);
-        known.store(
-            Some(cache),
-            "location",
-            inspected.map(|(file, layout)| (file, layout, depth, None)),
-        );
-        layouts.into_iter().map(|layout| layout.expect("readable")).collect()
+        open.set_modified(SystemTime::now() - Duration::from_secs(60)).expect("dated");
     }
 
     #[test]
@@ -270,15 +355,11 @@ mod tests {
         for pause_ms in [0, 60] {
             std::fs::write(&file, "a,b\n1,2\n").expect("written");
             std::thread::sleep(Duration::from_millis(pause_ms));
-            let metadata = std::fs::metadata(&file).expect("metadata");
-            let source = Arc::new(SourceFile::local("a.csv", file.path().into(), &metadata));
+            let source = list(file.path());
             let (session, options) = (LayoutCache::default(), FormatOptions::default());
             let known = Layouts::load(&session, None, "location", &[], &options);
             known.get_or_inspect(&source, Depth::Head, false).expect("readable");
-            assert_eq!(
-                session.layouts.lock().is_empty(),
-                pause_ms == 0 && source.has_just_changed()
-            );
+            assert_eq!(session.entries.lock().values.is_empty(), source.has_just_changed());
         }
     }
 
@@ -286,28 +367,43 @@ mod tests {
     fn a_layout_is_known_to_the_next_process_until_its_file_changes() {
         let dir = tempfile::tempdir().expect("dir");
         let cache = MetadataCache::new(dir.path().join("cache"));
-        for idx in 0..FILES_MIN {
-            write(&dir.path().join(format!("{idx}.csv")), "a,b\n1,2\n", Duration::from_secs(60));
-        }
+        let path = |idx: usize| dir.path().join(format!("{idx}.csv"));
+        (0..FILES_MIN).for_each(|idx| write_old(&path(idx), "a,b\n1,2\n"));
+        write_old(&path(FILES_MIN), &"1234567,7654321\n".repeat(20_000));
         std::thread::sleep(Duration::from_millis(60));
-        inspect_all(&cache, &listed(dir.path()), Depth::Head);
-        // A note distinguishes a cached layout from a newly inspected one.
-        let mut stored = cache.load_layouts("location");
-        assert_eq!(stored.len(), FILES_MIN);
-        for stored in &mut stored {
-            stored
-                .layout
-                .notes
-                .push(swath_common::notes::FileNote::new(NoteKind::Dialect, "kept".into()));
-        }
-        cache.store_layouts("location", &stored);
-        let stored_count = |depth| {
-            let layouts = inspect_all(&cache, &listed(dir.path()), depth);
-            layouts.iter().filter(|layout| !layout.notes.is_empty()).count()
+        let count_inspections = |positions: std::ops::Range<usize>, depth| {
+            let files: Vec<_> = positions.map(|idx| list(&path(idx))).collect();
+            let (session, options) = (LayoutCache::default(), FormatOptions::default());
+            let known = Layouts::load(&session, Some(&cache), "location", &files, &options);
+            let mut count = 0;
+            for file in &files {
+                let layout = known.get_or_verify(file, [0; 2], depth, || {
+                    count += 1;
+                    swath_formats::inspect(file, &options, depth).map(Some)
+                });
+                assert_eq!(layout.expect("readable").expect("fits").columns.len(), 2);
+            }
+            known.store(Some(&cache), "location", &files, Vec::new());
+            count
         };
-        assert_eq!(stored_count(Depth::Head), FILES_MIN);
-        write(&dir.path().join("3.csv"), "a;b\n1;2\n", Duration::from_secs(60));
-        assert_eq!(stored_count(Depth::Head), FILES_MIN - 1);
-        assert_eq!(stored_count(Depth::Deep), 0);
+        assert_eq!(count_inspections(0..FILES_MIN, Depth::Head), FILES_MIN);
+        assert_eq!(count_inspections(0..FILES_MIN, Depth::Head), 0);
+        write_old(&path(3), "a;b\n1;2\n");
+        assert_eq!(count_inspections(0..FILES_MIN, Depth::Head), 1);
+        assert_eq!(count_inspections(0..FILES_MIN, Depth::Deep), FILES_MIN);
+        for expected in [1, 0] {
+            assert_eq!(count_inspections(FILES_MIN..FILES_MIN + 1, Depth::Head), expected);
+        }
+    }
+
+    #[test]
+    fn large_files_displace_small_ones_within_the_limit() {
+        let (mut entries, bytes) = (Entries::default(), Arc::<[u8]>::from(vec![0; 1 << 20]));
+        let key = |idx: u64| Key { file: [idx; 2], question: 0, is_large: idx.is_multiple_of(100) };
+        for idx in 0..1000 {
+            entries.insert(key(idx), Value::Packed(Arc::clone(&bytes)));
+            assert!(entries.values.len() * bytes.len() <= LEN_MAX_BYTES);
+        }
+        assert!((0..10).all(|idx| entries.values.contains_key(&key(100 * idx))));
     }
 }

@@ -10,12 +10,12 @@ use swath_formats::csv::zone_map::ZoneMap;
 use swath_formats::source_file::SourceFile;
 use swath_storage::disk_cache::DiskCache;
 
-use super::layout_cache::LayoutEntry;
+use super::layout_cache::{Key, Value};
 
-/// Must be increased when [`LayoutEntry`] changes, because its encoding is not self-describing. It
+/// Must be increased when a cached layout changes, because its encoding is not self-describing. It
 /// must also be increased when type inference or the wording of a cached note changes, because an
 /// entry holds the inferred types and the finished notes.
-const LAYOUTS_VERSION: u32 = 15;
+const LAYOUTS_VERSION: u32 = 16;
 /// The size limit of all entries together.
 const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;
 
@@ -62,13 +62,13 @@ impl MetadataCache {
     }
 
     /// The cached layouts of the files of a location.
-    pub(super) fn load_layouts(&self, location: &str) -> Vec<LayoutEntry> {
+    pub(super) fn load_layouts(&self, location: &str) -> Vec<(Key, Value)> {
         let body = layouts_key(location).and_then(|key| self.store.load(&key));
         body.and_then(|body| postcard::from_bytes(&body).ok()).unwrap_or_default()
     }
 
     /// Stores the layouts of the files of a location.
-    pub(super) fn store_layouts(&self, location: &str, files: &[LayoutEntry]) {
+    pub(super) fn store_layouts(&self, location: &str, files: &[(Key, Value)]) {
         if let (Some(key), Ok(body)) = (layouts_key(location), postcard::to_stdvec(files)) {
             self.store.insert(&key, body);
         }

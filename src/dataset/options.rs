@@ -156,6 +156,8 @@ pub struct ReadOptions {
     pub string_partitions: bool,
     /// `schema => 'first'`: the columns of the first file alone.
     pub first_schema: bool,
+    /// Whether the result describes each file, so that files must not share their type evidence.
+    pub describes_files: bool,
     /// `ignore_table_log`: the data files of a table format may be read as plain files.
     pub ignore_table_log: bool,
     /// The format that the location must have, as in `delta_scan`.

@@ -81,7 +81,7 @@ pub fn inspect(
 }
 
 /// The format with the strongest evidence, and that evidence.
-fn detect_format(head: &[u8], name: &str) -> (InputFormat, Detection) {
+pub(crate) fn detect_format(head: &[u8], name: &str) -> (InputFormat, Detection) {
     let all = InputFormat::all().map(|format| (format, format.reader().detect(head, name)));
     all.max_by_key(|(_, detection)| *detection).expect("FORMATS is not empty")
 }

@@ -20,6 +20,7 @@ pub mod file_bundle;
 mod file_format;
 pub mod file_source;
 pub mod json;
+pub mod packed_layout;
 pub mod parquet;
 mod prefetch;
 pub mod source_file;

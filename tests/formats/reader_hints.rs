@@ -156,7 +156,7 @@ fn hints_give_the_correct_table() {
 #[test]
 fn the_parts_of_a_split_file_get_a_hint_with_its_names() {
     for (parts, word) in [
-        (["k,n/a,1/b,2", "c,3/d,4", "e,5"], "names"),
+        (["k,n/a,1/b,2", "c,3/d,x", "e,5"], "names"),
         (["k,n/a,v/b,w", "c,x/d,y", "e,z"], "columns"),
     ] {
         let dir = tempfile::tempdir().expect("a directory");

@@ -91,7 +91,7 @@ impl ColumnNotes<'_> {
     /// Reports what reading quoted values as numbers loses, or would lose.
     pub(super) fn report_spellings(&self, spec: &ColumnSpec) {
         let cause = match self.evidence.spelling_risk() {
-            None => return,
+            None => return self.report_equal_fractions(spec),
             Some(SpellingRisk::LostSpelling(example)) => {
                 let message = format!(
                     "has quoted values such as {} and is read as {}, which does not keep their \
@@ -115,6 +115,19 @@ impl ColumnNotes<'_> {
             self.types_option("DOUBLE")
         );
         self.add(NoteKind::Dialect, Some(NoteTag::ReadAsString), &message);
+    }
+
+    /// Reports that `3.1` and `3.10` become one value, which is a remark among amounts.
+    fn report_equal_fractions(&self, spec: &ColumnSpec) {
+        let found = self.evidence.equal_fractions().filter(|_| spec.data_type.is_numeric());
+        let Some(([first, second], may_be_codes)) = found else { return };
+        let message = format!(
+            "is read as {}, in which '{first}' and '{second}' are equal; if they are versions or \
+             codes: {}",
+            sql_type_name(&spec.data_type),
+            self.types_option("VARCHAR")
+        );
+        self.add(NoteKind::Dialect, (!may_be_codes).then_some(NoteTag::Routine), &message);
     }
 
     /// Reports that quoted values become equal in the numeric type that the statement needs.

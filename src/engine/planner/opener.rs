@@ -191,7 +191,10 @@ impl DatasetOpener {
         let request = OpenRequest {
             id: source.id,
             locations: &source.locations,
-            options: source.options.clone(),
+            options: ReadOptions {
+                describes_files: matches!(source.purpose, Purpose::Sniff | Purpose::SniffCsv),
+                ..source.options.clone()
+            },
             // The stored result of a view is our own file, wherever the sandbox is.
             storage: match source.purpose {
                 Purpose::MaterializedView => &StorageContext::default(),

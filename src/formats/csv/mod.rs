@@ -34,6 +34,7 @@ use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 use self::dialect::{CsvOptions, Dialect};
 use self::shape::Shape;
 use self::shape::footer::Footer;
+use self::sniff::findings::Findings;
 use self::split::Splits;
 use self::whole_file::Replay;
 use super::compression::Compression;
@@ -133,6 +134,8 @@ pub struct CsvLayout {
     pub record_len_max_bytes: usize,
     /// Whether every record was inspected, not only a sample.
     pub all_seen: bool,
+    /// The evidence for this layout, to be compared with that of other files.
+    pub findings: Findings,
 }
 
 /// How much of a file is sampled.
@@ -155,11 +158,12 @@ pub fn inspect(
     depth: Depth,
 ) -> Result<FileLayout> {
     let mut len = SAMPLE_LEN_BYTES;
-    let (mut sniffed, is_utf8, truncated) = loop {
+    let (mut sniffed, guessed_from, truncated) = loop {
         let (raw, truncated) = read_head(file, compression, options, len)?;
         len = raw.len();
         let encoding = sniff::detect_encoding(&raw, truncated, options);
         let is_utf8 = encoding.encoding == encoding_rs::UTF_8;
+        let guessed_from = encoding.guessed.then(|| raw.clone());
         let text = if is_utf8 { raw } else { transcode(&raw, encoding.encoding, truncated) };
         let sniffed = sniff::sniff(&file.name, &text, truncated, encoding, options)?;
         // A few long records are too little evidence for the types.
@@ -173,15 +177,31 @@ pub fn inspect(
             continue;
         }
         if !sniffed.needs_totals {
-            break (sniffed, is_utf8, truncated);
+            break (sniffed, guessed_from, truncated);
         }
         file.make_repeatable()?;
         let data = Replay::new(file, compression, sniffed.data_start);
         let totals = data.check_totals(&sniffed.dialect, &sniffed.shape)?.unwrap_or_default();
         let sniffed =
             sniff::sniff_with(&file.name, &text, truncated, encoding, options, Some(&totals))?;
-        break (sniffed, is_utf8, truncated);
+        break (sniffed, guessed_from, truncated);
     };
+    if let Some(raw) = guessed_from {
+        sniffed.findings.add_guess(&raw);
+    }
+    complete_layout(file, compression, sniffed, truncated, options, depth)
+}
+
+/// Adds the footer and the later samples to what the first sample has shown.
+fn complete_layout(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    mut sniffed: sniff::Sniffed,
+    truncated: bool,
+    options: &CsvOptions,
+    depth: Depth,
+) -> Result<FileLayout> {
+    let is_utf8 = sniffed.dialect.encoding == encoding_rs::UTF_8;
     let is_plain = is_utf8 && compression == Compression::None && !file.is_stream();
     let mut all_seen = !truncated;
     let reads_all = options.sample_rows == Some(usize::MAX);
@@ -229,6 +249,7 @@ pub fn inspect(
                 .record_len_max_bytes
                 .unwrap_or(reader::RECORD_LEN_MAX_BYTES),
             all_seen,
+            findings: sniffed.findings,
         }),
         notes: sniffed.notes,
     })

@@ -28,33 +28,35 @@ pub struct Detected {
 
 /// Detects the encoding of a file that starts with `head`. `truncated` is true if more follows.
 pub(crate) fn detect(head: &[u8], truncated: bool) -> Detected {
+    detect_unicode(head, truncated).unwrap_or_else(|| {
+        let non_ascii_count = head.iter().filter(|byte| !byte.is_ascii()).count();
+        let encoding = if non_ascii_count * ASCII_SHARE < head.len() || has_symbols_only(head) {
+            encoding_rs::WINDOWS_1252
+        } else {
+            let deny = chardetng::Iso2022JpDetection::Deny;
+            let mut detector = chardetng::EncodingDetector::new(deny);
+            detector.feed(head, !truncated);
+            detector.guess(None, chardetng::Utf8Detection::Deny)
+        };
+        let is_mac = encoding == encoding_rs::WINDOWS_1252
+            && head.iter().any(|byte| NOT_IN_WINDOWS_1252.contains(byte));
+        let encoding = if is_mac { encoding_rs::MACINTOSH } else { encoding };
+        Detected { encoding, mark_len_bytes: 0, guessed: true }
+    })
+}
+
+/// Like [`detect`], but only for UTF-8 and UTF-16.
+pub(crate) fn detect_unicode(head: &[u8], truncated: bool) -> Option<Detected> {
     if let Some((encoding, mark_len_bytes)) = Encoding::for_bom(head) {
-        return Detected { encoding, mark_len_bytes, guessed: false };
+        return Some(Detected { encoding, mark_len_bytes, guessed: false });
     }
-    let certain = |encoding| Detected { encoding, mark_len_bytes: 0, guessed: false };
     if let Some(encoding) = detect_utf16_without_bom(head) {
-        return Detected { encoding, mark_len_bytes: 0, guessed: true };
+        return Some(Detected { encoding, mark_len_bytes: 0, guessed: true });
     }
-    match std::str::from_utf8(head) {
-        Ok(_) => certain(UTF_8),
-        Err(error) if truncated && error.error_len().is_none() => certain(UTF_8),
-        Err(_) if is_nearly_utf_8(head) => certain(UTF_8),
-        Err(_) => {
-            let non_ascii_count = head.iter().filter(|byte| !byte.is_ascii()).count();
-            let encoding = if non_ascii_count * ASCII_SHARE < head.len() || has_symbols_only(head) {
-                encoding_rs::WINDOWS_1252
-            } else {
-                let deny = chardetng::Iso2022JpDetection::Deny;
-                let mut detector = chardetng::EncodingDetector::new(deny);
-                detector.feed(head, !truncated);
-                detector.guess(None, chardetng::Utf8Detection::Deny)
-            };
-            let is_mac = encoding == encoding_rs::WINDOWS_1252
-                && head.iter().any(|byte| NOT_IN_WINDOWS_1252.contains(byte));
-            let encoding = if is_mac { encoding_rs::MACINTOSH } else { encoding };
-            Detected { encoding, mark_len_bytes: 0, guessed: true }
-        }
-    }
+    let error = simdutf8::compat::from_utf8(head).err();
+    error
+        .is_none_or(|error| truncated && error.error_len().is_none() || is_nearly_utf_8(head))
+        .then_some(Detected { encoding: UTF_8, mark_len_bytes: 0, guessed: false })
 }
 
 /// Whether all non-ASCII bytes are common Latin symbols, as in `5 µm`, `20°` and `10£`. The

@@ -23,6 +23,10 @@ const SPACER_ROWS_MAX: usize = 3;
 const SEARCHED_CELLS_MAX: usize = 2000;
 const SEARCHED_ROWS_MIN: usize = 30;
 
+pub(super) fn count_searched_rows(width: usize) -> usize {
+    (SEARCHED_CELLS_MAX / width.max(1)).max(SEARCHED_ROWS_MIN)
+}
+
 /// The start of a file, split into records whose offsets refer to the excerpt.
 pub(in crate::csv) struct Sample<'a> {
     pub(in crate::csv) excerpt: &'a Excerpt<'a>,
@@ -188,7 +192,7 @@ impl Sample<'_> {
 
     fn find_totals(&self, rows: &[&Record<'_>], table: Table<'_>, formulas: &[u64]) -> Totals {
         let ends_with_count = rows.last().is_some_and(|row| row.cell(0).starts_with('('));
-        let count = (SEARCHED_CELLS_MAX / table.width.max(1)).max(SEARCHED_ROWS_MIN);
+        let count = count_searched_rows(table.width);
         let mut search = SumSearch::default();
         search.add_rows(&rows[..count.min(rows.len())], self.excerpt);
         // The search has already looked for labels in its rows.

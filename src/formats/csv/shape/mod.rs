@@ -20,6 +20,7 @@ mod hierarchy;
 mod kept;
 pub mod quoting;
 pub(crate) mod row_filter;
+pub(super) mod screen;
 mod subheader;
 mod sum_search;
 mod sums;

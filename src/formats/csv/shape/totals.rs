@@ -15,7 +15,7 @@ use super::sums::{Sums, count_significant_digits, is_amount};
 use crate::csv::sniff::sample::Record;
 
 /// A label is in one of the first cells that have a value.
-const LABEL_CELLS_MAX: usize = 3;
+pub(super) const LABEL_CELLS_MAX: usize = 3;
 /// Subtotals may be nested this deep, including the grand total.
 const LEVEL_COUNT: usize = 5;
 /// Sums with this many significant digits hardly match by chance.

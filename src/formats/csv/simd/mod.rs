@@ -71,7 +71,7 @@ const BEFORE_TEXT: u32 = u32::MAX;
 impl Structure {
     /// Where a field begins and ends in the text.
     #[inline(always)]
-    fn span(&self, field: usize) -> Span {
+    pub(crate) fn span(&self, field: usize) -> Span {
         let ends = &self.ends[field..field.wrapping_add(2)];
         Span { before: ends[0], end: ends[1] }
     }

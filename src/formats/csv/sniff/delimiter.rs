@@ -195,14 +195,15 @@ pub(super) fn report_aligned_rows(
         quote_literal(&own.map_or_else(|| format!("column{}", idx + 1), String::from))
     });
     let skipped = memchr::memchr_iter(dialect.newline, &body[..rows[0].start]).count();
-    let message = format!(
-        "{file_name}: read as one column, although most lines have numbers between spaces; to split \
-         them: delim => {}, skip => {}, header => false, ragged => 'pad', names => [{}]",
+    let message =
+        format!("{file_name}: read as one column, although most lines have numbers between spaces");
+    let options = format!(
+        "delim => {}, skip => {}, header => false, ragged => 'pad', names => [{}]",
         quote_literal(&runs.delimiter_option()?),
         dialect.skip_lines + skipped,
         Vec::from_iter(names).join(", ")
     );
-    Some(FileNote::new(NoteKind::Dialect, message))
+    Some(FileNote::new(NoteKind::Dialect, message).with_options("to split them", options))
 }
 
 /// Detects spaces that belong to the delimiter, as in `a, b` or in the output of psql.

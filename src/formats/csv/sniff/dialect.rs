@@ -140,18 +140,17 @@ fn choose_padding(
 }
 
 fn report_unusual_delimiter(dialect: &Dialect, file_name: &str) -> FileNote {
-    let message = match dialect.delimiter_option() {
-        Some(option) => format!(
-            "detected the delimiter {}; to read each line as one value: delim => '\\t'",
-            units::quote_literal(&option)
-        ),
-        None if !dialect.column_starts.is_empty() => {
-            "detected columns of a fixed width; to read each line as one value: delim => '\\t'"
-                .to_string()
+    let note =
+        |found: &str| FileNote::new(NoteKind::Dialect, format!("{file_name}: detected {found}"));
+    let found = match dialect.delimiter_option() {
+        Some(option) => format!("the delimiter {}", units::quote_literal(&option)),
+        None if !dialect.column_starts.is_empty() => "columns of a fixed width".to_string(),
+        None => {
+            return note("a log file; read as one column")
+                .with_options("to split it", "delim => ' '");
         }
-        None => "detected a log file; read as one column; to split it: delim => ' '".to_string(),
     };
-    FileNote::new(NoteKind::Dialect, format!("{file_name}: {message}"))
+    note(&found).with_options("to read each line as one value", "delim => '\\t'")
 }
 
 /// The candidate with the best score.
@@ -213,7 +212,12 @@ fn choose_dialect(
         rival = Some((0.0, comma));
     }
     let (_, score, dialect) = best?;
-    Some(Choice { dialect, score, rival: rival.map(|(_, other)| other) })
+    // A delimiter that does not split the header as well is a part of the values.
+    let splits_header = |other: &Dialect| {
+        let records = read_records(other, &body[start..], truncated, score.preamble + 1);
+        records.last().is_some_and(|header| header.values.len() > 1)
+    };
+    Some(Choice { dialect, score, rival: rival.map(|(_, other)| other).filter(splits_header) })
 }
 
 /// Adds a note for each detected setting that is unusual or ambiguous.
@@ -232,13 +236,9 @@ fn report_dialect(
         && let Some(option) = unpadded.delimiter_option()
     {
         let side = if dialect.padding == Padding::After { "after" } else { "around" };
-        notes.push(FileNote::new(
-            NoteKind::Dialect,
-            format!(
-                "{file_name}: ignored spaces {side} each delimiter; to keep them: delim => {}",
-                units::quote_literal(&option)
-            ),
-        ));
+        let message = format!("{file_name}: ignored spaces {side} each delimiter");
+        let option = format!("delim => {}", units::quote_literal(&option));
+        notes.push(FileNote::new(NoteKind::Dialect, message).with_options("to keep them", option));
     }
     if dialect.quote == Some(b'\'') && options.quote.is_none() {
         notes.push(FileNote::new(
@@ -247,12 +247,10 @@ fn report_dialect(
         ));
     }
     if dialect.comment.is_some() && options.comment.is_none() {
-        notes.push(FileNote::new(
-            NoteKind::Dialect,
-            format!(
-                "{file_name}: skipped all lines that start with #; to keep them: comment => ''"
-            ),
-        ));
+        let message = format!("{file_name}: skipped all lines that start with #");
+        notes.push(
+            FileNote::new(NoteKind::Dialect, message).with_options("to keep them", "comment => ''"),
+        );
     }
     if let Some(other) = rival {
         notes.push(FileNote::tagged(

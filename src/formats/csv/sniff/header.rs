@@ -1,19 +1,16 @@
-//! CSV header detection: decides whether the first record contains column names, by comparing it
-//! with the records below it, and makes the names non-empty and unique.
+//! CSV header detection: the rules that decide whether the first record has the column names, by
+//! comparing it with the records below it.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
 
 use datafusion::arrow::datatypes::DataType;
-use swath_common::notes::{FileNote, NoteKind, NoteTag};
-use swath_common::units;
 use swath_common::values::parse::{DateOrder, parse_date};
 
 use super::sample::{Record, evidence_for, gather_evidence, is_text, is_text_value, values_of};
 use super::votes::Votes;
 use crate::csv::dialect::CsvOptions;
-use crate::csv::reader::shorten;
-use crate::csv::shape::{Excerpt, is_mostly_typed, is_typed_value};
+use crate::csv::shape::is_typed_value;
 use crate::text::type_inference::Evidence;
 
 /// Survey questions serve as names; longer text is prose.
@@ -21,6 +18,238 @@ const NAME_LEN_MAX_BYTES: usize = 1000;
 
 /// A single number counts as a year only in this range.
 const RECENT_YEARS: std::ops::RangeInclusive<u32> = 1900..=2100;
+
+/// Fewer signs of a scale of numbers are common in rows.
+const SCALE_SIGNS_MIN: usize = 3;
+
+/// What the first record is taken for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Names,
+    /// Names, unless the siblings of the file have no header.
+    LikelyNames,
+    Data,
+}
+
+/// A test of some records, of which there is at least one.
+type Rule = fn(&[Record<'_>]) -> bool;
+
+/// Evidence for a header that holds even if some of its cells look like values.
+const PROOFS: [Rule; 2] = [has_column_numbers, has_mostly_words_above_values];
+
+/// Without a proof, the first rule that applies decides. If none does, the record is data.
+const RULES: [(Rule, Verdict); 12] = [
+    (is_underlined, Verdict::Names),
+    (is_line_of_data, Verdict::Data),
+    (is_blank_or_has_address, Verdict::Data),
+    (has_series_of_years, Verdict::Names),
+    (is_alike, Verdict::Data),
+    (is_lone_line_of_words, Verdict::LikelyNames),
+    (is_lone_line, Verdict::Data),
+    (has_distinct_words, Verdict::LikelyNames),
+    (has_number_above_words, Verdict::LikelyNames),
+    (has_only_words_above_values, Verdict::LikelyNames),
+    (has_dates_above_other_values, Verdict::Names),
+    (has_years_above_other_values, Verdict::LikelyNames),
+];
+
+/// Reasons for a note on a first record that is read as data.
+const DOUBTS: [Rule; 3] = [has_names_among_values, has_scale_of_numbers, has_codes_of_its_own];
+
+fn apply_rules(records: &[Record<'_>]) -> Verdict {
+    RULES.iter().find(|(applies, _)| applies(records)).map_or(Verdict::Data, |rule| rule.1)
+}
+
+/// Whether all cells of the first record are names.
+pub(super) fn has_only_names(records: &[Record<'_>]) -> bool {
+    records.is_empty() || apply_rules(records) != Verdict::Data
+}
+
+/// Whether the first record names the columns.
+pub(super) fn has_header(records: &[Record<'_>]) -> bool {
+    has_only_names(records) || PROOFS.iter().any(|applies| applies(records))
+}
+
+/// Whether a first record that is read as data has some evidence for names.
+pub(super) fn may_be_header(records: &[Record<'_>]) -> bool {
+    records.len() > 1 && DOUBTS.iter().any(|applies| applies(records))
+}
+
+/// Whether the decision on the first record holds whatever the siblings of the file have.
+pub(super) fn is_proven(records: &[Record<'_>], is_header: bool) -> bool {
+    if !is_header || records.is_empty() {
+        return !may_be_header(records);
+    }
+    PROOFS.iter().any(|applies| applies(records))
+        || has_quoted_name(records)
+        || apply_rules(records) == Verdict::Names
+}
+
+/// Whether nothing suggests that the first record is a header.
+pub(super) fn starts_with_row(records: &[Record<'_>]) -> bool {
+    let rules: [Rule; 4] = [has_header, has_quoted_name, has_only_quoted_names, may_be_header];
+    !rules.iter().any(|applies| applies(records))
+}
+
+fn count_words(record: &Record<'_>) -> usize {
+    record.values.iter().filter(|value| is_text_value(value)).count()
+}
+
+fn has_only_words(record: &Record<'_>) -> bool {
+    record.values.iter().all(|value| is_text_value(value))
+}
+
+/// The type evidence of each cell of the first record, and of the column below it.
+fn compare_columns(records: &[Record<'_>]) -> impl Iterator<Item = (Evidence, Evidence)> {
+    let below = gather_evidence(&records[1..], records[0].values.len(), &CsvOptions::default());
+    records[0].values.iter().map(|value| evidence_for(value)).zip(below)
+}
+
+/// `id,name,2024` above `1,Ada,7`.
+fn has_mostly_words_above_values(records: &[Record<'_>]) -> bool {
+    Votes::count(records).are_for_names()
+}
+
+/// `id,name` above `--,----`.
+fn is_underlined(records: &[Record<'_>]) -> bool {
+    let [first, second, ..] = records else { return false };
+    let is_rule = |cell: &str| cell.len() > 1 && cell.bytes().all(|byte| b"-=+:".contains(&byte));
+    !first.is_empty()
+        && !second.is_empty()
+        && second.filled().all(|(_, cell)| is_rule(cell))
+        && count_words(first) > 0
+}
+
+/// `10.0.0.1,up`.
+fn is_blank_or_has_address(records: &[Record<'_>]) -> bool {
+    let values = &records[0].values;
+    values.iter().all(|it| it.trim().is_empty()) || values.iter().any(|it| is_never_a_name(it))
+}
+
+/// `country,2023,2024`.
+fn has_series_of_years(records: &[Record<'_>]) -> bool {
+    are_consecutive_years(&records[0]) && has_years_above_other_values(records)
+}
+
+/// `country,2024` above `Italy,3`.
+fn has_years_above_other_values(records: &[Record<'_>]) -> bool {
+    judge_years(records) == Some(true)
+}
+
+fn is_lone_line(records: &[Record<'_>]) -> bool {
+    records.len() == 1
+}
+
+fn is_lone_line_of_words(records: &[Record<'_>]) -> bool {
+    is_lone_line(records) && has_only_words(&records[0])
+}
+
+/// `from,to` above `Berlin,Rome`.
+fn has_distinct_words(records: &[Record<'_>]) -> bool {
+    has_only_words(&records[0]) && are_distinct_names(&records[0], records)
+}
+
+/// `state,2018` above `Alabama,R+27`.
+fn has_number_above_words(records: &[Record<'_>]) -> bool {
+    let is_above_words = |(idx, cell): (usize, &str)| {
+        let below = || values_of(&records[1..], idx);
+        !is_text_value(cell)
+            && below().all(is_text_value)
+            && below().any(|value| !evidence_for(value).is_empty())
+    };
+    count_words(&records[0]) > 0 && records[0].filled().any(is_above_words)
+}
+
+/// `x,x` above `1,2`.
+fn has_only_words_above_values(records: &[Record<'_>]) -> bool {
+    has_only_words(&records[0])
+        && compare_columns(records).any(|(name, column)| is_over_values((&name, &column)))
+}
+
+/// `country,2024-01-01` above `Italy,3`.
+fn has_dates_above_other_values(records: &[Record<'_>]) -> bool {
+    let is_date = |evidence: &Evidence| {
+        matches!(evidence.decide().data_type, DataType::Date32 | DataType::Timestamp(..))
+    };
+    let first = &records[0];
+    first.values.iter().all(|cell| is_text_value(cell) || is_date(&evidence_for(cell)))
+        && !has_only_words(first)
+        && compare_columns(records).filter(|(name, _)| !is_text(name)).all(|(_, column)| {
+            !column.is_empty() && !is_date(&column) && (!is_text(&column) || count_words(first) > 0)
+        })
+}
+
+/// `7,Ada,score` above `8,Bo,55`, or `5%,50%,95%` above plain numbers.
+fn has_names_among_values(records: &[Record<'_>]) -> bool {
+    let votes = Votes::count(records);
+    (votes.names > 0 || votes.are_numeric() && votes.numeric_names > 2 && records.len() > 2)
+        && records[0].filled().any(|(_, cell)| may_be_value(cell))
+}
+
+/// `dose,0.5,1,2`: words that do not recur, and then round numbers in order.
+fn has_scale_of_numbers(records: &[Record<'_>]) -> bool {
+    let (first, below) = (&records[0], &records[1..]);
+    let start = first.values.iter().take_while(|cell| is_text_value(cell)).count();
+    let columns = start..first.values.len();
+    let number = |row: &Record<'_>, idx: usize| row.cell(idx).parse::<f64>().ok();
+    let ordered = |row: &Record<'_>| {
+        let numbers: Vec<f64> =
+            columns.clone().map(|idx| number(row, idx)).collect::<Option<_>>()?;
+        (numbers.is_sorted_by(|a, b| a < b) || numbers.is_sorted_by(|a, b| a > b))
+            .then_some(numbers)
+    };
+    let Some(scale) = ordered(first).filter(|scale| start > 0 && scale.len() > 1) else {
+        return false;
+    };
+    let is_round = |row: &Record<'_>| {
+        columns.clone().all(|idx| {
+            let digits = row.cell(idx).trim_matches(['0', '.', '-']).replace('.', "");
+            digits.len() <= 1 || digits.len() <= 3 && digits.ends_with('5')
+        })
+    };
+    let is_only_fraction = |idx: usize| {
+        first.cell(idx).contains('.') && below.iter().all(|row| !row.cell(idx).contains('.'))
+    };
+    let is_apart = |(idx, own): (usize, &f64)| {
+        let values = || below.iter().filter_map(|row| number(row, idx));
+        values().all(|value| value > *own) || values().all(|value| value < *own)
+    };
+    let style = |text: &str| {
+        let has_digit = text.contains(|c: char| c.is_ascii_digit());
+        (text.starts_with(char::is_lowercase), has_digit, text.len().min(2))
+    };
+    // Rows often have two numbers in order, or numbers that count up.
+    let is_long = scale.len() > 2 && scale.windows(2).any(|pair| pair[1] - pair[0] != 1.0);
+    let signs = [
+        is_long,
+        is_long && below.iter().filter_map(ordered).count() * 2 <= below.len(),
+        is_long && is_round(first) && !below.iter().all(is_round),
+        is_round(first),
+        columns.clone().any(is_only_fraction),
+        columns.clone().zip(&scale).all(is_apart),
+        below.iter().all(|row| style(row.cell(0)) != style(first.cell(0))),
+    ];
+    signs.into_iter().filter(|sign| *sign).count() >= SCALE_SIGNS_MIN
+        && (0..start).all(|idx| below.iter().all(|row| row.cell(idx) != first.cell(idx)))
+}
+
+/// `Q1,Q2` above `A2,B2`: numbered words that no row has, although words recur.
+fn has_codes_of_its_own(records: &[Record<'_>]) -> bool {
+    fn stem<'a>(row: &'a Record<'_>, idx: usize) -> &'a str {
+        row.cell(idx).trim_end_matches(|c: char| c.is_ascii_digit())
+    }
+    let (first, below) = (&records[0], &records[1..]);
+    let mut columns = 0..first.values.len();
+    let is_series = |idx: usize| {
+        stem(first, idx) != first.cell(idx)
+            && (stem(first, idx) == stem(first, idx + 1)
+                || below.iter().filter(|row| stem(row, idx) == stem(&below[0], idx)).count() > 1)
+    };
+    has_only_words(first)
+        && !is_blank_or_has_address(records)
+        && columns.clone().any(is_series)
+        && columns.all(|idx| below.iter().all(|row| stem(row, idx) != stem(first, idx)))
+}
 
 /// Whether a string is above a column of another type.
 fn is_over_values((name, column): (&Evidence, &Evidence)) -> bool {
@@ -69,11 +298,6 @@ fn are_distinct_names(first: &Record<'_>, records: &[Record<'_>]) -> bool {
     short && !repeats && (are_different || first.values.len() == 1)
 }
 
-/// Whether the first record names the columns.
-pub(super) fn has_header(records: &[Record<'_>]) -> bool {
-    has_only_names(records) || has_column_numbers(records) || Votes::count(records).are_for_names()
-}
-
 /// Whether the first record is `,0,1,2`, as pandas writes it above an index and unnamed columns.
 fn has_column_numbers(records: &[Record<'_>]) -> bool {
     let Some((first, below @ [second, ..])) = records.split_first() else { return false };
@@ -84,98 +308,9 @@ fn has_column_numbers(records: &[Record<'_>]) -> bool {
         && below.iter().all(|row| !row.cell(0).is_empty())
 }
 
-/// Reports a first record that has evidence both for names and for values.
-pub(super) fn report_mixed_votes(
-    records: &[Record<'_>],
-    is_header: bool,
-    excerpt: &Excerpt<'_>,
-) -> Option<FileNote> {
-    let first = records.first().filter(|first| first.filled().any(|(_, it)| may_be_value(it)))?;
-    let votes = Votes::count(records);
-    let line = || excerpt.describe_line(first.start);
-    if is_header {
-        let is_doubtful = votes.values > 0 && !has_only_names(records);
-        let message = format!("treated {} as the header; if it is data: header => false", line());
-        return is_doubtful
-            .then(|| FileNote { tag: Some(NoteTag::Routine), ..excerpt.note(&message) });
-    }
-    let has_numeric_names = votes.are_numeric() && votes.numeric_names > 2 && records.len() > 2;
-    let message = || format!("{} was read as data; if it is the header: header => true", line());
-    (votes.names > 0 || has_numeric_names)
-        .then(|| FileNote { tag: Some(NoteTag::OtherRange), ..excerpt.note(&message()) })
-}
-
 /// Whether a name would make its line look like a row.
 pub fn may_be_value(name: &str) -> bool {
     is_typed_value(name) || is_never_a_name(name)
-}
-
-/// Whether all cells of the first record are names: strings above a typed column, distinct strings
-/// above other strings, or years and dates above numbers.
-fn has_only_names(records: &[Record<'_>]) -> bool {
-    let Some(first) = records.first() else { return true };
-    let text_count = first.values.iter().filter(|value| is_text_value(value)).count();
-    let has_names = first.values.iter().any(|value| !value.trim().is_empty());
-    let is_rule = |cell: &str| cell.len() > 1 && cell.bytes().all(|byte| b"-=+:".contains(&byte));
-    let is_underlined = records
-        .get(1)
-        .is_some_and(|row| !row.is_empty() && row.filled().all(|(_, it)| is_rule(it)));
-    if has_names && is_underlined && text_count > 0 {
-        return true;
-    }
-    if is_line_of_data(records) {
-        return false;
-    }
-    if !has_names || first.values.iter().any(|value| is_never_a_name(value)) {
-        return false;
-    }
-    if is_alike(records) {
-        return are_consecutive_years(first) && judge_years(records) == Some(true);
-    }
-    if records.len() == 1 {
-        let years: Vec<u32> = first.values.iter().filter_map(|it| it.trim().parse().ok()).collect();
-        let are_years = years.len() > 1
-            && text_count + years.len() == first.values.len()
-            && years
-                .windows(2)
-                .all(|pair| (1500..2200).contains(&pair[0]) && pair[0] + 1 == pair[1]);
-        return text_count == first.values.len() || are_years;
-    }
-    // The usual case, which needs no type inference of the rows below.
-    let are_all_text = text_count == first.values.len();
-    if are_all_text && are_distinct_names(first, records) {
-        return true;
-    }
-    let first_kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
-    let below = gather_evidence(&records[1..], first.values.len(), &CsvOptions::default());
-    let contrast = first_kinds.iter().zip(&below).any(is_over_values);
-    // `state,2018` above `Alabama,R+27`: a number above a column that has no numbers.
-    let holds_others =
-        |idx: usize| values_of(&records[1..], idx).any(|value| !is_text_value(value));
-    let number_over_text =
-        first_kinds.iter().zip(&below).enumerate().any(|(idx, (name, column))| {
-            !is_text(name) && !column.is_empty() && is_text(column) && !holds_others(idx)
-        });
-    if number_over_text && text_count > 0 {
-        return true;
-    }
-    if are_all_text {
-        return contrast;
-    }
-    // `Country,2024-01-01` over `Italy,3`: a date over numbers.
-    let is_date = |evidence: &Evidence| {
-        matches!(evidence.decide().data_type, DataType::Date32 | DataType::Timestamp(..))
-    };
-    let mut typed = first_kinds.iter().zip(&below).filter(|(name, _)| !is_text(name)).peekable();
-    if typed.peek().is_some()
-        && typed.all(|(name, column)| {
-            let is_other = !is_date(column) && (text_count > 0 || !is_text(column));
-            is_date(name) && !column.is_empty() && is_other
-        })
-    {
-        return true;
-    }
-    judge_years(records) == Some(true)
 }
 
 /// Whether a record has several integers, each of which differs from the last by one.
@@ -186,7 +321,7 @@ pub(super) fn are_consecutive_years(record: &Record<'_>) -> bool {
 
 /// Whether the numbers in the first record are years that name their columns. `None` unless they
 /// are all different years.
-fn judge_years(records: &[Record<'_>]) -> Option<bool> {
+pub(super) fn judge_years(records: &[Record<'_>]) -> Option<bool> {
     let (first, below) = records.split_first()?;
     let parse_year = |text: &str| text.parse::<u32>().ok().filter(|it| (1500..=2200).contains(it));
     let numbers = first.filled().filter(|(_, cell)| !is_text_value(cell));
@@ -208,37 +343,6 @@ fn judge_years(records: &[Record<'_>]) -> Option<bool> {
         years.iter().all(differs)
             && (are_consecutive || has_words && (are_recent || years.len() > 1)),
     )
-}
-
-/// Reports a first record with years that may be either names or values.
-pub(super) fn report_years(
-    records: &[Record<'_>],
-    is_header: bool,
-    excerpt: &Excerpt<'_>,
-) -> Option<FileNote> {
-    let (first, below) = records.split_first()?;
-    let are_names = judge_years(records)?;
-    let years = first.filled().filter_map(|(idx, cell)| Some((idx, cell.parse::<u32>().ok()?)));
-    let years: Vec<(usize, u32)> = years.collect();
-    let line = || excerpt.describe_line(first.start);
-    let has_other_name =
-        || first.filled().any(|(idx, cell)| is_text_value(cell) && is_mostly_typed(below, idx));
-    let message = match years[..] {
-        [(idx, _)]
-            if is_header && are_names && is_mostly_typed(below, idx) && !has_other_name() =>
-        {
-            format!("treated {} as the header; if it is data: header => false", line())
-        }
-        [(_, one), (_, next), ..] if !is_header && one.abs_diff(next) == 1 => {
-            format!("{} was read as data; if it is the header: header => true", line())
-        }
-        _ => return None,
-    };
-    Some(FileNote::tagged(
-        NoteKind::Dialect,
-        NoteTag::Routine,
-        format!("{}: {message}", excerpt.file_name),
-    ))
 }
 
 /// Whether the first record has its numbers, dates and addresses in quotes, unlike the rows below.
@@ -302,41 +406,6 @@ fn is_line_of_data(records: &[Record<'_>]) -> bool {
         && most(&|text| is_text_value(text))
 }
 
-/// Reports a header that nothing confirms: one without rows, or the first of a list of strings.
-pub(super) fn report_unconfirmed_header(
-    header: &Record<'_>,
-    rows: &[Record<'_>],
-    evidence: &[Evidence],
-    line_number: u64,
-    file_name: &str,
-) -> Option<FileNote> {
-    const USUAL_NAMES: &str = "name id key code word text line value label title item type tag \
-        category status city country email url path file description comment note message column";
-    let message = match (&header.values[..], evidence) {
-        _ if rows.is_empty() => {
-            format!(
-                "found a header but no rows, so the column types are unknown; if line {line_number} is data"
-            )
-        }
-        ([name], [column]) if is_text(column) => {
-            let lower = name.to_lowercase();
-            let stem = lower.trim_end_matches(|c: char| c == 's' || c.is_ascii_digit());
-            let style = |text: &str| (text.starts_with(char::is_lowercase), text.contains('_'));
-            let is_name = name.len() <= 2
-                || USUAL_NAMES.split(' ').any(|it| stem.ends_with(it) || lower.ends_with(it))
-                || values_of(rows, 0).all(|value| style(value) != style(name));
-            if is_name {
-                return None;
-            }
-            let name = units::quote_literal(&shorten(name));
-            format!("treated line {line_number} ({name}) as the header; if it is data")
-        }
-        _ => return None,
-    };
-    let message = format!("{file_name}: {message}: header => false");
-    Some(FileNote::tagged(NoteKind::Dialect, NoteTag::Routine, message))
-}
-
 /// Whether all records have the same pattern of letters and digits. `line 1` above `line 2` is not
 /// a name.
 fn is_alike(records: &[Record<'_>]) -> bool {
@@ -387,54 +456,4 @@ pub(super) fn is_never_a_name(text: &str) -> bool {
         || ["http://", "https://", "ftp://", "s3://"].iter().any(|start| text.starts_with(start))
         || first.parse::<std::net::IpAddr>().is_ok()
         || first.split_once('@').is_some_and(|(name, host)| !name.is_empty() && host.contains('.'))
-}
-
-/// Names every column and renames exact duplicates. Names that differ only by case stay, because
-/// schema merging matches them across files by their spelling.
-pub(super) fn unique_names(
-    names: Vec<String>,
-    header: bool,
-    file_name: &str,
-    notes: &mut Vec<FileNote>,
-) -> Vec<String> {
-    let mut sorted: Vec<&str> = names.iter().map(String::as_str).collect();
-    sorted.sort_unstable();
-    let has_unnamed = sorted.first().is_some_and(|name| name.is_empty());
-    if !has_unnamed && sorted.windows(2).all(|pair| pair[0] != pair[1]) {
-        return names;
-    }
-    let mut taken = HashSet::new();
-    let unique = names.iter().enumerate().map(|(idx, name)| {
-        let wanted = if name.is_empty() { format!("column{}", idx + 1) } else { name.clone() };
-        let suffixed = (1..).map(|suffix| format!("{wanted}_{suffix}"));
-        let mut candidates = std::iter::once(wanted.clone()).chain(suffixed);
-        candidates.find(|candidate| taken.insert(candidate.clone())).unwrap_or_default()
-    });
-    let unique: Vec<String> = unique.collect();
-    let renamed = names.iter().zip(&unique).enumerate();
-    let renamed = renamed.filter(|(_, (name, candidate))| header && candidate != name);
-    let (nameless, doubled): (Vec<_>, Vec<_>) = renamed.partition(|(_, (name, _))| name.is_empty());
-    let note = |text: String| FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}"));
-    let hint = match nameless.len() * 2 > names.len() {
-        true => "; if the table starts after line n: skip => n",
-        false => "",
-    };
-    let message = match &nameless[..] {
-        [] => None,
-        [(idx, (_, name))] => Some(format!("column {} has no name; named it `{name}`", idx + 1)),
-        [(_, (_, first)), .., (_, (_, last))] => Some(format!(
-            "{} columns have no name; named them `{first}` to `{last}`{hint}",
-            nameless.len()
-        )),
-    };
-    let invented = nameless.iter().map(|(_, (_, name))| name.as_str());
-    notes.extend(message.map(|message| note(message).about(invented)));
-    for (idx, (name, candidate)) in doubled {
-        let message = format!(
-            "column {} has the duplicate name `{name}`; renamed it to `{candidate}`",
-            idx + 1
-        );
-        notes.push(note(message).about([name.as_str(), candidate.as_str()]));
-    }
-    unique
 }

@@ -6,14 +6,21 @@
 //!                   -> notes about suspicious values
 //! ```
 //!
+//! In a dataset, most files are only verified against a [`template`], and those with weak evidence
+//! follow the [`consensus`] of their siblings.
+//!
 //! Invariant: an option that the user specified is never overridden.
 
 pub(super) mod comments;
+pub mod consensus;
 pub mod declared;
 mod delimiter;
 mod dialect;
 pub(super) mod directives;
+pub mod findings;
+pub(super) mod grid;
 mod header;
+mod header_notes;
 mod header_rows;
 mod header_search;
 mod lines;
@@ -21,6 +28,7 @@ mod normalize;
 mod notes;
 mod row_names;
 pub(super) mod sample;
+pub mod template;
 pub(super) mod votes;
 
 use std::borrow::Borrow;
@@ -33,17 +41,16 @@ use swath_common::units::{format_counted, quote_literal};
 use self::declared::is_declared_row;
 use self::dialect::sniff_dialect;
 use self::directives::read_directives;
+use self::findings::{Clues, Findings, Heading, OpenHeader, hash_line};
 pub use self::header::may_be_value;
-use self::header::{
-    begins_with_names, has_header, has_only_quoted_names, has_quoted_name, report_mixed_votes,
-    report_unconfirmed_header, report_years, unique_names,
-};
+use self::header::{begins_with_names, has_header, has_only_quoted_names, has_quoted_name};
+use self::header_notes::{remark_on_first, report_doubt, report_unconfirmed_header, unique_names};
 use self::header_rows::{may_have_two_rows, merge_header_rows};
 use self::header_search::{TableStart, find_longest_table, find_table_start, find_wider_rows};
 use self::notes::{
-    report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
+    report_encoding, report_prose, report_repeated_header, report_values, share_number_hints,
 };
-use self::sample::{Record, gather_evidence, read_records, skip_lines, walk_records};
+use self::sample::{Record, gather_evidence, read_records, skip_lines, values_of, walk_records};
 pub(crate) use self::sample::{sniff_inner_sample, sniff_records};
 use super::dialect::{CsvOptions, Dialect, Padding, Ragged};
 use super::reader::too_wide;
@@ -77,6 +84,7 @@ pub struct Sniffed {
     pub(crate) needs_totals: bool,
     /// Notes about what was inferred.
     pub notes: Vec<FileNote>,
+    pub(crate) findings: Findings,
 }
 
 /// Finds the encoding of the head of a file.
@@ -111,14 +119,7 @@ pub(super) fn sniff_with(
     options: &CsvOptions,
     totals: Option<&Totals>,
 ) -> Result<Sniffed> {
-    let mut notes = Vec::new();
-    if encoding.guessed {
-        let name = encoding.encoding.name();
-        notes.push(FileNote::new(
-            NoteKind::Encoding,
-            format!("{file_name}: not valid UTF-8; guessed the encoding {name}"),
-        ));
-    }
+    let mut notes = Vec::from_iter(report_encoding(encoding, file_name));
     let body =
         &text[if encoding.encoding == encoding_rs::UTF_8 { encoding.mark_len_bytes } else { 0 }..];
     let mark_len_bytes = text.len() - body.len();
@@ -156,7 +157,9 @@ pub(super) fn sniff_with(
     // These options would hide the error that names the line.
     let hides_errors = options.lenient || options.ragged == Ragged::Reject;
     if let Some(line) = wider_rows.filter(|_| hides_errors && start.later_header.is_none()) {
-        notes.push(excerpt.note(&format!("if line {line} is the header: skip => {}", line - 1)));
+        let note = excerpt.note("most rows are wider than the first");
+        let options = format!("skip => {}", line - 1);
+        notes.push(note.with_options(format!("if line {line} is the header"), options));
     }
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
     let is_header_like_rows = has_only_quoted_names(&header) && !has_header(&header);
@@ -167,6 +170,8 @@ pub(super) fn sniff_with(
         let options = CsvOptions { reads_lines: true, header: Some(false), ..options.clone() };
         return sniff_with(file_name, text, truncated, encoding, &options, totals);
     }
+    let mut clues = Clues::from_quotes(&dialect, excerpt.text, truncated);
+    clues.open_header = OpenHeader::find(&header, &dialect, body, options);
     let header_len = usize::from(dialect.header) + usize::from(merged_names.is_some());
     let records = header.split_off(header_len.min(record_count));
     let first = header.last();
@@ -179,9 +184,18 @@ pub(super) fn sniff_with(
         *name = normalize::normalize_name(name);
     }
     let raw_names = choose_names(header_names, width, options, file_name)?;
-    let names = unique_names(raw_names, dialect.header, file_name, &mut notes);
+    let names = unique_names(raw_names, dialect.header, &records, file_name, &mut notes);
     let has_comments = options.comment.is_none()
         && (dialect.comment.is_some() || dialect.skip_lines > 0 && body.starts_with(b"#"));
+    clues.header_hash = first.map(|record| hash_line(&excerpt.text[record.start..record.end]));
+    let is_usual = !has_derived_names
+        && header_len <= 1
+        && start.other_table.is_none()
+        && start.later_header.is_none()
+        && records.first().is_some_and(|row| row.values.len() == names.len());
+    let lines = first.map_or(skipped..skipped, |it| skipped + it.start..skipped + it.end);
+    let heading = Heading::new(body, lines, &dialect, &notes, file_name).filter(|_| is_usual);
+    let heading = heading.map(|it| Box::new(Heading { has_comments, is_header_like_rows, ..it }));
     let sample = Sample {
         excerpt: &excerpt,
         truncated,
@@ -215,11 +229,7 @@ pub(super) fn sniff_with(
     {
         let line_number = excerpt.line_number(first.start).unwrap_or(1);
         // A file without a header may have quotes in its first row alone.
-        let report_quotes = || {
-            let line = excerpt.describe_line(first.start);
-            let message = format!("treated {line} as the header; if it is data: header => false");
-            FileNote { tag: Some(NoteTag::Routine), ..excerpt.note(&message) }
-        };
+        let report_quotes = || remark_on_first(first, true, &excerpt);
         let unconfirmed = report_unconfirmed_header(first, data, &evidence, line_number, file_name);
         notes.extend(
             unconfirmed.or_else(|| (is_header_like_rows && !has_quoted_values).then(report_quotes)),
@@ -233,13 +243,8 @@ pub(super) fn sniff_with(
         && shares_no_name(&header.values, given)
         && evidence.iter().all(|column| column.decide().data_type == DataType::Utf8View)
     {
-        notes.push(FileNote::new(
-            NoteKind::Dialect,
-            format!(
-                "{file_name}: treated `{}` as the header; if it is data: header => false",
-                header.values.join(", ")
-            ),
-        ));
+        let note = excerpt.note(&format!("treated `{}` as the header", header.values.join(", ")));
+        notes.push(note.with_options("if it is data", "header => false"));
     }
     share_number_hints(&mut evidence, dialect.delimiter, &mut notes);
     if options.delimiter.is_none() && dialect.delimiter == Some(b',') && width == 2 {
@@ -248,9 +253,8 @@ pub(super) fn sniff_with(
         let records = read_records(&as_written, excerpt.text, truncated, LINES_MAX);
         report_prose(&records, &evidence, file_name, &mut notes);
     }
-    report_offsets(data, &names, &evidence, file_name, &mut notes);
-    if options.notation.date_format.is_none() {
-        report_short_years(data, &names, &evidence, file_name, &mut notes);
+    for (idx, (name, column)) in names.iter().zip(&evidence).enumerate() {
+        notes.extend(report_values(|| values_of(data, idx), name, column, options, file_name));
     }
     if dialect.header
         && let Some(header) = first
@@ -271,6 +275,7 @@ pub(super) fn sniff_with(
         shape,
         needs_totals,
         notes,
+        findings: Findings { clues, row_count: data.len(), heading },
     })
 }
 
@@ -360,11 +365,11 @@ fn read_header(
     }
     let is_open = options.skip_lines.is_none() && options.header != Some(false);
     if is_open && let Some(names) = merge_header_rows(records) {
-        notes.push(excerpt.note(&format!(
-            "treated {} as group labels above the header; to use it as the header: skip => {}",
-            excerpt.describe_line(records[0].start),
-            dialect.skip_lines
-        )));
+        let line = excerpt.describe_line(records[0].start);
+        let note = excerpt.note(&format!("treated {line} as group labels above the header"));
+        notes.push(
+            note.with_options("to use it as the header", format!("skip => {}", dialect.skip_lines)),
+        );
         let labels = &excerpt.text[..records[1].start];
         dialect.skip_lines += memchr::memchr_iter(dialect.newline, labels).count();
         dialect.header = true;
@@ -384,16 +389,14 @@ fn read_header(
                 && !options.names_without_header.as_ref().is_some_and(is_renamed)
     });
     if options.header.is_none() && !is_quoted {
-        let years = report_years(records, dialect.header, excerpt);
-        notes.extend(years.or_else(|| report_mixed_votes(records, dialect.header, excerpt)));
+        notes.extend(report_doubt(records, dialect.header, excerpt));
     }
     if is_open && dialect.header && may_have_two_rows(records) {
-        notes.push(excerpt.note(&format!(
-            "{} may be a second header row, but was read as data; to use it as the header: skip \
-             => {}",
-            excerpt.describe_line(records[1].start),
-            excerpt.line_number(records[1].start).unwrap_or(1) - 1
-        )));
+        let line = excerpt.describe_line(records[1].start);
+        let note =
+            excerpt.note(&format!("{line} may be a second header row, but was read as data"));
+        let count = excerpt.line_number(records[1].start).unwrap_or(1) - 1;
+        notes.push(note.with_options("to use it as the header", format!("skip => {count}")));
     }
     None
 }

@@ -9,8 +9,17 @@ use swath_common::notes::{FileNote, NoteKind, NoteTag};
 use swath_common::units;
 use swath_common::values::parse::{parse_fields, starts_with_plain_word};
 
-use super::sample::{Record, is_text, values_of};
+use super::sample::{Record, is_text};
+use crate::csv::dialect::CsvOptions;
+use crate::text::encoding::Detected;
 use crate::text::type_inference::{Evidence, NumberHints};
+
+/// Reports an encoding that is only a guess.
+pub(super) fn report_encoding(detected: Detected, file_name: &str) -> Option<FileNote> {
+    let name = detected.encoding.name();
+    let message = || format!("{file_name}: not valid UTF-8; guessed the encoding {name}");
+    detected.guessed.then(|| FileNote::new(NoteKind::Encoding, message()))
+}
 
 /// Shares the number notation between columns, so that `1.000` beside a column with `2,50` is a
 /// thousand.
@@ -46,41 +55,63 @@ pub(super) fn report_prose(
     let is_prose =
         |record: &Record<'_>| matches!(&record.values[..], [_, second] if second.starts_with(' '));
     if records.len() > 1 && records.iter().all(is_prose) && evidence.iter().all(is_text) {
-        let note = format!(
-            "{file_name}: `{}` was split at the comma; if each line is one value: delim => '\\t', \
-             header => false",
-            records[0].values.join(",")
+        let line = records[0].values.join(",");
+        let note = FileNote::new(
+            NoteKind::Dialect,
+            format!("{file_name}: `{line}` was split at the comma"),
         );
-        notes.push(FileNote::new(NoteKind::Dialect, note));
+        notes.push(
+            note.with_options("if each line is one value", "delim => '\\t', header => false"),
+        );
     }
 }
 
-/// Reports timestamps with a UTC offset, whose date and hour change when they are converted.
-pub(super) fn report_offsets(
-    records: &[Record<'_>],
-    names: &[String],
-    evidence: &[Evidence],
+/// Reports the UTC offsets of a column, and its dates that stay VARCHAR.
+pub(super) fn report_values<'a, I: Iterator<Item = &'a str>>(
+    values: impl Fn() -> I,
+    name: &str,
+    evidence: &Evidence,
+    options: &CsvOptions,
     file_name: &str,
-    notes: &mut Vec<FileNote>,
-) {
-    let is_zoned = |evidence: &Evidence| {
-        matches!(evidence.decide().data_type, DataType::Timestamp(_, Some(_)))
-    };
-    for (idx, name) in names.iter().enumerate().filter(|(idx, _)| is_zoned(&evidence[*idx])) {
-        let offset = records.iter().filter_map(|record| {
-            let value = record.values.get(idx)?.trim();
-            let time = &value[value.find(':')?..];
-            let offset = time[time.find(['+', '-'])?..].split(' ').next()?;
-            offset.bytes().any(|byte| matches!(byte, b'1'..=b'9')).then_some(offset)
-        });
-        if let Some(offset) = offset.into_iter().next() {
-            let note = format!(
-                "{file_name}: `{name}` has the UTC offset {offset}; its timestamps were \
-                 converted to UTC"
-            );
-            notes.push(FileNote::new(NoteKind::Dialect, note).about([name.as_str()]));
+) -> Option<FileNote> {
+    let decision = evidence.decide();
+    match decision.data_type {
+        DataType::Timestamp(_, Some(_)) => report_offset(values(), name, file_name),
+        DataType::Utf8View
+            if !decision.ambiguous_order && options.notation.date_format.is_none() =>
+        {
+            let first = values().next().filter(|first| !starts_with_plain_word(first))?;
+            let all = |fits: &dyn Fn(&str) -> bool| values().all(fits);
+            match first.starts_with(|c: char| c.is_ascii_digit()) {
+                true => report_short_years(&all, name, file_name),
+                false => report_months(&all, first, name),
+            }
         }
+        _ => None,
     }
+}
+
+/// Whether all values of a column pass a test.
+type AllValues<'a> = dyn Fn(&dyn Fn(&str) -> bool) -> bool + 'a;
+
+/// Reports timestamps with a UTC offset, whose date and hour change when they are converted.
+fn report_offset<'a>(
+    mut values: impl Iterator<Item = &'a str>,
+    name: &str,
+    file_name: &str,
+) -> Option<FileNote> {
+    let offset = values.find_map(|value| {
+        if value.ends_with('Z') || value.ends_with("+00:00") || value.ends_with("+00") {
+            return None;
+        }
+        let time = &value[value.find(':')?..];
+        let offset = time[time.find(['+', '-'])?..].split(' ').next()?;
+        offset.bytes().any(|byte| matches!(byte, b'1'..=b'9')).then_some(offset)
+    })?;
+    let message = format!(
+        "{file_name}: `{name}` has the UTC offset {offset}; its timestamps were converted to UTC"
+    );
+    Some(FileNote::new(NoteKind::Dialect, message).about([name]))
 }
 
 /// Reports that a repeated header, as in concatenated files, is read as a row.
@@ -105,23 +136,20 @@ pub(super) fn report_repeated_header(
             true => format!("<> {}", units::quote_literal(value)),
             false => format!("NOT LIKE {}", units::quote_literal(&format!("%{value}"))),
         };
-        let note = format!(
-            "{file_name}: a repeated header was read as a data row; to exclude it: WHERE \
-             \"{name}\" {condition}"
-        );
-        notes.push(FileNote::new(NoteKind::Dialect, note));
+        let message = format!("{file_name}: a repeated header was read as a data row");
+        let note = FileNote::new(NoteKind::Dialect, message);
+        notes.push(note.with_filter("to exclude it", format!("\"{name}\" {condition}")));
     }
 }
 
 /// A note for months such as `Jan 2024`, which are not dates and so sort alphabetically.
-fn month_note(name: &str, values: &[&str]) -> Option<FileNote> {
-    let example = units::quote_literal(values.first()?);
+fn report_months(all: &AllValues<'_>, first: &str, name: &str) -> Option<FileNote> {
     let fits = |value: &str, format: &str| {
         parse_fields(value, format).is_some_and(|parts| parts.year() > Some(999))
     };
     let formats = ["%b %Y", "%B %Y", "%b-%Y"];
-    let format =
-        formats.into_iter().find(|format| values.iter().all(|value| fits(value, format)))?;
+    let format = formats.into_iter().find(|format| all(&|value| fits(value, format)))?;
+    let example = units::quote_literal(first);
     let message = format!(
         "`{name}` has months without a day, such as {example}, and is read as VARCHAR, which sorts \
          alphabetically; to convert them: strptime(\"{name}\", '{format}')"
@@ -130,13 +158,7 @@ fn month_note(name: &str, values: &[&str]) -> Option<FileNote> {
 }
 
 /// Reports dates that stay VARCHAR because their century (`12/31/45`) or day would be a guess.
-pub(super) fn report_short_years(
-    records: &[Record<'_>],
-    names: &[String],
-    evidence: &[Evidence],
-    file_name: &str,
-    notes: &mut Vec<FileNote>,
-) {
+fn report_short_years(all: &AllValues<'_>, name: &str, file_name: &str) -> Option<FileNote> {
     const DATES: [&str; 9] = [
         "%m/%d/%y", "%d/%m/%y", "%y/%m/%d", "%d.%m.%y", "%y.%m.%d", "%m-%d-%y", "%d-%m-%y",
         "%y-%m-%d", "%d-%b-%y",
@@ -146,38 +168,21 @@ pub(super) fn report_short_years(
         true => chrono::NaiveDateTime::parse_from_str(value, format).is_ok(),
         false => chrono::NaiveDate::parse_from_str(value, format).is_ok(),
     };
-    for (idx, (name, column)) in names.iter().zip(evidence).enumerate() {
-        if values_of(records, idx).next().is_none_or(starts_with_plain_word) {
-            continue;
-        }
-        let decision = column.decide();
-        if decision.data_type != DataType::Utf8View || decision.ambiguous_order {
-            continue;
-        }
-        let values: Vec<&str> = values_of(records, idx).collect();
-        notes.extend(month_note(name, &values));
-        let may_be_one = |value: &&str| {
-            value.len() <= "31-Dec-99 12:00:00 PM".len()
-                && value.starts_with(|c: char| c.is_ascii_digit())
-        };
-        if !values.iter().all(may_be_one) {
-            continue;
-        }
-        let formats = TIMES.iter().flat_map(|time| DATES.map(|date| format!("{date}{time}")));
-        let formats = formats.filter(|format| values.iter().all(|value| fits(value, format)));
-        let formats: Vec<String> = formats.map(|format| format!("'{format}'")).collect();
-        let has_times = formats.iter().any(|format| format.contains(' '));
-        let option = if has_times { "timestampformat" } else { "dateformat" };
-        if !formats.is_empty() {
-            notes.push(FileNote::tagged(
-                NoteKind::DateOrder,
-                NoteTag::ReadAsString,
-                format!(
-                    "{file_name}: `{name}` has two-digit years and was read as VARCHAR; to read \
-                     it as dates from 1969 to 2068: {option} => {}",
-                    formats.join(" or ")
-                ),
-            ).about([name.as_str()]));
-        }
+    let may_be_one = |value: &str| {
+        value.len() <= "31-Dec-99 12:00:00 PM".len()
+            && value.bytes().take(3).any(|byte| matches!(byte, b'/' | b'.' | b'-'))
+    };
+    if !all(&may_be_one) {
+        return None;
     }
+    let formats = TIMES.iter().flat_map(|time| DATES.map(|date| format!("{date}{time}")));
+    let formats = formats.filter(|format| all(&|value| fits(value, format)));
+    let formats: Vec<String> = formats.map(|format| format!("'{format}'")).collect();
+    let option = if formats.last()?.contains(' ') { "timestampformat" } else { "dateformat" };
+    let message = format!(
+        "{file_name}: `{name}` has two-digit years and was read as VARCHAR; to read it as dates \
+         from 1969 to 2068: {option} => {}",
+        formats.join(" or ")
+    );
+    Some(FileNote::tagged(NoteKind::DateOrder, NoteTag::ReadAsString, message).about([name]))
 }

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 
 use swath_common::values::parse::Notation;
 
+use super::grid::Grid;
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::csv::shape::row_filter::RowFilter;
 use crate::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
@@ -65,6 +66,16 @@ fn collect_evidence(
     filter: &RowFilter,
     options: &CsvOptions,
 ) -> SampleEvidence {
+    if let Some(grid) = Grid::scan(dialect, text, width)
+        && grid.is_regular
+        && (truncated || grid.end() == text.len())
+        && grid
+            .rows()
+            .all(|row| filter.classify(&text[row.clone()], row.start as u64, width).is_none())
+    {
+        let (evidence, count, end) = (grid.gather_evidence(options), grid.row_count(), grid.end());
+        return SampleEvidence { evidence, fitting_count: count, record_count: count, end };
+    }
     let tokenizer = Tokenizer::new(dialect);
     let mut sampled = SampleEvidence {
         evidence: gather_evidence(&[], width, options),
@@ -182,8 +193,12 @@ pub(super) fn walk_records(
     None
 }
 
+pub(super) fn is_null_word(value: &str, options: &CsvOptions) -> bool {
+    options.null_words.as_ref().is_some_and(|words| words.iter().any(|word| word == value))
+}
+
 fn observe(column: &mut Evidence, value: &str, quoting: Quoting, options: &CsvOptions) {
-    if !options.null_words.iter().flatten().any(|word| word == value) {
+    if !is_null_word(value, options) {
         column.observe_field(value, quoting, &options.notation);
     }
 }
@@ -202,6 +217,9 @@ pub(super) fn gather_evidence(
             let quoting = quoted.next_if(|at| **at == idx).map_or(unquoted, |_| Quoting::Quoted);
             observe(column, value, quoting, options);
         }
+    }
+    for (idx, column) in evidence.iter_mut().enumerate() {
+        column.compare_fractions(values_of(records, idx));
     }
     if options.all_varchar {
         evidence.iter_mut().for_each(Evidence::force_text);

@@ -13,9 +13,11 @@
 //!   no struct changes, or the change has no effect on files that are already cached.
 
 mod cells;
+mod column;
 mod dates;
 mod earlier;
 mod explain;
+mod fractions;
 mod numbers;
 mod spellings;
 #[cfg(test)]
@@ -30,6 +32,7 @@ use swath_common::units::is_usual_null_word;
 use swath_common::values::parse;
 use swath_common::values::parse::{Conversion, DateOrder, Features, Notation, SpellingRule};
 
+pub(crate) use self::column::ColumnObserver;
 use self::dates::{DateEvidence, DateReading};
 pub use self::earlier::{NotationConflict, SeenNotation};
 pub use self::numbers::Ambiguity;
@@ -169,7 +172,14 @@ impl Evidence {
         if self.text_formula.is_none() && text.starts_with("=\"") && text.ends_with('"') {
             self.text_formula = Some(text.to_string());
         }
-        if quoting != Quoting::Unused && self.value_count > count_before {
+        if self.value_count > count_before {
+            self.observe_spelling(text, quoting);
+        }
+    }
+
+    #[inline]
+    fn observe_spelling(&mut self, text: &str, quoting: Quoting) {
+        if quoting != Quoting::Unused {
             self.spellings.get_or_insert_default().observe(text, quoting == Quoting::Quoted);
         }
     }
@@ -489,6 +499,11 @@ impl Evidence {
     /// Whether no value has been seen, apart from NULL words.
     pub fn is_empty(&self) -> bool {
         self.value_count == 0
+    }
+
+    /// Whether some value is of no type but VARCHAR.
+    pub(crate) fn has_strings(&self) -> bool {
+        self.string_count > 0
     }
 
     /// Whether all values are strings that spell numbers, and so can be read as numbers if a

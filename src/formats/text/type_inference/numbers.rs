@@ -11,6 +11,10 @@ use swath_common::values::parse::DOUBLE_DIGITS_MAX;
 use swath_common::values::parse::digits::Digits;
 use swath_common::values::parse::{Features, FormattedNumber, Notation, NumberFormat};
 
+use super::fractions::Fractions;
+
+/// See [`NumberEvidence::counters`].
+pub(super) const COUNTER_COUNT: usize = 6;
 const DECIMAL_DIGITS_MAX: u32 = 38;
 const EXACT_IN_DOUBLE: u64 = 1 << 53;
 /// At most this many units are kept to name them in a hint.
@@ -187,6 +191,7 @@ pub(super) struct NumberEvidence {
     /// The first value that is not plain.
     formatted_example: Option<String>,
     three_decimals_example: Option<String>,
+    pub(super) fractions: Fractions,
 }
 
 /// The reading that fits the most values.
@@ -282,6 +287,9 @@ impl NumberEvidence {
         self.magnitudes |= tally.magnitude();
         self.given_decimal = notation.given_decimal();
         let has_point = tally.has_non_integer && unsigned.contains(&b'.');
+        if has_point {
+            self.fractions.add_scale(tally.scale_max, text.ends_with(b"0"));
+        }
         if has_point
             && tally.scale_max == 3
             && tally.integer_digits_max <= 3
@@ -295,6 +303,23 @@ impl NumberEvidence {
             self.point_count += u64::from(has_point);
             self.plain.merge(&tally);
         }
+    }
+
+    /// All that changes when a value is observed for the second time.
+    pub(super) fn counters(&mut self) -> [&mut u64; COUNTER_COUNT] {
+        [
+            &mut self.plain.count,
+            &mut self.point_count,
+            &mut self.three_decimals.count,
+            &mut self.formatted_count,
+            &mut self.with_point.count,
+            &mut self.with_comma.count,
+        ]
+    }
+
+    /// Whether some value with a comma is clearly a fraction, unlike `1,2`.
+    pub(super) fn has_no_lists(&self) -> bool {
+        self.with_comma.features.has_any(Features::CLEAR_FRACTION)
     }
 
     fn add_unit(&mut self, unit: &str) {
@@ -316,6 +341,7 @@ impl NumberEvidence {
         other.units.iter().for_each(|unit| self.add_unit(unit));
         self.magnitudes |= other.magnitudes;
         self.hints.merge(other.hints);
+        self.fractions.merge(&other.fractions);
         self.formatted_example =
             self.formatted_example.take().or_else(|| other.formatted_example.clone());
         self.three_decimals_example =

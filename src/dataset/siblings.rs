@@ -1,0 +1,242 @@
+//! Inspects the files of a dataset together: searches a few CSV files, and verifies the others
+//! against them.
+//!
+//! ```text
+//! a batch of files -> verify against the templates -> search the largest that fit none -> repeat
+//! all layouts      -> pool those that are read alike -> inspect again where siblings know better
+//! ```
+//!
+//! Invariant: which files are searched depends only on their order, sizes and contents, and not on
+//! threads or caches.
+
+use std::cell::LazyCell;
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_formats::compression::Compression;
+use swath_formats::csv::sniff::consensus::{Advice, advise};
+use swath_formats::csv::sniff::template::{Head, Template};
+use swath_formats::source_file::SourceFile;
+use swath_formats::{FileLayout, FormatOptions, InputFormat};
+
+use super::layout_cache::{Digest, Layouts, digest};
+use super::layout_pools::{Pool, PoolKey, Pools};
+use super::sample::Sample;
+use super::{OpenRequest, REQUESTS_MAX, file_selection, in_parallel};
+
+/// This many files have layouts of their own at a time.
+const BATCH_FILES: usize = 512;
+const TEMPLATES_MAX: usize = 16;
+
+/// Inspects the files for which `seen` is set. CSV files that are read
+/// alike share a layout, which has the type evidence of them all.
+pub(super) fn inspect_files(
+    files: &[Arc<SourceFile>],
+    seen: &[bool],
+    sample: &Sample,
+    known: &Layouts<'_>,
+    request: &OpenRequest<'_>,
+) -> Vec<Result<Arc<FileLayout>>> {
+    let options = &request.options.format;
+    let mut inspector = Inspector {
+        files,
+        sample,
+        known,
+        request,
+        is_remote: files.first().is_some_and(|file| file.outermost().as_object().is_some()),
+        layouts: vec![None; files.len()],
+    };
+    let (text, others): (Vec<usize>, Vec<usize>) = (0..files.len())
+        .filter(|idx| seen[*idx])
+        .partition(|idx| may_be_csv(&files[*idx], options));
+    let json_samples = request.selection.json_samples();
+    let inspect = |idx: usize| {
+        let layout =
+            known.get_or_inspect(&files[idx], sample.depth(idx), sample.allows_provisional)?;
+        json_samples.track(&files[idx], layout, options)
+    };
+    for (layout, idx) in inspector.map_files(&others, inspect).into_iter().zip(others) {
+        inspector.layouts[idx] = Some(layout);
+    }
+    let pools = inspector.inspect_text(&text, options);
+    inspector.follow_siblings(pools);
+    let layouts = inspector.layouts.into_iter();
+    layouts.map(|layout| layout.unwrap_or_else(|| Err(file_selection::not_inspected()))).collect()
+}
+
+fn may_be_csv(file: &SourceFile, options: &FormatOptions) -> bool {
+    let name = Compression::strip_extension(&file.name);
+    let named = || InputFormat::all().find(|format| format.reader().has_extension(name));
+    !file.is_stream() && options.format.or_else(named).is_none_or(|it| it == InputFormat::Csv)
+}
+
+struct Inspector<'a> {
+    files: &'a [Arc<SourceFile>],
+    sample: &'a Sample,
+    known: &'a Layouts<'a>,
+    request: &'a OpenRequest<'a>,
+    is_remote: bool,
+    layouts: Vec<Option<Result<Arc<FileLayout>>>>,
+}
+
+/// The layout of one file, and the key of its pool if it is CSV.
+type Inspected = (Option<PoolKey>, Arc<FileLayout>);
+
+/// A template, and the digest that stands for it and the options in the cache.
+struct Candidate {
+    template: Template,
+    id: Digest,
+    is_used: bool,
+}
+
+impl Inspector<'_> {
+    fn map_files<T: Send>(
+        &self,
+        positions: &[usize],
+        work: impl Fn(usize) -> Result<T> + Sync,
+    ) -> Vec<Result<T>> {
+        let thread_count = match self.is_remote {
+            // These threads mostly wait for the network.
+            true => REQUESTS_MAX,
+            false => self.request.thread_count.min(positions.len() / 4),
+        };
+        let died = |idx: usize| {
+            Error::data("cannot decode the file: malformed data")
+                .with_code(ErrorCode::BadFileFormat)
+                .at(Place::file(&self.files[idx].name))
+        };
+        let results = in_parallel(positions.len(), thread_count, |at| work(positions[at]));
+        let results = results.into_iter().zip(positions);
+        results.map(|(result, idx)| result.unwrap_or_else(|| Err(died(*idx)))).collect()
+    }
+
+    fn share(&mut self, pool: Pool) {
+        let (layout, members) = pool.finish();
+        members.into_iter().for_each(|idx| self.layouts[idx] = Some(Ok(Arc::clone(&layout))));
+    }
+
+    /// Returns the pools of the CSV files, and sets the layouts of any others.
+    fn inspect_text(&mut self, positions: &[usize], options: &FormatOptions) -> Vec<Pool> {
+        let (mut pools, mut candidates) = (Pools::default(), Vec::new());
+        for batch in positions.chunks(BATCH_FILES) {
+            for (idx, inspected) in self.inspect_batch(batch, options, &mut candidates) {
+                match inspected {
+                    Ok((Some(key), layout)) => {
+                        let is_shared = !self.request.options.describes_files;
+                        pools.add(idx, is_shared.then_some(key), layout);
+                    }
+                    other => self.layouts[idx] = Some(other.map(|(_, layout)| layout)),
+                }
+            }
+            candidates.retain_mut(|candidate| std::mem::take(&mut candidate.is_used));
+        }
+        pools.into_vec()
+    }
+
+    fn inspect_batch(
+        &self,
+        batch: &[usize],
+        options: &FormatOptions,
+        candidates: &mut Vec<Candidate>,
+    ) -> Vec<(usize, Result<Inspected>)> {
+        let Inspector { files, sample, known, .. } = *self;
+        let options_id = digest(&format!("{options:?}"));
+        let with_key = |idx: usize, mut layout: Arc<FileLayout>| {
+            if layout.csv().is_some() {
+                Arc::make_mut(&mut layout)
+                    .notes
+                    .iter_mut()
+                    .for_each(|it| it.detach(&files[idx].name));
+            }
+            (PoolKey::new(&layout), layout)
+        };
+        let json_samples = self.request.selection.json_samples();
+        let (mut pending, mut done) = (batch.to_vec(), Vec::with_capacity(batch.len()));
+        // A round of requests takes longer than its searches.
+        let (mut tried_count, mut search_count) =
+            (0, if self.is_remote { REQUESTS_MAX } else { 1 });
+        while !pending.is_empty() {
+            if tried_count < candidates.len() {
+                let verify = |idx: usize| {
+                    let (file, depth) = (&files[idx], sample.depth(idx));
+                    let head = LazyCell::new(|| Head::read(file, &options.csv));
+                    for (at, candidate) in candidates.iter().enumerate().skip(tried_count) {
+                        let found = known.get_or_verify(file, candidate.id, depth, || {
+                            let Some(head) = &*head else { return Ok(None) };
+                            candidate.template.verify(head, &options.csv, depth)
+                        })?;
+                        if let Some(layout) = found {
+                            return Ok(Some((at, with_key(idx, layout))));
+                        }
+                    }
+                    Ok(None)
+                };
+                let results = self.map_files(&pending, verify);
+                for (idx, result) in std::mem::take(&mut pending).into_iter().zip(results) {
+                    match result {
+                        Ok(Some((at, inspected))) => {
+                            candidates[at].is_used = true;
+                            done.push((idx, Ok(inspected)));
+                        }
+                        Ok(None) => pending.push(idx),
+                        Err(error) => done.push((idx, Err(error))),
+                    }
+                }
+                tried_count = candidates.len();
+            }
+            // The largest files have the strongest evidence.
+            pending.sort_by_key(|idx| Reverse(files[*idx].identity.len));
+            let searched: Vec<usize> = pending.drain(..search_count.min(pending.len())).collect();
+            let search = |idx: usize| {
+                let (depth, may_sample) = (sample.depth(idx), sample.allows_provisional);
+                let layout =
+                    known.inspect_with(&files[idx], (options, options_id), depth, may_sample)?;
+                Ok(with_key(idx, json_samples.track(&files[idx], layout, options)?))
+            };
+            for (result, idx) in self.map_files(&searched, search).into_iter().zip(searched) {
+                if let Ok((_, layout)) = &result
+                    && candidates.len() < TEMPLATES_MAX
+                    && let Some(template) = Template::from_layout(layout)
+                {
+                    let id = digest(&(options_id, postcard::to_stdvec(&template).ok()));
+                    if candidates.iter().all(|candidate| candidate.id != id) {
+                        candidates.push(Candidate { template, id, is_used: false });
+                    }
+                }
+                done.push((idx, result));
+            }
+            search_count *= 3;
+        }
+        done.sort_by_key(|(idx, _)| *idx);
+        done
+    }
+
+    /// Sets the layouts of the pools, after inspecting those with weak evidence again.
+    fn follow_siblings(&mut self, pools: Vec<Pool>) {
+        let request = self.request;
+        let layouts: Vec<_> = pools.iter().map(|pool| (&pool.layout, pool.members.len())).collect();
+        // A load must not store columns by a guess about their order.
+        let shares_names = request.options.earlier_loads.is_none();
+        let all_advice = advise(&layouts, &request.options.format.csv, shares_names);
+        let mut advised: Vec<(Advice, Vec<usize>)> = Vec::new();
+        for (pool, advice) in pools.into_iter().zip(all_advice) {
+            match advice {
+                None => self.share(pool),
+                Some(advice) => match advised.iter_mut().find(|(known, _)| *known == advice) {
+                    Some((_, members)) => members.extend(pool.members),
+                    None => advised.push((advice, pool.members)),
+                },
+            }
+        }
+        for (advice, mut members) in advised {
+            let mut options = request.options.format.clone();
+            advice.apply(&mut options.csv);
+            members.sort_unstable();
+            for mut pool in self.inspect_text(&members, &options) {
+                pool.layout.notes.extend(advice.report());
+                self.share(pool);
+            }
+        }
+    }
+}

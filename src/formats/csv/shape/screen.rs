@@ -1,0 +1,128 @@
+//! A cheap test that a sample has only data rows, which spares most files [`super::body`].
+//!
+//! It looks for what each kind of other line needs at least. A false alarm only costs time.
+
+use std::ops::Range;
+
+use swath_common::table_words::total_label;
+
+use super::Shape;
+use super::body::count_searched_rows;
+use super::columns::{is_typed_value, is_vacant};
+use super::footer::{Footer, is_candidate};
+use super::hierarchy::{self, Cell};
+use super::subheader::is_dash_row;
+use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
+use super::sums::{Amount, EPSILON, ROUNDING_SHARE, count_significant_digits, parse_readings};
+use super::totals::{DISTINCTIVE_DIGITS_MIN, LABEL_CELLS_MAX};
+use crate::csv::sniff::grid::Grid;
+
+impl Shape {
+    /// The rules of this shape, for another file whose sample has only data rows.
+    pub(in crate::csv) fn for_sibling(&self, truncated: bool) -> Shape {
+        Shape {
+            filter: self.filter.for_range(0, 0),
+            footer: if truncated { Footer::Pending { line_count: None } } else { Footer::None },
+            quoting: self.quoting,
+            ..Shape::default()
+        }
+    }
+}
+
+/// False if the rows may include units, empty rows, totals or a footer. `strings` says which
+/// columns have any.
+pub(in crate::csv) fn has_only_data(grid: &Grid<'_>, strings: &[bool], truncated: bool) -> bool {
+    let (count, width) = (grid.row_count(), strings.len());
+    if count == 0 {
+        return true;
+    }
+    let cells = |row: usize| (0..width).map(move |column| grid.cell(row, column));
+    let has_values = |row: usize| cells(row).any(is_typed_value);
+    let is_empty = |row: usize| cells(row).all(str::is_empty);
+    let has_label = |column: usize| {
+        let is_near_start = |row: usize| {
+            let mut filled = cells(row).take(column).filter(|cell| !cell.is_empty());
+            filled.nth(LABEL_CELLS_MAX - 1).is_none()
+        };
+        (0..count).any(|row| total_label(grid.cell(row, column)).is_some() && is_near_start(row))
+    };
+    let stands_out = |row: usize, others: Range<usize>| {
+        let mut others: Vec<_> = others.map(|other| grid.record(other)).collect();
+        if row > 0 {
+            others.reverse();
+        }
+        may_be_sum(&grid.record(row), others.iter())
+    };
+    let (last, searched_count) = (count - 1, count_searched_rows(width).min(count));
+    let has_subheader = !has_values(0)
+        && ((1..count.min(NEIGHBOR_COUNT)).any(has_values) || is_dash_row(&grid.record(0)));
+    !(has_subheader
+        || is_candidate(&grid.record(last), width)
+        || count == 2 && grid.cell(last, 0).is_empty()
+        || (0..count).any(is_empty)
+        || (0..width).any(|column| strings[column] && has_label(column))
+        || (truncated || searched_count < count) && stands_out(0, 1..count.min(NEIGHBOR_COUNT + 1))
+        || !truncated && searched_count < count && stands_out(last, last - NEIGHBOR_COUNT..last)
+        || may_have_sums(grid, searched_count, width))
+}
+
+/// Whether one of the first rows may be the sum of others.
+fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
+    if count < 3 {
+        return false;
+    }
+    let mut cells: Vec<Cell> = Vec::with_capacity(count * width);
+    for row in 0..count {
+        cells.extend((0..width).map(|column| parse_readings(grid.cell(row, column))));
+    }
+    let is_ambiguous = cells.iter().flatten().any(|[point, comma]| point.value != comma.value);
+    let is_set_apart = |row: usize| {
+        (0..width).map(|column| grid.cell(row, column)).any(|cell| {
+            is_vacant(cell) || cell.eq_ignore_ascii_case("all") || total_label(cell).is_some()
+        })
+    };
+    // For each row, the digits of its numbers that are sums.
+    let mut digit_counts = vec![0_usize; count];
+    let mut terms: Vec<(usize, Amount)> = Vec::with_capacity(count);
+    for (column, notation) in (0..width).flat_map(|column| [(column, 0), (column, 1)]) {
+        if notation == 1 && !is_ambiguous {
+            continue;
+        }
+        terms.clear();
+        terms.extend(
+            (0..count).filter_map(|row| Some((row, cells[row * width + column]?[notation]))),
+        );
+        let mut compare = |at: usize, sum: f64, is_of_all: bool| {
+            let (row, total) = terms[at];
+            let (error, half) = ((total.value - sum).abs(), total.last_digit / 2.0);
+            let rounding = (half * count as f64).min(sum.abs() * ROUNDING_SHARE);
+            let is_equal = error <= half + sum.abs() * EPSILON;
+            if (is_equal || error <= rounding) && total.value != 0.0 {
+                digit_counts[row] += match is_set_apart(row) {
+                    true => DISTINCTIVE_DIGITS_MIN,
+                    false if is_equal || is_of_all => {
+                        count_significant_digits(grid.cell(row, column))
+                    }
+                    false => 0,
+                };
+            }
+        };
+        let (all, mut above) = (terms.iter().map(|(_, term)| term.value).sum::<f64>(), 0.0_f64);
+        for (at, (_, term)) in terms.iter().enumerate() {
+            compare(at, all - term.value, true);
+            if at > 1 {
+                let below_first = above + term.value - terms[0].1.value;
+                compare(at, above, false);
+                compare(0, below_first, false);
+                compare(1, if at > 2 { below_first - terms[1].1.value } else { 0.0 }, false);
+            }
+            above += term.value;
+        }
+    }
+    let rows = (0..count).map(|row| row * width..(row + 1) * width);
+    let rows: Vec<_> = rows.filter(|row| cells[row.clone()].iter().any(Option::is_some)).collect();
+    // A row without numbers starts a new group.
+    (1..count).contains(&rows.len())
+        || digit_counts.iter().any(|count| *count >= DISTINCTIVE_DIGITS_MIN)
+        || !hierarchy::find_totals(&cells, &rows).is_empty()
+}
