@@ -10,6 +10,8 @@ mod partition_keys;
 mod partition_pruning;
 #[cfg(unix)]
 mod roots;
+mod streams;
 pub(crate) mod table_formats;
 mod trust;
+mod type_drift;
 mod windows_paths;

@@ -194,11 +194,6 @@ impl Column {
     fn observe_mismatches(&mut self, strings: &[String], csv: &CsvOptions, notes: &Notes) {
         let Some(first) = strings.first() else { return };
         self.has_mismatches = true;
-        // The statement that met the value has already reported its position.
-        if notes.tagged(&NoteTag::TypeMismatch(self.name.to_lowercase())).is_empty() {
-            let note = FileNote::new(NoteKind::Widened, format_widening_note(&self.name, first));
-            notes.add_file_note(&note.about([self.name.as_str()]));
-        }
         strings.iter().for_each(|text| self.evidence.observe_mismatch(text, &csv.notation));
         // The scan took these for values, even if they look like NULL words.
         let spec = self.evidence.decide().column_spec(&self.name, &csv.notation);
@@ -206,6 +201,18 @@ impl Column {
         let fits = |text: &String| !text.is_empty() && column.push(text.as_bytes(), true).is_ok();
         if self.evidence.is_empty() || !strings.iter().all(fits) {
             self.evidence.force_text();
+        }
+        // The statement that met the value has already reported its position.
+        let reported = notes.tagged(&NoteTag::TypeMismatch(self.name.to_lowercase()));
+        let mut messages: Vec<String> = reported.into_iter().map(|note| note.message).collect();
+        if messages.is_empty() {
+            messages.push(format_widening_note(&self.name, first));
+        }
+        // In the sample, only a value that makes the column VARCHAR would have caused a warning.
+        let tag = (!self.evidence.decide().data_type.is_string()).then_some(NoteTag::Routine);
+        for message in messages {
+            let note = FileNote { tag: tag.clone(), ..FileNote::new(NoteKind::Widened, message) };
+            notes.add_file_note(&note.about([self.name.as_str()]));
         }
     }
 

@@ -65,11 +65,7 @@ pub(super) fn inspect(
             member.shape.evidence.force_text();
         }
     }
-    let columns = findings.members.iter().map(|member| FileColumn {
-        name: member.name.clone(),
-        found: Found::Sniffed(member.shape.column_evidence()),
-    });
-    let columns = columns.collect();
+    let columns = columns_of(&findings.members);
     Ok(FileLayout {
         format: InputFormat::Json,
         compression,
@@ -77,6 +73,14 @@ pub(super) fn inspect(
         details: FormatDetails::Json(JsonLayout::new(file, findings, options)),
         notes: Vec::new(),
     })
+}
+
+pub(super) fn columns_of(members: &[Member]) -> Vec<FileColumn> {
+    let columns = members.iter().map(|member| FileColumn {
+        name: member.name.clone(),
+        found: Found::Sniffed(member.shape.column_evidence()),
+    });
+    columns.collect()
 }
 
 fn find(
@@ -112,6 +116,28 @@ fn find(
     Ok(Findings { members: observer.finish(), is_sample, ..Findings::default() })
 }
 
+/// Whether the scans of a file can confirm a provisional layout.
+pub(super) fn can_confirm(file: &SourceFile, options: &CsvOptions) -> bool {
+    // With these options, the rows or the notes depend on columns that a scan does not decode.
+    let needs_all_columns = options.on_error != OnError::Error
+        || options.all_varchar
+        || options.sample_rows.is_some()
+        || options.notation.date_format.is_some()
+        || options.notation.timestamp_format.is_some();
+    !needs_all_columns && file.path().is_some()
+}
+
+/// The same for its keys. Whether those that differ only by case are one column depends on every
+/// object.
+pub(super) fn are_confirmable(members: &[Member]) -> bool {
+    let names: HashSet<String> = members.iter().map(|key| key.name.to_lowercase()).collect();
+    !members.is_empty() && names.len() == members.len()
+}
+
+pub(super) fn provisional_sample_len(len: u64) -> u64 {
+    (len / PROVISIONAL_SAMPLE_DIVISOR).min(PROVISIONAL_SAMPLE_LEN_MAX_BYTES)
+}
+
 /// Provisional findings from the start of a large local file, if scans can confirm them. Only the
 /// start is used, because columns are ordered by their first appearance.
 fn sample_local_file(
@@ -119,27 +145,18 @@ fn sample_local_file(
     compression: Compression,
     options: &CsvOptions,
 ) -> Result<Option<Findings>> {
-    let (len, notation) = (file.identity.len, &options.notation);
-    // With these options, the rows or the notes depend on columns that a scan does not decode.
-    let needs_all_columns = options.on_error != OnError::Error
-        || options.all_varchar
-        || options.sample_rows.is_some()
-        || notation.date_format.is_some()
-        || notation.timestamp_format.is_some();
-    let is_local = file.path().is_some() && file.archive_entry().is_none();
-    if needs_all_columns || !is_local || len < PROVISIONAL_FILE_LEN_MIN_BYTES {
+    let len = file.identity.len;
+    if !can_confirm(file, options) || len < PROVISIONAL_FILE_LEN_MIN_BYTES {
         return Ok(None);
     }
     let (input, is_utf8) = open_text(file.read_all()?, &file.name, compression, options.encoding)?;
     let mut records =
         Records::new(input, &file.name, record_options(options), Position::default(), u64::MAX);
-    let sample_len = (len / PROVISIONAL_SAMPLE_DIVISOR).min(PROVISIONAL_SAMPLE_LEN_MAX_BYTES);
+    let sample_len = provisional_sample_len(len);
     let mut observer = Observer::new(options);
     observe_records(&mut records, &mut observer, |_, offset| offset >= sample_len)?;
     let members = observer.finish();
-    // Whether keys that differ only by case are one column depends on every object.
-    let names: HashSet<String> = members.iter().map(|key| key.name.to_lowercase()).collect();
-    if members.is_empty() || names.len() < members.len() {
+    if !are_confirmable(&members) {
         return Ok(None);
     }
     let checkpoints = match is_utf8 && compression == Compression::None {

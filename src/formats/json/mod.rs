@@ -26,6 +26,7 @@ mod reader;
 mod records;
 mod samples;
 mod shape;
+pub mod shared;
 #[cfg(test)]
 mod tests;
 mod tokenizer;
@@ -182,10 +183,7 @@ impl JsonLayout {
             on_error: options.on_error,
             record_len_max_bytes: record_options(options).len_max_bytes,
             all_varchar: options.all_varchar,
-            confirmation: findings.is_provisional.then(|| {
-                let null_words = options.null_words.clone().unwrap_or_default();
-                Arc::new(Confirmation::new(file.identity.len, null_words))
-            }),
+            confirmation: findings.is_provisional.then(|| Arc::new(Confirmation::new(1, options))),
         }
     }
 

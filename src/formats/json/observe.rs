@@ -21,7 +21,7 @@ const NESTING_MAX: usize = 64;
 /// A file with more distinct top-level keys is rejected, because each key is a column.
 pub(super) const COLUMNS_MAX: usize = 20_000;
 /// The only column of a file whose records are not objects, named as in DuckDB.
-const VALUE_COLUMN: &[u8] = b"json";
+pub(super) const VALUE_COLUMN: &[u8] = b"json";
 /// After each run of this many values, inference decides which values it can skip.
 const REVIEW_INTERVAL: u64 = 256;
 

@@ -60,7 +60,7 @@ pub(super) fn open(
     let records = Records::new(input, &file.name, options, from, end);
     let mut reader = JsonReader::new(records, layout, request);
     reader.samples = layout.samples.clone().map(|samples| (samples, Arc::clone(file)));
-    reader.verifier = Verifier::new(layout, &reader.policy.specs, from.offset, end)?;
+    reader.verifier = Verifier::new(file, layout, &reader.policy.specs, from.offset, end)?;
     if reader.verifier.is_some() && from.offset > 0 {
         reader.uncounted = Some((Arc::clone(file), from.offset));
     }
@@ -173,7 +173,7 @@ impl JsonReader {
             {
                 return Err(unconfirmed());
             }
-            verifier.check_types()?;
+            verifier.check_types(self.records.holds_values())?;
         }
         if let Some((samples, file)) = &self.samples
             && self.context.events.has_unsampled_values()
