@@ -150,7 +150,8 @@ impl FileSelection {
         self.0.lock().may_sample = false;
     }
 
-    pub(super) fn add_provisional_layouts(&self, dataset: u64, files: Vec<Arc<Confirmation>>) {
+    pub(super) fn add_provisional_layouts(&self, dataset: u64, mut files: Vec<Arc<Confirmation>>) {
+        files.dedup_by(|one, other| Arc::ptr_eq(one, other));
         if !files.is_empty() {
             self.0.lock().provisional.entry(dataset).or_default().files.extend(files);
         }

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
 use swath_formats::csv::Depth;
+use swath_formats::json::shared::{can_share_sample, sample_files};
 use swath_formats::parquet::{FooterCache, SharedLayouts};
 use swath_formats::source_file::SourceFile;
 use swath_formats::{FileLayout, FormatOptions, packed_layout};
@@ -214,6 +215,23 @@ impl<'a> Layouts<'a> {
         })?;
         self.put(file, key, Some(&layout));
         Ok(layout)
+    }
+
+    /// One provisional layout for many small JSON files, unless they have been used before.
+    /// `depth` is that of the first.
+    pub(super) fn sample_json(
+        &self,
+        files: &[Arc<SourceFile>],
+        depth: Depth,
+    ) -> Option<Arc<FileLayout>> {
+        let first = files.first()?;
+        let key = Key::new(first, &(self.options_id, depth));
+        if !can_share_sample(files, self.options) || self.get(first, key).is_some() {
+            return None;
+        }
+        let layout = Arc::new(sample_files(files, self.options)?);
+        self.put(first, key, Some(&layout));
+        Some(layout)
     }
 
     /// The layout of a file according to a template, unless it does not fit.

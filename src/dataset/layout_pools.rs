@@ -1,4 +1,4 @@
-//! One layout for all CSV files that are read alike, so that memory does not grow with the number
+//! One layout for all text files that are read alike, so that memory does not grow with the number
 //! of files times the number of columns.
 //!
 //! Invariant: the type evidence of a pool is the sum of that of its files, so the merged schema is
@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use swath_formats::json::shared::{merge_layout, shareable_keys};
 use swath_formats::{FileLayout, FormatDetails, Found};
 
 use super::layout_cache::{Digest, digest};
@@ -23,8 +24,11 @@ pub(super) struct PoolKey {
 }
 
 impl PoolKey {
-    /// `None` unless the file is CSV.
+    /// `None` unless the file is CSV or small JSON.
     pub(super) fn new(layout: &FileLayout) -> Option<Self> {
+        if let Some(keys) = shareable_keys(layout) {
+            return Some(PoolKey::with_types(digest(&(layout.compression as u8, keys)), layout));
+        }
         let csv = layout.csv()?;
         let names: Vec<&str> = layout.columns.iter().map(|column| column.name.as_str()).collect();
         let table = (&csv.dialect, csv.data_start, &csv.shape, csv.has_derived_names, names);
@@ -32,6 +36,10 @@ impl PoolKey {
             (csv.all_seen, csv.findings.row_count == 0, &csv.findings.clues, &layout.notes);
         let reading = (layout.compression, table, sample);
         let reading = postcard::to_extend(&reading, Vec::with_capacity(512)).ok()?;
+        Some(PoolKey::with_types(digest(&reading), layout))
+    }
+
+    fn with_types(reading: Digest, layout: &FileLayout) -> Self {
         let types = layout.columns.iter().map(|column| match &column.found {
             Found::Sniffed(evidence) if !evidence.is_empty() => {
                 let decision = evidence.decide();
@@ -40,7 +48,7 @@ impl PoolKey {
             }
             _ => None,
         });
-        Some(PoolKey { reading: digest(&reading), types: digest(&Vec::from_iter(types)) })
+        PoolKey { reading, types: digest(&Vec::from_iter(types)) }
     }
 }
 
@@ -54,6 +62,9 @@ pub(super) struct Pool {
 impl Pool {
     fn add(&mut self, idx: usize, layout: &FileLayout) {
         self.members.push(idx);
+        if layout.json().is_some() {
+            return merge_layout(&mut self.layout, layout);
+        }
         for (own, other) in self.layout.columns.iter_mut().zip(&layout.columns) {
             if let (Found::Sniffed(own), Found::Sniffed(other)) = (&mut own.found, &other.found) {
                 own.merge(other);

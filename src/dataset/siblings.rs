@@ -29,8 +29,8 @@ use super::{OpenRequest, REQUESTS_MAX, file_selection, in_parallel};
 const BATCH_FILES: usize = 512;
 const TEMPLATES_MAX: usize = 16;
 
-/// Inspects the files for which `seen` is set. CSV files that are read
-/// alike share a layout, which has the type evidence of them all.
+/// Inspects the files for which `seen` is set. Text files that are read alike share a layout, which
+/// has the type evidence of them all.
 pub(super) fn inspect_files(
     files: &[Arc<SourceFile>],
     seen: &[bool],
@@ -39,6 +39,17 @@ pub(super) fn inspect_files(
     request: &OpenRequest<'_>,
 ) -> Vec<Result<Arc<FileLayout>>> {
     let options = &request.options.format;
+    // Only a scan of all rows confirms such a layout, and it has the keys of several files.
+    if sample.allows_provisional
+        && request.hints.limit.is_none()
+        && !request.options.first_schema
+        && !request.options.describes_files
+        && seen.iter().all(|is_seen| *is_seen)
+        && !files.is_empty()
+        && let Some(layout) = known.sample_json(files, sample.depth(0))
+    {
+        return vec![Ok(layout); files.len()];
+    }
     let mut inspector = Inspector {
         files,
         sample,
@@ -51,16 +62,22 @@ pub(super) fn inspect_files(
         .filter(|idx| seen[*idx])
         .partition(|idx| may_be_csv(&files[*idx], options));
     let json_samples = request.selection.json_samples();
-    let inspect = |idx: usize| {
+    let inspect = |idx: usize| -> Result<Inspected> {
         let layout =
             known.get_or_inspect(&files[idx], sample.depth(idx), sample.allows_provisional)?;
-        json_samples.track(&files[idx], layout, options)
+        let layout = json_samples.track(&files[idx], layout, options)?;
+        Ok((layout.json().and_then(|_| PoolKey::new(&layout)), layout))
     };
-    for (layout, idx) in inspector.map_files(&others, inspect).into_iter().zip(others) {
-        inspector.layouts[idx] = Some(layout);
+    let mut json_pools = Pools::default();
+    for batch in others.chunks(BATCH_FILES) {
+        for (inspected, idx) in inspector.map_files(batch, inspect).into_iter().zip(batch) {
+            inspector.add_file(&mut json_pools, *idx, inspected);
+        }
     }
-    let pools = inspector.inspect_text(&text, options);
-    inspector.follow_siblings(pools);
+    let pools = inspector.inspect_text(&text, options).into_iter().chain(json_pools.into_vec());
+    let (csv, json): (Vec<Pool>, Vec<Pool>) = pools.partition(|pool| pool.layout.csv().is_some());
+    json.into_iter().for_each(|pool| inspector.share(pool));
+    inspector.follow_siblings(csv);
     let layouts = inspector.layouts.into_iter();
     layouts.map(|layout| layout.unwrap_or_else(|| Err(file_selection::not_inspected()))).collect()
 }
@@ -80,7 +97,7 @@ struct Inspector<'a> {
     layouts: Vec<Option<Result<Arc<FileLayout>>>>,
 }
 
-/// The layout of one file, and the key of its pool if it is CSV.
+/// The layout of one file, and the key of its pool if it has one.
 type Inspected = (Option<PoolKey>, Arc<FileLayout>);
 
 /// A template, and the digest that stands for it and the options in the cache.
@@ -116,18 +133,22 @@ impl Inspector<'_> {
         members.into_iter().for_each(|idx| self.layouts[idx] = Some(Ok(Arc::clone(&layout))));
     }
 
-    /// Returns the pools of the CSV files, and sets the layouts of any others.
+    fn add_file(&mut self, pools: &mut Pools, idx: usize, inspected: Result<Inspected>) {
+        match inspected {
+            Ok((Some(key), layout)) => {
+                let is_shared = !self.request.options.describes_files;
+                pools.add(idx, is_shared.then_some(key), layout);
+            }
+            other => self.layouts[idx] = Some(other.map(|(_, layout)| layout)),
+        }
+    }
+
+    /// Returns the pools of the text files, and sets the layouts of any others.
     fn inspect_text(&mut self, positions: &[usize], options: &FormatOptions) -> Vec<Pool> {
         let (mut pools, mut candidates) = (Pools::default(), Vec::new());
         for batch in positions.chunks(BATCH_FILES) {
             for (idx, inspected) in self.inspect_batch(batch, options, &mut candidates) {
-                match inspected {
-                    Ok((Some(key), layout)) => {
-                        let is_shared = !self.request.options.describes_files;
-                        pools.add(idx, is_shared.then_some(key), layout);
-                    }
-                    other => self.layouts[idx] = Some(other.map(|(_, layout)| layout)),
-                }
+                self.add_file(&mut pools, idx, inspected);
             }
             candidates.retain_mut(|candidate| std::mem::take(&mut candidate.is_used));
         }
