@@ -14,6 +14,7 @@ pub(super) mod filter_pushdown;
 mod nested;
 pub mod reader;
 pub mod reject;
+mod replay;
 pub mod shape;
 pub(crate) mod simd;
 pub mod sniff;
@@ -33,7 +34,6 @@ use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 
 use self::dialect::{CsvOptions, Dialect};
 use self::shape::Shape;
-use self::shape::footer::Footer;
 use self::sniff::findings::Findings;
 use self::split::Splits;
 use self::whole_file::Replay;
@@ -179,7 +179,6 @@ pub fn inspect(
         if !sniffed.needs_totals {
             break (sniffed, guessed_from, truncated);
         }
-        file.make_repeatable()?;
         let data = Replay::new(file, compression, sniffed.data_start);
         let totals = data.check_totals(&sniffed.dialect, &sniffed.shape)?.unwrap_or_default();
         let sniffed =
@@ -217,6 +216,10 @@ fn complete_layout(
         .collect();
     if is_plain && (!is_small_object || reads_all || depth == Depth::Deep) {
         whole_file::resolve_footer(file, &mut sniffed)?;
+    }
+    // The rows of a sheet are not read by the CSV reader, which would find their totals.
+    if is_plain && (reads_all || options.quotes_all_strings) {
+        whole_file::find_late_totals(file, &mut sniffed, 0..u64::MAX)?;
     }
     if is_plain && truncated && reads_all {
         sample_all_records(file, &mut sniffed, options)?;
@@ -365,6 +368,7 @@ fn sample_middle_and_end(
     for start in sample_starts(len) {
         let start = splits.find_record_start(&open, start)?.min(len);
         let end = (start + sample).min(len);
+        whole_file::find_late_totals(file, sniffed, start.saturating_sub(1)..end)?;
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
         let filter = &sniffed.shape.filter.for_range(start, end);
@@ -408,21 +412,13 @@ pub fn open(
         None => (csv.data_start, u64::MAX),
     };
     let newline = csv.dialect.newline;
-    let (mut bytes, skipped_lines) = if plain && !file.is_stream() {
+    let (bytes, skipped_lines) = if plain && !file.is_stream() {
         (file.read_split(start, end, file.identity.len)?, None)
     } else {
         let (bytes, lines) = open_decoded(file, layout.compression, &csv.dialect, start)?;
         (bytes, Some(lines))
     };
-    let mut pending_footer = None;
-    if let Footer::Pending { line_count } = csv.shape.footer {
-        let mut data = Replay::new(file, layout.compression, csv.data_start);
-        if file.is_stream() && line_count.is_none() && !csv.shape.has_checked_totals {
-            bytes = data.record(bytes, skipped_lines.unwrap_or(0));
-        }
-        let names = layout.columns.iter().map(|column| column.name.clone()).collect();
-        pending_footer = Some(reader::PendingFooter { names, data });
-    }
+    let unseen = reader::Unseen::new(file, layout, csv, split);
     let bytes: Box<dyn Read + Send> = match csv.shape.footer.offset() {
         Some(data_end) => Box::new(bytes.take(data_end.saturating_sub(start))),
         None => bytes,
@@ -440,7 +436,7 @@ pub fn open(
         dialect: csv.dialect.clone(),
         width: layout.columns.len(),
         shape: csv.shape.clone(),
-        pending_footer,
+        unseen,
         ragged: csv.ragged,
         on_error: csv.on_error,
         record_len_max_bytes: csv.record_len_max_bytes,

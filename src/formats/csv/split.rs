@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
 
 use super::dialect::Dialect;
+use super::shape::late::LateTotals;
 use crate::source_file::{OpenFile, SourceFile};
 
 /// The first block is shorter, because most searches end in it.
@@ -64,6 +65,8 @@ pub struct Splits {
     transitions: Vec<OnceLock<Result<Transition>>>,
     /// The state at the first byte of each split, once it is known.
     states: Vec<OnceLock<State>>,
+    /// The totals of the file, once a task has met one that inspection did not see.
+    pub(super) late_totals: OnceLock<Result<LateTotals>>,
 }
 
 /// The split boundaries of a file, in a form that can be sent to executors.
@@ -131,7 +134,8 @@ impl Splits {
         let transitions = boundaries.bounds.iter().map(|_| OnceLock::new()).collect();
         let states = boundaries.bounds.iter().map(|_| OnceLock::new()).collect();
         let look_back_len_bytes = LOOK_BACK_LEN_BYTES;
-        Splits { file, dialect, boundaries, look_back_len_bytes, transitions, states }
+        let late_totals = OnceLock::new();
+        Splits { file, dialect, boundaries, look_back_len_bytes, transitions, states, late_totals }
     }
 
     /// The split boundaries.

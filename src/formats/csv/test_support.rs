@@ -86,7 +86,7 @@ fn batches(text: &[u8], step: usize, end: u64, mode: ReadMode) -> (Rows, Arc<Rej
         dialect: Dialect { strict: mode.ragged != Ragged::Fit, ..Dialect::default() },
         width: 3,
         shape: Shape::default(),
-        pending_footer: None,
+        unseen: None,
         ragged: mode.ragged,
         on_error: mode.on_error,
         record_len_max_bytes: RECORD_LEN_MAX_BYTES,

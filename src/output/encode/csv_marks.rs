@@ -2,16 +2,18 @@
 //!
 //! The reader skips totals, units, remarks, repeated headers and empty rows, but never a row with
 //! redundant quotes. It finds most of these only at the start and the end of a file, so the rest of
-//! a large result is not examined.
+//! a large result is examined only for the labels of totals.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use swath_common::table_words::{
-    is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
+    Label, is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
 };
+use swath_formats::csv::shape::labels::{LABEL_CELLS_MAX, may_contain_label};
 use swath_formats::csv::shape::quoting::{is_plain_word, is_unmarkable_label};
 use swath_formats::csv::sniff::may_be_value;
 
@@ -87,6 +89,7 @@ impl Marker {
         let is_unmarkable = null_column.is_none() && batch.num_columns() > 1;
         let last_filled = (0..batch.num_rows()).rfind(|row| !rows.is_empty(*row));
         let last_filled = last_filled.filter(|_| is_unmarkable);
+        let labeled = rows.find_labeled();
         let (mut marks, mut row) = (Vec::<Mark>::new(), 0);
         while row < batch.num_rows() {
             let position = self.row_count + row;
@@ -95,11 +98,13 @@ impl Marker {
                 self.len_bytes +=
                     batch.num_columns() + rows.cells(row).map(str::len).sum::<usize>();
             } else if !has_nulls && !has_only_strings {
-                row = row.max(tail_start);
+                let next = labeled.range(row..).next().map_or(tail_start, |it| tail_start.min(*it));
+                row = row.max(next);
             }
             let is_marked = has_nulls && null_column.is_some() && rows.is_empty(row)
                 || has_only_strings && rows.repeats_header(row)
                 || (is_head || row >= tail_start) && rows.is_like_total(row)
+                || labeled.contains(&row)
                 || last_filled == Some(row) && row + 1 < batch.num_rows()
                 || position == 0 && rows.is_like_subheader()
                 || row + 1 == batch.num_rows() && rows.is_like_remark(row);
@@ -231,6 +236,35 @@ impl<'a> Rows<'a> {
         columns.all(|((_, strings), field)| {
             strings.is_valid(row) && strings.value(row) == field.name()
         })
+    }
+
+    /// The rows that have the label of a total where the reader looks for one.
+    fn find_labeled(&self) -> BTreeSet<usize> {
+        const SEARCHED_ROW_LEN_MAX_BYTES: usize = 256;
+        let is_label = |cell: &str| total_label(cell).is_some_and(|it| it != Label::Statistic);
+        let (mut labeled, mut filled_count) = (BTreeSet::new(), 0);
+        for (idx, array) in self.batch.columns().iter().enumerate() {
+            if filled_count == LABEL_CELLS_MAX || self.batch.num_columns() == 1 {
+                break;
+            }
+            let mut is_filled = array.logical_null_count() == 0;
+            if let Ok(at) = self.strings.binary_search_by_key(&idx, |(idx, _)| *idx) {
+                let strings = &self.strings[at].1;
+                // A view has the length of its string, and then its first bytes.
+                is_filled &= strings.views().iter().all(|view| (*view >> 32) as u8 > b' ');
+                // A slice may share the buffers of a much larger array.
+                let len_bytes: usize = strings.data_buffers().iter().map(|it| it.len()).sum();
+                if len_bytes > strings.len() * SEARCHED_ROW_LEN_MAX_BYTES
+                    || may_contain_label(strings.views().inner().as_slice())
+                    || strings.data_buffers().iter().any(|it| may_contain_label(it.as_slice()))
+                {
+                    let rows = (0..strings.len()).filter(|row| strings.is_valid(*row));
+                    labeled.extend(rows.filter(|row| is_label(strings.value(*row).trim_ascii())));
+                }
+            }
+            filled_count += usize::from(is_filled);
+        }
+        labeled
     }
 
     fn is_like_total(&self, row: usize) -> bool {

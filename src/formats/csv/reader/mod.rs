@@ -18,6 +18,7 @@ mod skipped;
 mod table_end;
 #[cfg(test)]
 mod tests;
+mod unseen;
 
 use std::cell::LazyCell;
 use std::io::Read;
@@ -35,7 +36,7 @@ use swath_common::notes::Counts;
 
 pub(crate) use self::errors::{shorten, too_long, too_wide};
 use self::runs::ScanResult;
-pub(crate) use self::skipped::PendingFooter;
+pub(crate) use self::unseen::Unseen;
 use super::decode::ColumnBuilder;
 use super::dialect::{Dialect, Ragged};
 use super::filter_pushdown::Prefilter;
@@ -72,8 +73,8 @@ pub struct Input {
     pub width: usize,
     /// The lines that are not rows. `bytes` ends before a footer whose offset is known.
     pub(crate) shape: Shape,
-    /// What the reader needs to find the footer, if inspection has not.
-    pub(crate) pending_footer: Option<PendingFooter>,
+    /// What the reader needs to find the footer and the totals, if inspection has not.
+    pub(crate) unseen: Option<Unseen>,
     /// How to handle records with another number of fields.
     pub ragged: Ragged,
     /// How to handle invalid values and records.
@@ -119,6 +120,7 @@ pub struct CsvReader {
     row_number: i64,
     /// Rows of the current batch that are removed when the batch is complete.
     rejected_rows: Vec<usize>,
+    has_noted_tabs: bool,
 }
 
 enum Column {
@@ -174,6 +176,7 @@ impl CsvReader {
             blank_end: 0,
             row_number: 0,
             rejected_rows: Vec::new(),
+            has_noted_tabs: false,
             input,
             request,
         }
@@ -287,7 +290,7 @@ impl CsvReader {
         if self.at_end && self.withheld_len > 0 {
             self.release_tail()?;
         }
-        Ok(())
+        self.watch_labels()
     }
 
     fn finish_columns(&mut self, schema: &SchemaRef, row_count: usize) -> Result<Vec<ArrayRef>> {

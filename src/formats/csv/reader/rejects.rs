@@ -5,7 +5,7 @@
 //! note.
 
 use swath_common::error::{Error, Result};
-use swath_common::notes::NoteKind;
+use swath_common::notes::{NoteKind, NoteTag};
 use swath_common::units::quote_literal;
 
 use super::errors::shorten;
@@ -102,7 +102,13 @@ impl CsvReader {
         if found > width && extra_is_empty {
             let subject =
                 format!("{}: ignored empty fields after the last column", self.input.name);
-            self.count_repaired_row(&subject);
+            // A value may hold a comma that shifts the later fields, but hardly a tab.
+            if self.input.dialect.delimiter != Some(b'\t') {
+                self.count_repaired_row(&subject);
+            } else if !std::mem::replace(&mut self.has_noted_tabs, true) {
+                self.zones = None;
+                self.request.notes.add_tagged(NoteKind::Padded, NoteTag::Routine, subject);
+            }
             self.fields.truncate(width);
             return Ok(true);
         }

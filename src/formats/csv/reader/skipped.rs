@@ -7,17 +7,8 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 
 use super::CsvReader;
-use crate::csv::shape::Excerpt;
-use crate::csv::shape::tail::Tail;
 use crate::csv::sniff::comments::count_delimiters;
 use crate::csv::sniff::directives::field_list;
-use crate::csv::whole_file::Replay;
-
-/// A footer that the reader finds when it reaches the end of the file.
-pub(crate) struct PendingFooter {
-    pub(crate) names: Vec<String>,
-    pub(crate) data: Replay,
-}
 
 impl CsvReader {
     /// Whether the row filter skips the record at `position`, which is then counted in a note.
@@ -34,36 +25,6 @@ impl CsvReader {
             skipped.describe_first(name, self.line_number(self.position), record)
         });
         true
-    }
-
-    /// At the end of the input, makes the bytes that were held back readable, up to the footer.
-    pub(super) fn release_tail(&mut self) -> Result<()> {
-        let Some(PendingFooter { names, data }) = self.input.pending_footer.take() else {
-            return Err(Error::internal("the end of a CSV file was held back without a footer"));
-        };
-        let mut shape = std::mem::take(&mut self.input.shape);
-        let (dialect, offset) = (&self.input.dialect, self.buffer_start + self.filled as u64);
-        let excerpt = Excerpt {
-            file_name: &self.input.name,
-            text: &self.buffer[self.filled..self.filled + self.withheld_len],
-            newline: dialect.newline,
-            offset,
-            first_line: None,
-        };
-        let tail =
-            Tail { excerpt, is_complete: offset == self.input.start, dialect, names: &names };
-        let first_line = || Some(self.line_number(self.filled));
-        let notes =
-            tail.resolve(&mut shape, |shape| data.check_totals(dialect, shape), first_line)?;
-        notes.iter().for_each(|note| self.request.notes.add_file_note(note));
-        if let Some(zones) = self.zones.as_mut().filter(|_| !notes.is_empty()) {
-            zones.discard_zone();
-        }
-        self.filled +=
-            shape.footer.offset().map_or(self.withheld_len, |end| (end - offset) as usize);
-        self.withheld_len = 0;
-        self.input.shape = shape;
-        Ok(())
     }
 
     /// Whether a line that starts with a detected comment character is a row and not a comment.

@@ -6,11 +6,17 @@ use swath_common::units::quote_literal;
 
 use super::footer::{self, Ending, Footer, Table};
 use super::kept::Kept;
+use super::labels::find_categories;
+use super::late::LabelWatch;
 use super::quoting::Quoting;
 use super::row_filter::{EmptyRows, RowFilter};
 use super::sum_search::{SumSearch, may_be_sum};
+use super::summary::Suspects;
 use super::totals::{TotalScan, Totals, find_label, may_be_total};
-use super::{Excerpt, Shape, Verdict, columns, details, quote_name, subheader, trim_line_ending};
+use super::{
+    Excerpt, Shape, Verdict, columns, details, quote_name, subheader, trim_line_ending,
+    with_keep_hint,
+};
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::csv::sniff::sample::Record;
 use crate::csv::sniff::votes::has_typed_value;
@@ -87,11 +93,18 @@ impl Sample<'_> {
         let sampled = self.find_totals(&rows, table, &formula_totals);
         let has_totals =
             || sampled.has_matches || starts_with_total(&rows) && !quoting.is_marked(rows[0], text);
-        let has_sums = || sampled.has_sums || !formula_totals.is_empty() || starts_with_sum(&rows);
-        let needs_totals = self.truncated && self.totals.is_none() && (has_totals() || has_sums());
+        let mut shape = Shape { filter, quoting, formula_totals, ..Shape::default() };
+        if self.truncated && !sampled.has_matches {
+            shape.categories = find_categories(self.dialect, &text[start..]);
+        }
+        let suspects = (self.truncated && self.totals.is_none())
+            .then(|| self.find_suspects(&rows, &sampled, has_totals(), &shape))
+            .flatten();
+        let needs_totals = suspects.is_some();
+        shape.suspects = suspects.unwrap_or_default();
         let totals = match self.totals.cloned() {
             Some(all) if has_totals() => all,
-            Some(all) => all.keep_subtotals(),
+            Some(all) => all.keep_unwatched(0),
             None => sampled,
         };
         let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
@@ -99,15 +112,13 @@ impl Sample<'_> {
             rows.first().filter(|first| !needs_totals && totals.contains(offset_of(first)))
         {
             let line = excerpt.describe_line(first.start);
-            let message = format!("skipped {line} as a total; to keep every row: skip_footer => 0");
-            notes.push(excerpt.rows_note(RowsNote::SkippedTotal, &message));
+            let message = format!("skipped {line} as a total");
+            notes.push(with_keep_hint(excerpt.rows_note(RowsNote::SkippedTotal, &message)));
             start = first.end;
             rows.remove(0);
         }
-        filter.subtotals = totals.rows.iter().map(|total| total.offset).collect();
-        let has_checked_totals = self.totals.is_some();
-        let mut shape =
-            Shape { filter, quoting, has_checked_totals, formula_totals, ..Shape::default() };
+        shape.filter.subtotals = totals.rows.iter().map(|total| total.offset).collect();
+        shape.has_checked_totals = self.totals.is_some() && !totals.is_partial;
         let kept: Vec<u64> = totals.doubtful.iter().map(|total| total.offset).collect();
         // A truncated sample can end inside the footer, which must not affect the types either.
         let mut ending = match specified {
@@ -123,11 +134,25 @@ impl Sample<'_> {
         let (skipped, names) = (&shape.filter.subtotals, self.names);
         let report = Kept { totals: &totals.doubtful, skipped, rows: &rows, excerpt, names };
         if self.truncated {
-            notes.extend(report.report(&mut Ending::default()));
+            let mut note = report.report(&mut Ending::default());
+            if let Some(note) = note.as_mut().filter(|_| totals.is_partial) {
+                note.message += " (only the start of the file was searched)";
+            }
+            notes.extend(note);
             shape.last_kept_total = kept.last().copied();
             shape.footer = Footer::Pending { line_count: options.skip_footer };
         } else {
             notes.extend(report.report(&mut ending));
+            // A filter cannot repair the types that a label in a column of numbers has spoiled.
+            ending.row_count = ending.doubtful.and_then(|doubt| {
+                let (above, last) =
+                    rows.split_at(rows.partition_point(|it| it.start < doubt.start));
+                let is_stray = |(idx, cell): (usize, &str)| {
+                    !columns::is_typed_value(cell) && columns::is_typed(above, idx)
+                };
+                let count = above.iter().filter(|row| !totals.contains(offset_of(row))).count();
+                last.iter().all(|row| !row.filled().any(is_stray)).then_some(count)
+            });
             notes.extend(ending.notes(excerpt));
             ending.apply(excerpt, &mut shape);
         }
@@ -142,6 +167,29 @@ impl Sample<'_> {
         Body { rows: records, start, shape, needs_totals }
     }
 
+    /// What a truncated sample asks of a check of the whole file, if it needs one.
+    fn find_suspects(
+        &self,
+        rows: &[&Record<'_>],
+        sampled: &Totals,
+        has_totals: bool,
+        shape: &Shape,
+    ) -> Option<Suspects> {
+        let (width, lines) = (self.names.len(), rows.first()?.start..rows.last()?.end);
+        let has_first_sum = starts_with_sum(rows);
+        let reads_all = has_totals
+            || has_first_sum
+            || !shape.formula_totals.is_empty()
+            || LabelWatch::new(self.dialect, width, shape).find(self.excerpt.text, lines).is_some();
+        (reads_all || sampled.has_sums).then(|| {
+            let has_doubts = !sampled.doubtful.is_empty();
+            let first = rows.iter().take(usize::from(has_first_sum || has_doubts));
+            let labeled = rows.iter().filter(|row| find_label(row).is_some());
+            let suspects = Suspects::new(width, first.chain(labeled).copied());
+            Suspects { has_doubts, has_only_doubts: !reads_all, ..suspects }
+        })
+    }
+
     fn report_later_header(&self, rows: &[Record<'_>], options: &CsvOptions) -> Option<FileNote> {
         let idx = rows.iter().position(|row| Some(row.start) == self.later_header)?;
         if has_only_null_names(&rows[idx], &rows[idx + 1..], options) {
@@ -150,28 +198,27 @@ impl Sample<'_> {
         // If only labels lie between the first header and the data, its names may be the better
         // ones.
         let labels = &rows[..rows.iter().position(has_typed_value).unwrap_or(0)];
-        let as_labels =
-            match labels.last().filter(|_| labels.len() > idx && !self.header.is_empty()) {
-                Some(last) => {
-                    format!("; to keep the current names: {}", self.format_skip_options(last))
-                }
-                None => String::new(),
-            };
-        Some(self.note_other_range(&format!(
-            "{} may be the header, but was read as data; to use it: skip => {}{as_labels}",
-            self.excerpt.describe_line(rows[idx].start),
-            self.excerpt.line_number(rows[idx].start)? - 1
-        )))
+        let line = self.excerpt.describe_line(rows[idx].start);
+        let count = self.excerpt.line_number(rows[idx].start)? - 1;
+        let note = self
+            .note_other_range(&format!("{line} may be the header, but was read as data"))
+            .with_options("to use it", format!("skip => {count}"));
+        Some(match labels.last().filter(|_| labels.len() > idx && !self.header.is_empty()) {
+            Some(last) => {
+                note.with_options("to keep the current names", self.format_skip_options(last))
+            }
+            None => note,
+        })
     }
 
     fn report_details(&self, rows: &[Record<'_>]) -> Option<FileNote> {
         let [first, .., last] = &rows[..details::count_detail_rows(rows)] else { return None };
-        Some(self.note_other_range(&format!(
-            "{} to {} may describe the table, but were read as data; to skip them: {}",
+        let note = self.note_other_range(&format!(
+            "{} to {} may describe the table, but were read as data",
             self.excerpt.describe_line(first.start),
             self.excerpt.describe_line(last.start),
-            self.format_skip_options(last)
-        )))
+        ));
+        Some(note.with_options("to skip them", self.format_skip_options(last)))
     }
 
     /// A note about rows that make columns VARCHAR, which type errors show as their hint.
@@ -271,11 +318,9 @@ impl Sample<'_> {
                 Some(idx) => format!("{} IS NOT NULL", quote_name(&self.names[*idx])),
                 None => "concat(*COLUMNS(*)) <> ''".to_string(),
             };
-            notes.push(self.excerpt.note(&format!(
-                "{} has only empty fields; such rows were read as data; to exclude them: WHERE \
-                 {condition}",
-                self.excerpt.describe_line(row.start)
-            )));
+            let line = self.excerpt.describe_line(row.start);
+            let message = format!("{line} has only empty fields; such rows were read as data");
+            notes.push(self.excerpt.note(&message).with_filter("to exclude them", condition));
         }
         filter
     }
@@ -331,28 +376,27 @@ impl Sample<'_> {
         }
         let line = self.excerpt.describe_line(row.start);
         let lines_before = |offset| self.excerpt.line_number(offset).unwrap_or(1) - 1;
-        let as_header = match subheader::is_units_row(row) {
-            true => String::new(),
-            false => format!("; if it is the header: skip => {}", lines_before(row.start)),
+        let note = |kind: RowsNote, message: String| {
+            let note = self.excerpt.rows_note(kind, &message);
+            match subheader::is_units_row(row) {
+                true => note,
+                false => note.with_options(
+                    "if it is the header",
+                    format!("skip => {}", lines_before(row.start)),
+                ),
+            }
         };
-        let message = if verdict == Verdict::Skip {
-            format!(
-                "skipped {line} below the header{as_header}; to keep every row: skip_footer => 0"
-            )
+        notes.push(if verdict == Verdict::Skip {
+            with_keep_hint(note(RowsNote::SkippedUnits, format!("skipped {line} below the header")))
         } else {
             let is_doubtful =
                 |row: &&&Record<'_>| subheader::judge_subheader(row, data) != Verdict::Data;
             let count = rows.iter().take_while(is_doubtful).count();
-            format!(
-                "{line} may be a row of units or labels, but was read as data{as_header}; to skip \
-                 {}: {}",
-                if count == 1 { "it".to_string() } else { format!("{count} such rows") },
-                self.format_skip_options(rows[count - 1])
-            )
-        };
-        let kind =
-            if verdict == Verdict::Skip { RowsNote::SkippedUnits } else { RowsNote::KeptUnits };
-        notes.push(self.excerpt.rows_note(kind, &message));
+            let what = if count == 1 { "it".to_string() } else { format!("{count} such rows") };
+            let message = format!("{line} may be a row of units or labels, but was read as data");
+            note(RowsNote::KeptUnits, message)
+                .with_options(format!("to skip {what}"), self.format_skip_options(rows[count - 1]))
+        });
         verdict == Verdict::Skip
     }
 }

@@ -17,7 +17,7 @@ use super::quoting::Quoting;
 use super::row_filter::RowFilter;
 use super::subheader::{is_dash_row, is_rule};
 use super::totals::find_label;
-use super::{Excerpt, Shape, Verdict, trim_line_ending};
+use super::{Excerpt, Shape, Verdict, trim_line_ending, with_keep_hint};
 use crate::csv::dialect::Dialect;
 use crate::csv::reader::RECORD_LEN_MAX_BYTES;
 use crate::csv::sniff::sample::Record;
@@ -76,6 +76,10 @@ pub(in crate::csv) struct Ending {
     /// The start of the footer.
     pub(in crate::csv) footer: Option<usize>,
     pub(in crate::csv) doubtful: Option<Doubt>,
+    /// See [`FileNote::chance_bits`], for the doubtful lines.
+    pub(super) chance_bits: Option<u8>,
+    /// The number of rows before the doubtful lines, if it is known.
+    pub(super) row_count: Option<usize>,
     /// If the user specified the footer: the end of the last row that is not a total.
     specified_data_end: Option<usize>,
 }
@@ -115,7 +119,7 @@ impl Ending {
     ) -> Self {
         let last = rows.iter().rfind(|row| !is_total(row, excerpt, filter));
         let specified_data_end = Some(last.map_or(footer, |row| row.end));
-        Ending { footer: Some(footer), doubtful: None, specified_data_end }
+        Ending { footer: Some(footer), specified_data_end, ..Ending::default() }
     }
 
     pub(in crate::csv) fn has_notes(&self) -> bool {
@@ -128,6 +132,8 @@ impl Ending {
             offset: excerpt.offset + at as u64,
             line_count: excerpt.count_lines_from(at),
         });
+        let data_end = self.specified_data_end.or(self.doubtful.map(|it| it.start)).or(self.footer);
+        shape.data_end = data_end.map(|at| excerpt.offset + at as u64);
         if let Some(end) = self.specified_data_end {
             shape.filter.subtotals.retain(|offset| *offset < excerpt.offset + end as u64);
         }
@@ -140,18 +146,18 @@ impl Ending {
                 0 | 1 => line,
                 count => format!("{line} and {}", format_counted(count as u64 - 1, "more line")),
             };
-            let message =
-                format!("skipped {lines} as a footer; to keep every row: skip_footer => 0");
-            excerpt.rows_note(RowsNote::SkippedFooter, &message)
+            let message = format!("skipped {lines} as a footer");
+            with_keep_hint(excerpt.rows_note(RowsNote::SkippedFooter, &message))
         });
         let kept = self.doubtful.map(|Doubt { start, row }| {
-            let message = format!(
-                "{} may be a total or a footer, but was read as data; to skip it: skip_footer \
-                 => {}",
-                excerpt.describe_line(row),
-                excerpt.count_lines_from(start)
-            );
-            excerpt.rows_note(RowsNote::KeptFooter, &message)
+            let line = excerpt.describe_line(row);
+            let message = format!("{line} may be a total or a footer, but was read as data");
+            let options = format!("skip_footer => {}", excerpt.count_lines_from(start));
+            let mut note = excerpt
+                .rows_note(RowsNote::KeptFooter, &message)
+                .with_options("to skip it", options);
+            note.hints[0].filter = self.row_count.map(|count| format!("file_row_number < {count}"));
+            FileNote { chance_bits: self.chance_bits, ..note }
         });
         skipped.into_iter().chain(kept).collect()
     }
@@ -275,7 +281,7 @@ impl Table<'_> {
         let ending = |footer: Option<usize>, doubtful: Option<usize>| Ending {
             footer,
             doubtful: doubtful.map(|at| Doubt::new(at, rows, excerpt, filter)),
-            specified_data_end: None,
+            ..Ending::default()
         };
         if first == rows.len() {
             return ending(None, doubtful);

@@ -4,13 +4,18 @@
 //! Among all runs, some match by chance. So each match is weighed in bits, by how unlikely it is,
 //! and groups that contain or follow each other add up their weights.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::sums::{Amount, EPSILON, ROUNDING_SHARE};
+use super::sums::{Amount, EPSILON, ROUNDING_SHARE, is_like_key};
 
 /// The weight that is needed for each row of the table that could have matched.
 const BITS_MIN: f64 = 18.0;
+/// What each term can add to the weight of a column. Logarithms, converted currencies and other
+/// computed values have many digits, but so few distinct values that two often add up to a third.
+const TERM_BITS_MAX: f64 = 6.0;
+/// What a column that does not add up takes from the weight, unless another one does add up.
+const DISAGREEMENT_BITS: f64 = 2.0;
 const TERMS_MAX: usize = 1000;
 /// The magnitudes of the terms may exceed their total by this factor, if some are negative.
 const MAGNITUDE_FACTOR_MAX: f64 = 1.25;
@@ -18,18 +23,19 @@ const MAGNITUDE_FACTOR_MAX: f64 = 1.25;
 /// A cell as read with a decimal point and with a decimal comma.
 pub(super) type Cell = Option<[Amount; 2]>;
 
-/// The positions of the rows that are totals of the rows below or above them. Each row is a range
-/// of `cells`.
-pub(super) fn find_totals(cells: &[Cell], rows: &[Range<usize>]) -> BTreeSet<usize> {
+/// The positions of the rows that are totals of the rows below or above them, each with its weight
+/// for the whole table. Each row is a range of `cells`.
+pub(super) fn find_totals(cells: &[Cell], rows: &[Range<usize>]) -> BTreeMap<usize, f64> {
     let is_ambiguous = cells.iter().flatten().any(|[point, comma]| point.value != comma.value);
-    let mut totals = BTreeSet::new();
+    let mut totals = BTreeMap::new();
     for notation in 0..=usize::from(is_ambiguous) {
         let rows = rows.iter().map(|row| &cells[row.clone()]).collect();
         let Some(mut table) = Table::new(rows, notation) else { continue };
         totals.extend(table.find_headings());
         table.rows.reverse();
         table.values.reverse();
-        totals.extend(table.find_headings().into_iter().map(|row| table.rows.len() - 1 - row));
+        let last = table.rows.len() - 1;
+        totals.extend(table.find_headings().into_iter().map(|(row, bits)| (last - row, bits)));
     }
     totals
 }
@@ -80,7 +86,7 @@ impl<'a> Table<'a> {
         self.amount(row, column).map_or(0.0, |amount| amount.value)
     }
 
-    fn find_headings(&mut self) -> Vec<usize> {
+    fn find_headings(&mut self) -> Vec<(usize, f64)> {
         let row_count = self.rows.len();
         self.groups = vec![None; row_count];
         // For each row, the weight of its group and of those that directly follow it.
@@ -108,7 +114,8 @@ impl<'a> Table<'a> {
             }
             row = group.end;
         }
-        headings
+        let bits = chain_bits.into_iter().fold(0.0, f64::max) - (row_count as f64).log2();
+        headings.into_iter().map(|row| (row, bits)).collect()
     }
 
     fn collect_headings(&self, first: usize, headings: &mut Vec<usize>) {
@@ -194,12 +201,14 @@ impl<'a> Table<'a> {
             let Some(total) = self.amount(heading, column) else { continue };
             match weigh_column(total, terms.iter().map(|term| self.value(*term, column))) {
                 Some(own) => (bits, equal_count) = (bits + own, equal_count + 1),
+                None if is_like_key(total.value, self.value(terms[0], column)) => {}
                 None => other_count += 1,
             }
         }
         // In a wide table, some columns match by chance.
         let chosen_count = equal_count.saturating_sub(1).min(other_count);
-        bits - 1.0 - chosen_count as f64 * ((equal_count + other_count) as f64).log2()
+        bits -= chosen_count as f64 * ((equal_count + other_count) as f64).log2();
+        bits - 1.0 - other_count.saturating_sub(equal_count) as f64 * DISAGREEMENT_BITS
     }
 }
 
@@ -218,18 +227,22 @@ fn rounding_error(total: Amount, sum: f64, count: usize) -> Option<f64> {
 /// How unlikely it is that a running sum comes this close to a total. `None` if it does not match.
 fn weigh_column(total: Amount, terms: impl Iterator<Item = f64> + Clone) -> Option<f64> {
     let terms = terms.filter(|term| *term != 0.0);
-    let (mut sum, mut count, mut last) = (0.0, 0, 0.0);
+    let (mut sum, mut count, mut last) = (0.0, 0, 0.0_f64);
     for term in terms.clone() {
         (sum, count, last) = (sum + term, count + 1, term.abs());
     }
     let error = rounding_error(total, sum, count)?;
+    // Doses and sizes double.
+    if terms.clone().all(|term| term.abs() == last) {
+        return Some(0.0);
+    }
     // Round numbers and multiples of one price match more often.
     let units = terms.map(|term| (term.abs() / total.last_digit).round() as u64);
     let divisor = units.fold(0, greatest_common_divisor);
     let precision = total.last_digit * divisor.max(1) as f64;
     let window = (2.0 * error + precision).max(total.value.abs() * EPSILON);
     let step = (total.value.abs() / count.max(1) as f64).min(2.0 * last);
-    Some((step / window).log2().max(0.0))
+    Some((step / window).log2().max(0.0).min(TERM_BITS_MAX * count as f64))
 }
 
 fn greatest_common_divisor(mut one: u64, mut other: u64) -> u64 {

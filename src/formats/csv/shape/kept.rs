@@ -36,9 +36,15 @@ pub(crate) struct Total {
     /// Its values as they are read.
     pub(super) cells: Vec<String>,
     has_quoted_empty: bool,
+    /// See [`FileNote::chance_bits`]. It is the maximum if more than sums suggest a total.
+    pub(super) chance_bits: u8,
 }
 
 impl Total {
+    pub(super) fn with_chance(self, bits: f64) -> Self {
+        Total { chance_bits: bits as u8, ..self }
+    }
+
     fn describe(&self) -> String {
         format!("line {} ({})", self.line_number, quote_record(&self.line_start))
     }
@@ -69,6 +75,7 @@ impl<'a> Locator<'a> {
         Total {
             offset: self.excerpt.offset + row.start as u64,
             index,
+            chance_bits: u8::MAX,
             line_number: self.line_number,
             line_start: record[..line_len].to_vec(),
             cells: row.values.iter().map(|value| String::from(&**value)).collect(),
@@ -97,8 +104,12 @@ impl Kept<'_> {
         let doubtful = ending.doubtful.map(|it| (absolute(it.start), absolute(it.row)));
         self.totals = &self.totals[..self.totals.partition_point(|it| it.offset < end)];
         let first = self.totals.first()?;
+        let chance_bits = self.totals.iter().map(|it| it.chance_bits).max();
         match doubtful {
-            Some((start, _)) if first.offset >= start => return None,
+            Some((start, _)) if first.offset >= start => {
+                ending.chance_bits = ending.chance_bits.max(chance_bits);
+                return None;
+            }
             Some((_, row)) if self.contains(row) => ending.doubtful = None,
             _ => {}
         }
@@ -113,9 +124,12 @@ impl Kept<'_> {
                 (format!("{others} and {last} may be totals, but were read as data"), "them")
             }
         };
-        let hint = self.find_filter().map(|it| format!("; to exclude {pronoun}: WHERE {it}"));
-        let message = message + &hint.unwrap_or_default();
-        Some(self.excerpt.rows_note(RowsNote::KeptTotal, &message))
+        let note =
+            FileNote { chance_bits, ..self.excerpt.rows_note(RowsNote::KeptTotal, &message) };
+        Some(match self.find_filter() {
+            Some(filter) => note.with_filter(format!("to exclude {pronoun}"), filter),
+            None => note,
+        })
     }
 
     fn contains(&self, offset: u64) -> bool {

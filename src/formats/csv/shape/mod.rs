@@ -18,11 +18,15 @@ mod details;
 pub(super) mod footer;
 mod hierarchy;
 mod kept;
+pub mod labels;
+pub(super) mod late;
 pub mod quoting;
 pub(crate) mod row_filter;
 pub(super) mod screen;
+mod stride_sums;
 mod subheader;
 mod sum_search;
+pub(super) mod summary;
 mod sums;
 pub(super) mod tail;
 pub(super) mod totals;
@@ -33,9 +37,11 @@ use swath_common::units::quote_literal;
 
 pub(super) use self::columns::{is_mostly_typed, is_typed_value};
 use self::footer::Footer;
+use self::labels::Category;
 use self::quoting::Quoting;
 use self::row_filter::RowFilter;
 pub(super) use self::subheader::{is_dash_row, is_units_row};
+use self::summary::Suspects;
 pub(super) use self::sums::is_amount;
 use super::reader::shorten;
 
@@ -47,6 +53,14 @@ pub struct Shape {
     pub(crate) quoting: Quoting,
     /// Whether all rows were compared with their totals, and not only those of the sample.
     pub(crate) has_checked_totals: bool,
+    /// Whether a pending footer was resolved, so that rows lie between the sample and the footer.
+    pub(crate) is_longer_than_sample: bool,
+    /// What a check of all rows has to look for.
+    pub(crate) suspects: Suspects,
+    /// The labels that are frequent in the data of the sample.
+    pub(crate) categories: Vec<Category>,
+    /// The offset of the last lines, if the search for a footer has decided on them.
+    pub(crate) data_end: Option<u64>,
     /// The offset of the last row that a note has called a possible total.
     pub(crate) last_kept_total: Option<u64>,
     /// See [`CsvOptions::formula_totals`](super::dialect::CsvOptions::formula_totals).
@@ -57,6 +71,14 @@ pub struct Shape {
     pub(crate) wider_rows: Option<usize>,
     /// The list of a `#Fields:` line, which later ones must repeat.
     pub(crate) field_list: Option<Vec<u8>>,
+}
+
+impl Shape {
+    /// Whether rows that inspection has not seen may be totals.
+    pub(super) fn may_have_late_totals(&self) -> bool {
+        !self.has_checked_totals
+            && (self.is_longer_than_sample || matches!(self.footer, Footer::Pending { .. }))
+    }
 }
 
 /// What a row is taken for.
@@ -92,7 +114,7 @@ impl Excerpt<'_> {
     }
 
     /// The line at an offset as a string literal.
-    fn quote_line(&self, offset: usize) -> String {
+    pub(super) fn quote_line(&self, offset: usize) -> String {
         let line = self.text[offset..].split(|byte| *byte == self.newline).next();
         quote_record(line.unwrap_or_default())
     }
@@ -114,6 +136,11 @@ impl Excerpt<'_> {
     pub(super) fn rows_note(&self, kind: RowsNote, message: &str) -> FileNote {
         FileNote { tag: Some(NoteTag::Rows(kind)), ..self.note(message) }
     }
+}
+
+/// Adds the hint that turns off the detection of lines that are not rows.
+fn with_keep_hint(note: FileNote) -> FileNote {
+    note.with_options("to keep every row", "skip_footer => 0")
 }
 
 /// The start of a record as a string literal.

@@ -11,10 +11,11 @@ use super::body::count_searched_rows;
 use super::columns::{is_typed_value, is_vacant};
 use super::footer::{Footer, is_candidate};
 use super::hierarchy::{self, Cell};
+use super::labels::LABEL_CELLS_MAX;
 use super::subheader::is_dash_row;
 use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
 use super::sums::{Amount, EPSILON, ROUNDING_SHARE, count_significant_digits, parse_readings};
-use super::totals::{DISTINCTIVE_DIGITS_MIN, LABEL_CELLS_MAX};
+use super::totals::DISTINCTIVE_DIGITS_MIN;
 use crate::csv::sniff::grid::Grid;
 
 impl Shape {
@@ -24,6 +25,7 @@ impl Shape {
             filter: self.filter.for_range(0, 0),
             footer: if truncated { Footer::Pending { line_count: None } } else { Footer::None },
             quoting: self.quoting,
+            categories: self.categories.clone(),
             ..Shape::default()
         }
     }

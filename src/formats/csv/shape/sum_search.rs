@@ -12,8 +12,10 @@ use super::Excerpt;
 use super::columns::is_vacant;
 use super::hierarchy::{self, Cell};
 use super::kept::{Locator, TOTALS_MAX, Total};
+use super::summary::Block;
 use super::sums::{
-    Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, parse_readings,
+    Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, is_like_key,
+    parse_readings,
 };
 use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
 use crate::csv::sniff::sample::Record;
@@ -22,6 +24,14 @@ use crate::csv::sniff::sample::Record;
 const SET_APART_DIGITS_MIN: usize = 4;
 /// This many digits in several columns are evidence alone.
 const CONVINCING_DIGITS_MIN: usize = 5;
+/// The search ends after this many cells, since it can only produce a note.
+const CELLS_MAX: usize = 600_000;
+/// `all` is a category if fewer than one in this many of its rows match a sum.
+const CATEGORY_FACTOR: usize = 3;
+/// A table has about eight runs of rows that could match, which costs this many bits.
+const TRIES_BITS: f64 = 3.0;
+/// What a label or an empty first cell adds to the weight of a match.
+const ODD_KEY_BITS: f64 = 8.0;
 const HEADINGS_MAX: usize = 4;
 const OUTLIERS_MAX: usize = 64;
 /// The number of neighbors that rule out most rows as a total of the whole file.
@@ -84,7 +94,21 @@ struct Evidence {
     /// Whether it merely repeats a single row.
     is_trivial: bool,
     is_convincing: bool,
+    /// The digits of the sums, less one for each column that does not add up.
     digit_count: usize,
+    /// Whether it has a label, or a word in a column of numbers or dates.
+    is_named: bool,
+}
+
+impl Evidence {
+    /// How unlikely it is that a row of data matches so well.
+    fn bits(self, row: &Total) -> f64 {
+        let key_bits = if self.is_named || row.cells[0].is_empty() { ODD_KEY_BITS } else { 0.0 };
+        match self.is_named && self.digit_count >= DISTINCTIVE_DIGITS_MIN {
+            true => f64::INFINITY,
+            false => self.digit_count as f64 * std::f64::consts::LOG2_10 + key_bits,
+        }
+    }
 }
 
 /// A row that may be the sum of rows that are still to come.
@@ -133,6 +157,9 @@ pub(super) struct SumSearch {
     /// What [`hierarchy`] has found in each chunk of the file.
     nested: Vec<Total>,
     record_count: usize,
+    cell_count: usize,
+    /// The rows that have the value `all`.
+    all_count: usize,
     /// Whether a row with numbers has a label of any kind.
     has_label: bool,
     /// The offset at which the last row with a number ends.
@@ -142,6 +169,9 @@ pub(super) struct SumSearch {
 impl SumSearch {
     /// Adds the next rows of the file, whose offsets refer to the excerpt.
     pub(super) fn add_rows(&mut self, rows: &[&Record<'_>], excerpt: &Excerpt<'_>) {
+        if self.cell_count > CELLS_MAX {
+            return;
+        }
         let (mut locator, mut last) = (Locator::new(excerpt), None);
         let mut cells = Vec::with_capacity(rows.iter().map(|row| row.values.len()).sum());
         // The cells of each row that has a number, and its position.
@@ -173,9 +203,35 @@ impl SumSearch {
             amounts: (0..row.values.len()).map(|idx| parse_readings(row.cell(idx))).collect(),
         });
         let mut locator = Locator::new(excerpt);
-        let found = hierarchy::find_totals(&cells, &ranges).into_iter().map(|idx| positions[idx]);
-        let found = found.take(TOTALS_MAX.saturating_sub(self.nested.len()));
-        self.nested.extend(found.map(|index| locator.locate(rows[index - first_index], index)));
+        self.cell_count += cells.len();
+        let found = hierarchy::find_totals(&cells, &ranges).into_iter();
+        for (idx, bits) in found.take(TOTALS_MAX.saturating_sub(self.nested.len())) {
+            let index = positions[idx];
+            self.nested.push(locator.locate(rows[index - first_index], index).with_chance(bits));
+        }
+    }
+
+    /// Adds the next rows of the file, of which none is a total.
+    pub(super) fn add_block(&mut self, Block { sums, record_count, last_row }: &Block) {
+        self.record_count += record_count;
+        if sums.row_count == 0 || self.cell_count > CELLS_MAX {
+            return;
+        }
+        let width = self.magnitudes.len().max(sums.columns.len());
+        self.magnitudes.resize(width, 0.0);
+        self.rows.columns.resize(width, Column::default());
+        self.rows.row_count += sums.row_count;
+        for (idx, more) in sums.columns.iter().enumerate() {
+            let (column, [point, comma]) = (&mut self.rows.columns[idx], more.readings);
+            column.sums = [column.sums[0] + point.sum, column.sums[1] + comma.sum];
+            column.term_count += point.nonzero_count.max(comma.nonzero_count);
+            column.filled_count += more.filled_count;
+            column.word_count += usize::from(more.has_words);
+            self.magnitudes[idx] +=
+                if point.count < comma.count { comma.magnitude } else { point.magnitude };
+        }
+        (self.last, self.next_chain, self.end) = (None, None, last_row.end);
+        self.close_heading();
     }
 
     /// Whether a row so far has a label, or was not searched for one because it has no number.
@@ -203,6 +259,7 @@ impl SumSearch {
             row.values.iter().any(|cell| is_all(cell) || total_label(cell.trim_ascii()).is_some());
         let has_label = is_labeled && find_wide_label(&row.values).is_some();
         self.has_label |= is_labeled;
+        self.all_count += usize::from(has_label && row.values.iter().any(|cell| is_all(cell)));
         if let Some((level, evidence)) = self.compare_with_rows_above(row, amounts, has_label) {
             self.add_subtotal(locate(), level, evidence);
             return false;
@@ -321,18 +378,41 @@ impl SumSearch {
         let cell = |idx: usize| cells.get(idx).map_or("", |it| it.as_ref().trim_ascii());
         let (label, row_count) = (find_wide_label(cells), self.rows.row_count - start.row_count);
         let digits = |idx: &usize| count_significant_digits(cell(*idx));
-        // Before the label, a small number is more likely an id.
+        // In the first column or before the label, a small number is more likely an id.
         let is_beside =
-            |idx: &usize| label.is_none_or(|at| *idx > at) || digits(idx) >= DISTINCTIVE_DIGITS_MIN;
+            |idx: &usize| *idx > label.unwrap_or(0) || digits(idx) >= DISTINCTIVE_DIGITS_MIN;
         let is_term = |idx: &usize| column(*idx).term_count > 1 && is_beside(idx);
         let sums: Vec<usize> = equal.iter().copied().filter(is_term).collect();
         let amount_count = amounts.iter().flatten().filter(|[it, _]| it.value != 0.0).count();
         let has_only_sums = equal.len() == amount_count;
         if sums.is_empty() {
-            let trivial = Evidence { is_trivial: true, is_convincing: false, digit_count: 0 };
+            let trivial = Evidence {
+                is_trivial: true,
+                is_convincing: false,
+                digit_count: 0,
+                is_named: false,
+            };
             return (has_only_sums && row_count == 1).then_some(trivial);
         }
-        let digit_count: usize = sums.iter().map(digits).sum();
+        // A column that doubles has such sums, and one that counts up from zero: 37, 74 and 111.
+        let is_series = |idx: &usize| {
+            let Column { sums: [sum, _], term_count, last, .. } = column(*idx);
+            let is_ratio = |ratio: f64| (sum - ratio * last).abs() <= sum.abs() * EPSILON;
+            term_count == 2 && (is_ratio(1.5) || is_ratio(2.0))
+        };
+        // A copy of a column is no further evidence.
+        let mut telling: Vec<usize> = sums.iter().copied().filter(|idx| !is_series(idx)).collect();
+        telling.sort_by_key(|idx| cell(*idx));
+        telling.dedup_by_key(|idx| cell(*idx));
+        let disagrees = |idx: &usize| {
+            amounts[*idx]
+                .is_some_and(|[it, _]| it.value != 0.0 && !is_like_key(it.value, column(*idx).last))
+                && equal.binary_search(idx).is_err()
+        };
+        let other_count = (label.unwrap_or(0) + 1..amounts.len()).filter(disagrees).count();
+        // Few terms with many digits may be computed from few distinct values.
+        let credited = |idx: &usize| digits(idx).min(2 * column(*idx).term_count + 1);
+        let digit_count = telling.iter().map(credited).sum::<usize>().saturating_sub(other_count);
         let is_distinctive = digit_count >= DISTINCTIVE_DIGITS_MIN;
         let has_gap = (0..self.rows.columns.len())
             .any(|idx| is_vacant(cell(idx)) && column(idx).filled_count == row_count);
@@ -343,26 +423,27 @@ impl SumSearch {
             && column(0).filled_count == row_count;
         // In a wide table, some column matches by chance.
         let is_broad = sums.len() * 4 >= amount_count;
-        // A column that counts up in even steps from zero has one such sum: 37, 74 and 111.
-        let counts_up = |idx: &usize| {
-            let Column { sums: [sum, _], term_count, last, .. } = column(*idx);
-            term_count == 2 && (sum - 1.5 * last).abs() <= sum.abs() * EPSILON
-        };
-        let has_several = sums.iter().filter(|idx| !counts_up(idx)).count() > 1;
-        let is_convincing = label.is_some()
-            || breaks_type
+        let has_several = telling.len() > 1;
+        let is_named = label.is_some() || breaks_type;
+        let is_convincing = is_named && (other_count <= sums.len() || digit_count > 1)
             || has_gap && (is_bare || is_distinctive && is_broad)
             || has_several && is_broad && digit_count >= CONVINCING_DIGITS_MIN;
         (is_convincing || is_distinctive && is_broad || has_gap && has_only_sums)
-            .then_some(Evidence { is_trivial: false, is_convincing, digit_count })
+            .then_some(Evidence { is_trivial: false, is_convincing, digit_count, is_named })
     }
 
     /// The rows that may be totals, in no particular order. Some occur twice.
     pub(super) fn finish(mut self) -> Vec<Total> {
         // A chain needs one convincing match, or two others.
         let mut weights = vec![0; self.matches.len()];
+        let mut bits = vec![-TRIES_BITS; self.matches.len()];
+        let has_all = |row: &Candidate| row.total.cells.iter().any(|cell| is_all(cell));
+        let matched_count = self.matches.iter().filter(|it| has_all(&it.row)).count();
+        let is_category = self.all_count > CATEGORY_FACTOR * (matched_count + 1);
+        self.matches.retain(|it| !(is_category && has_all(&it.row)));
         for Match { row, evidence, chain, is_from_start, end, .. } in &self.matches {
             let covers_all = *is_from_start && *end == self.rows.row_count;
+            bits[*chain] += evidence.bits(&row.total);
             weights[*chain] += match evidence.is_trivial {
                 // The total of a table of one row shows only by its empty key.
                 true if covers_all && row.total.cells[0].is_empty() => 2,
@@ -379,14 +460,14 @@ impl SumSearch {
         let is_new = |row: &&Candidate| {
             self.matches.iter().all(|it| it.row.total.offset != row.total.offset)
         };
-        let grand_total = self.outliers.iter().chain(&self.last).filter(is_new).find(|row| {
+        let grand_total = self.outliers.iter().chain(&self.last).filter(is_new).find_map(|row| {
             let mut excluded = headings.clone();
             excluded.add(&row.total.cells, &row.amounts);
             self.compare(&row.total.cells, &row.amounts, &excluded, true)
-                .is_some_and(|it| it.is_convincing || it.digit_count >= DISTINCTIVE_DIGITS_MIN)
+                .filter(|it| it.is_convincing || it.digit_count >= DISTINCTIVE_DIGITS_MIN)
+                .map(|it| row.total.clone().with_chance(it.bits(&row.total) - TRIES_BITS))
         });
-        let grand_total = grand_total.map(|row| row.total.clone());
-        let matches = self.matches.into_iter().map(|it| it.row.total);
+        let matches = self.matches.into_iter().map(|it| it.row.total.with_chance(bits[it.chain]));
         matches.chain(grand_total).chain(self.nested).collect()
     }
 }

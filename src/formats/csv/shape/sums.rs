@@ -10,33 +10,65 @@ const DECIMAL_MARKS: [char; 2] = ['.', ','];
 pub(super) const ROUNDING_SHARE: f64 = 0.005;
 /// The relative error of a sum of doubles.
 pub(super) const EPSILON: f64 = 1e-12;
+/// A value of this many times the mean of its column may be the total of a large group.
+const OUTLIER_FACTOR: f64 = 32.0;
+/// The number of values that such a mean needs.
+const MEAN_TERMS_MIN: usize = 8;
 
 /// What the rows of a group have in each column.
-#[derive(Clone, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Sums {
-    columns: Vec<Column>,
+    pub(super) columns: Vec<Column>,
     /// The rows that have a number.
-    row_count: usize,
+    pub(super) row_count: usize,
     /// The first of them, whose strings may name the group.
     first_row: Vec<String>,
 }
 
-#[derive(Clone, Default)]
-struct Column {
+#[derive(Debug, Clone, Default)]
+pub(super) struct Column {
     /// One for each of the decimal marks.
-    readings: [Terms; 2],
-    filled_count: usize,
-    has_words: bool,
+    pub(super) readings: [Terms; 2],
+    pub(super) filled_count: usize,
+    pub(super) has_words: bool,
 }
 
-#[derive(Clone, Copy)]
-struct Terms {
-    sum: f64,
-    magnitude: f64,
+impl Column {
+    /// Adds a cell to the sums, and returns whether it is a number.
+    pub(super) fn add_amount(&mut self, cell: &str) -> bool {
+        let with_point = parse_amount(cell, '.');
+        let has_mark = cell.bytes().any(|byte| matches!(byte, b'.' | b','));
+        let with_comma = if has_mark { parse_amount(cell, ',') } else { with_point };
+        for (terms, amount) in self.readings.iter_mut().zip([with_point, with_comma]) {
+            if let Some(amount) = amount {
+                terms.add(amount.value);
+            }
+        }
+        with_point.or(with_comma).is_some()
+    }
+
+    pub(super) fn merge(&mut self, other: &Column) {
+        self.filled_count += other.filled_count;
+        self.has_words |= other.has_words;
+        for (terms, more) in self.readings.iter_mut().zip(other.readings) {
+            terms.merge(more);
+        }
+    }
+}
+
+/// Whether a cell shows that its column has strings.
+pub(super) fn is_word(cell: &str) -> bool {
+    cell.starts_with(char::is_alphabetic) && !is_missing(cell)
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Terms {
+    pub(super) sum: f64,
+    pub(super) magnitude: f64,
     min: f64,
     max: f64,
-    count: usize,
-    nonzero_count: usize,
+    pub(super) count: usize,
+    pub(super) nonzero_count: usize,
 }
 
 impl Default for Terms {
@@ -47,7 +79,8 @@ impl Default for Terms {
 }
 
 impl Terms {
-    fn add(&mut self, value: f64) {
+    #[inline]
+    pub(super) fn add(&mut self, value: f64) {
         let (magnitude, nonzero_count) = (value.abs(), usize::from(value != 0.0));
         self.merge(Terms {
             sum: value,
@@ -59,13 +92,26 @@ impl Terms {
         });
     }
 
-    fn merge(&mut self, other: Terms) {
+    #[inline]
+    pub(super) fn merge(&mut self, other: Terms) {
         self.sum += other.sum;
         self.magnitude += other.magnitude;
-        self.min = self.min.min(other.min);
-        self.max = self.max.max(other.max);
+        // No value is NaN, so these need not be the slower `f64::min` and `f64::max`.
+        self.min = if other.min < self.min { other.min } else { self.min };
+        self.max = if other.max > self.max { other.max } else { self.max };
         self.count += other.count;
         self.nonzero_count += other.nonzero_count;
+    }
+
+    /// The largest absolute value.
+    pub(super) fn largest(&self) -> f64 {
+        self.max.abs().max(self.min.abs())
+    }
+
+    /// Whether an absolute value is large enough to be the sum of many such terms.
+    pub(super) fn is_dwarfed_by(&self, size: f64) -> bool {
+        self.nonzero_count >= MEAN_TERMS_MIN
+            && size * self.nonzero_count as f64 >= OUTLIER_FACTOR * self.magnitude
     }
 
     /// Whether `amount` is `value`, rounded to its digits.
@@ -90,18 +136,8 @@ impl Sums {
         for (idx, cell) in cells.enumerate().filter(|(_, cell)| !is_vacant(cell)) {
             let column = &mut self.columns[idx];
             column.filled_count += 1;
-            if cell.starts_with(char::is_alphabetic) {
-                column.has_words = column.has_words || !is_missing(cell);
-                continue;
-            }
-            let with_point = parse_amount(cell, '.');
-            let has_mark = cell.bytes().any(|byte| matches!(byte, b'.' | b','));
-            let with_comma = if has_mark { parse_amount(cell, ',') } else { with_point };
-            for (terms, amount) in column.readings.iter_mut().zip([with_point, with_comma]) {
-                if let Some(amount) = amount {
-                    terms.add(amount.value);
-                }
-            }
+            column.has_words = column.has_words || is_word(cell);
+            column.add_amount(cell);
         }
         true
     }
@@ -114,15 +150,20 @@ impl Sums {
         self.row_count += later.row_count;
         self.widen(later.columns.len());
         for (column, other) in self.columns.iter_mut().zip(&later.columns) {
-            column.filled_count += other.filled_count;
-            column.has_words |= other.has_words;
-            for (terms, more) in column.readings.iter_mut().zip(other.readings) {
-                terms.merge(more);
-            }
+            column.merge(other);
         }
     }
 
-    fn widen(&mut self, width: usize) {
+    /// See [`Terms::is_dwarfed_by`]. Only the chosen columns of the row count.
+    pub(super) fn is_dwarfed_by(&self, row: &[impl AsRef<str>], chosen: &[bool]) -> bool {
+        row.iter().zip(&self.columns).zip(chosen).any(|((cell, column), is_chosen)| {
+            let amounts = is_chosen.then(|| parse_readings(cell.as_ref().trim_ascii())).flatten();
+            let mut readings = amounts.into_iter().flatten().zip(&column.readings);
+            readings.any(|(amount, terms)| terms.is_dwarfed_by(amount.value.abs()))
+        })
+    }
+
+    pub(super) fn widen(&mut self, width: usize) {
         if self.columns.len() < width {
             self.columns.resize(width, Column::default());
         }
@@ -162,7 +203,7 @@ impl Sums {
         let (_, terms) =
             self.read(idx, cell).find(|(total, terms)| terms.shows(*total, terms.sum))?;
         // One huge value, such as a sentinel, would equal any sum that contains it.
-        let rest = terms.magnitude - terms.max.abs().max(terms.min.abs());
+        let rest = terms.magnitude - terms.largest();
         let is_dominated = rest <= terms.magnitude * EPSILON;
         Some(if is_dominated { terms.nonzero_count.min(1) } else { terms.nonzero_count })
     }
@@ -204,6 +245,11 @@ impl Sums {
             terms.min < 0.0 || total.value + total.last_digit >= terms.sum * (1.0 - ROUNDING_SHARE)
         })
     }
+}
+
+/// Whether two adjacent values are those of a key or of a row number, which no total adds up.
+pub(super) fn is_like_key(one: f64, other: f64) -> bool {
+    one.fract() == 0.0 && other.fract() == 0.0 && (one - other).abs() <= 1.0
 }
 
 /// The digits of a number without its leading and trailing zeros.

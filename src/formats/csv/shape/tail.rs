@@ -12,6 +12,7 @@ use swath_common::units::{format_bytes, format_counted};
 use super::footer::{Ending, Table, count_candidates, is_candidate};
 use super::kept::Kept;
 use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
+use super::summary::Suspects;
 use super::totals::{Totals, find_label, may_be_total};
 use super::{Excerpt, Shape};
 use crate::csv::dialect::Dialect;
@@ -25,6 +26,8 @@ pub(in crate::csv) struct Tail<'a> {
     pub(in crate::csv) excerpt: Excerpt<'a>,
     /// Whether the text is all data of the file. Otherwise it may start inside a record.
     pub(in crate::csv) is_complete: bool,
+    /// The offset before which a reader has already returned the rows.
+    pub(in crate::csv) passed: u64,
     pub(in crate::csv) dialect: &'a Dialect,
     pub(in crate::csv) names: &'a [String],
 }
@@ -44,6 +47,7 @@ impl<'a> Tail<'a> {
         first_line: impl FnOnce() -> Option<u64>,
     ) -> Result<Vec<FileNote>> {
         let text = self.excerpt.text;
+        shape.is_longer_than_sample = true;
         if let Some(count) = shape.footer.line_count() {
             let end = self.find_last_lines(count)?;
             let records = self.read(&text[..end], shape).unwrap_or_default();
@@ -59,12 +63,18 @@ impl<'a> Tail<'a> {
             && let Some(start) = self.find_possible_total(&rows)
         {
             let offset = self.excerpt.offset + start as u64;
-            if let Some(Totals { mut rows, doubtful, .. }) = check_totals(shape)? {
-                // The reader of a stream has passed the earlier rows, so no reader skips them.
-                let own = rows.split_off(rows.partition_point(|it| it.offset < offset));
-                shape.filter.subtotals = own.iter().map(|total| total.offset).collect();
-                totals = [rows, doubtful].concat();
-                totals.sort_by_key(|total| total.offset);
+            let last = &rows[rows.partition_point(|row| row.start < start)..];
+            // A row without a label may be the total of only the last rows.
+            let has_label = last.iter().any(|row| find_label(row).is_some());
+            let tail_start = Some(if has_label { offset } else { self.excerpt.offset });
+            shape.suspects =
+                Suspects { tail_start, ..Suspects::new(self.names.len(), last.iter().copied()) };
+            if let Some(all) = check_totals(shape)? {
+                let Totals { rows, doubtful, .. } = all.keep_unwatched(self.passed);
+                shape.filter.subtotals = rows.iter().map(|total| total.offset).collect();
+                shape.has_checked_totals = true;
+                totals = doubtful;
+                totals.retain(|total| Some(total.offset) > shape.last_kept_total);
                 kept.extend(totals.iter().map(|total| total.offset));
             } else {
                 kept.push(offset);
@@ -115,8 +125,7 @@ impl<'a> Tail<'a> {
         };
         let Some(last) = read_last(1) else { return true };
         last.first().is_some_and(|row| {
-            row.filled().count() == width
-                && !row.values.iter().any(|cell| cell == "-")
+            row.values.len() == width
                 && !is_candidate(row, width)
                 && read_last(NEIGHBOR_COUNT + 1)
                     .is_none_or(|rows| !may_be_sum(row, rows.iter().rev().skip(1)))

@@ -4,18 +4,20 @@
 //! read in chunks. Small sums also match by chance, and count only in a table whose other labeled
 //! rows are totals too.
 
+use std::cmp::Reverse;
+
 use swath_common::table_words::{Label, is_row_count, total_label};
 
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::kept::{Locator, TOTALS_MAX, Total};
+use super::labels::LABEL_CELLS_MAX;
 use super::quoting::Quoting;
 use super::sum_search::SumSearch;
+use super::summary::Block;
 use super::sums::{Sums, count_significant_digits, is_amount};
 use crate::csv::sniff::sample::Record;
 
-/// A label is in one of the first cells that have a value.
-pub(super) const LABEL_CELLS_MAX: usize = 3;
 /// Subtotals may be nested this deep, including the grand total.
 const LEVEL_COUNT: usize = 5;
 /// Sums with this many significant digits hardly match by chance.
@@ -50,7 +52,7 @@ pub(super) fn add_up(rows: &[&Record<'_>]) -> Sums {
 }
 
 /// Whether a number is where a sum can be. Before the label, a small one is more likely an id.
-fn is_beside(idx: usize, label_idx: usize, cell: &str) -> bool {
+pub(super) fn is_beside(idx: usize, label_idx: usize, cell: &str) -> bool {
     idx > label_idx || count_significant_digits(cell) >= DISTINCTIVE_DIGITS_MIN
 }
 
@@ -65,16 +67,29 @@ pub(crate) struct Totals {
     pub(in crate::csv) has_matches: bool,
     /// Whether any row did.
     pub(in crate::csv) has_sums: bool,
+    /// Whether only the first rows of the file were searched.
+    pub(in crate::csv) is_partial: bool,
+    /// Whether the writer has marked a labeled row as data.
+    has_marks: bool,
     /// The offset of the last row that has a number and no label.
     last_data_offset: u64,
 }
 
 impl Totals {
-    /// Makes the totals between the rows doubtful. The writer marks only the rows that the sample
-    /// shows, so later ones may be skipped only if the sample has such a total.
-    pub(super) fn keep_subtotals(mut self) -> Self {
-        let count = self.rows.partition_point(|total| total.offset < self.last_data_offset);
-        self.doubtful.extend(self.rows.drain(..count));
+    /// For a file whose sample has no total: makes those totals doubtful that a reader may have
+    /// returned before it met a label. These are statistics between the rows, and all rows before
+    /// `passed`. A file with marks keeps its subtotals too, as not every version of the writer marks
+    /// them all.
+    pub(super) fn keep_unwatched(mut self, passed: u64) -> Self {
+        let is_watched = |cell: &String| total_label(cell).is_some_and(|it| it != Label::Statistic);
+        let (skipped, kept): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.rows).into_iter().partition(|total| {
+                total.offset >= passed
+                    && (total.offset > self.last_data_offset
+                        || !self.has_marks && total.cells.iter().any(is_watched))
+            });
+        self.rows = skipped;
+        self.doubtful.extend(kept);
         self.doubtful.sort_by_key(|total| total.offset);
         self
     }
@@ -142,6 +157,7 @@ pub(in crate::csv) struct TotalScan {
     has_affixed_data: bool,
     /// The same for a row such as `Total,44`.
     has_labeled_data: bool,
+    has_marks: bool,
     record_count: usize,
     first_offset: Option<u64>,
     /// The offset of the last row that has a number and no label.
@@ -163,6 +179,7 @@ impl TotalScan {
             formula_totals: formula_totals.to_vec(),
             has_affixed_data: false,
             has_labeled_data: false,
+            has_marks: false,
             record_count: 0,
             first_offset: None,
             last_data_offset: 0,
@@ -196,7 +213,19 @@ impl TotalScan {
         }
     }
 
+    /// Adds the next rows of the file, of which none is a total.
+    pub(in crate::csv) fn add_block(&mut self, block: &Block) {
+        self.search.add_block(block);
+        self.record_count += block.record_count;
+        if block.sums.row_count() > 0 {
+            self.group.merge(&block.sums);
+            self.first_offset.get_or_insert(block.last_row.start);
+            self.last_data_offset = block.last_row.start;
+        }
+    }
+
     fn add_labeled(&mut self, row: Labeled) {
+        self.has_marks |= row.is_marked;
         let group = self.close_group(false);
         let row_count: usize = self.levels.iter().map(Sums::row_count).sum();
         let mut covered = Sums::default();
@@ -314,13 +343,15 @@ impl TotalScan {
         let mut totals = Totals {
             has_matches: has_sums || !rows.is_empty(),
             has_sums: !doubtful.is_empty(),
+            is_partial: false,
+            has_marks: self.has_marks,
             rows,
             doubtful: Vec::new(),
             last_data_offset: self.last_data_offset,
         };
         doubtful.append(&mut self.doubtful);
         doubtful.retain(|total| !totals.contains(total.offset));
-        doubtful.sort_by_key(|total| total.offset);
+        doubtful.sort_by_key(|total| (total.offset, Reverse(total.chance_bits)));
         doubtful.dedup_by_key(|total| total.offset);
         totals.doubtful = doubtful;
         totals
@@ -376,6 +407,10 @@ fn prove(row: &Labeled, group: &Sums) -> Option<Proof> {
     let names_group = is_affixed && includes_group_name(&row.cells[column], group);
     let stands_out = names_group || stands_out(row, group);
     let is_distinctive = digit_count >= DISTINCTIVE_DIGITS_MIN;
+    // One of several small numbers matches by chance.
+    if has_other_number && (has_other_value || is_affixed) && !is_distinctive && !stands_out {
+        return None;
+    }
     let is_certain = row.label == Label::Explicit || group.is_typed(column);
     // `2024,Total,22` and `Total,France,30` look like any other row of their tables.
     let is_like_data = (has_key || has_other_value) && !stands_out
@@ -392,7 +427,7 @@ fn prove(row: &Labeled, group: &Sums) -> Option<Proof> {
 }
 
 /// Whether a label such as `East Total` includes a value of the group.
-fn includes_group_name(label: &str, group: &Sums) -> bool {
+pub(super) fn includes_group_name(label: &str, group: &Sums) -> bool {
     let label = label.trim();
     let mut names = group.first_row().iter().filter(|name| !name.is_empty());
     names.any(|name| {

@@ -13,6 +13,7 @@
 
 pub(crate) mod fields;
 pub(crate) mod numbers;
+pub(crate) mod stems;
 pub(crate) mod strings;
 
 use fields::Span;

@@ -1,0 +1,195 @@
+//! Totals beyond the sample. Each reader looks for labels in its buffer before it decodes any row
+//! of it. If a labeled row may be a total, the whole file is checked, and the reader goes on with
+//! the result. So no statement has to restart, and one that has returned rows stays correct.
+//!
+//! Invariant: a row whose neighbors are not known may be a total.
+
+use std::ops::Range;
+
+use swath_common::notes::FileNote;
+use swath_common::table_words::{Label, total_label};
+
+use super::columns::is_vacant;
+use super::footer::Ending;
+use super::kept::Kept;
+use super::labels::LabelFinder;
+use super::quoting::Quoting;
+use super::sum_search::NEIGHBOR_COUNT;
+use super::summary::Suspects;
+use super::sums::is_amount;
+use super::totals::{Totals, add_up, includes_group_name, is_beside};
+use super::{Excerpt, Shape};
+use crate::csv::dialect::Dialect;
+use crate::csv::sniff::sample::{Record, read_records};
+
+/// The number of rows against which the filter of a note is checked.
+const COMPARED_ROWS_MAX: usize = 1000;
+
+/// Looks for the first row that may be a total.
+pub(in crate::csv) struct LabelWatch {
+    labels: LabelFinder,
+    dialect: Dialect,
+    width: usize,
+    quoting: Quoting,
+    /// The last lines of the previous search.
+    earlier: Vec<u8>,
+}
+
+impl LabelWatch {
+    pub(in crate::csv) fn new(dialect: &Dialect, width: usize, shape: &Shape) -> Self {
+        let labels = LabelFinder::new(dialect, &shape.categories);
+        LabelWatch {
+            labels,
+            dialect: dialect.clone(),
+            width,
+            quoting: shape.quoting,
+            earlier: Vec::new(),
+        }
+    }
+
+    /// Searches some whole lines of a text, which follow those of the previous search. Returns the
+    /// offset of the row, and what to check.
+    pub(in crate::csv) fn find(
+        &mut self,
+        text: &[u8],
+        lines: Range<usize>,
+    ) -> Option<(usize, Suspects)> {
+        let searched = text.get(lines.clone())?;
+        if lines.start > 0 {
+            self.earlier.clear();
+        }
+        for cell in self.labels.find(searched, false) {
+            if self.labels.is_category(searched, &cell) {
+                continue;
+            }
+            let start = self.find_line_start(text, lines.start + cell.start, 0);
+            // The adjacent rows rule out most labels.
+            if self.compare(text, start, 1).is_some()
+                && let Some(row) = self.compare(text, start, NEIGHBOR_COUNT)
+            {
+                return Some((start, Suspects::new(self.width, [&row])));
+            }
+            self.labels.add_data(searched, cell);
+        }
+        let start = self.find_line_start(searched, searched.len(), NEIGHBOR_COUNT);
+        searched[start..].clone_into(&mut self.earlier);
+        None
+    }
+
+    /// The start of the line that is `count` lines above an offset.
+    fn find_line_start(&self, text: &[u8], at: usize, count: usize) -> usize {
+        memchr::memrchr_iter(self.dialect.newline, &text[..at]).nth(count).map_or(0, |it| it + 1)
+    }
+
+    /// The row at an offset, unless `count` rows on each side show that it is no total.
+    fn compare<'t>(&self, text: &'t [u8], start: usize, count: usize) -> Option<Record<'t>> {
+        let mut below = read_records(&self.dialect, &text[start..], false, count + 1);
+        let row = (!below.is_empty()).then(|| below.remove(0))?;
+        if self.quoting.is_marked(&row, &text[start..]) {
+            return None;
+        }
+        // The text may end inside a row.
+        below.retain(|other| start + other.end < text.len());
+        let before = match self.find_line_start(text, start, count) {
+            0 => [&self.earlier[..], &text[..start]].concat(),
+            first => text[first..start].to_vec(),
+        };
+        let before = &before[self.find_line_start(&before, before.len(), count)..];
+        let mut above = read_records(&self.dialect, before, false, count);
+        above.reverse();
+        let is_possible = [above, below].iter().any(|side| {
+            let is_row =
+                |other: &&Record<'_>| other.values.len() == self.width && !other.is_empty();
+            may_be_total_of(&row, &Vec::from_iter(side.iter().filter(is_row)))
+        });
+        is_possible.then_some(row)
+    }
+}
+
+fn find_any_label(row: &Record<'_>) -> Option<(usize, Label)> {
+    let mut labels = row.filled().filter_map(|(idx, cell)| Some((idx, total_label(cell)?)));
+    labels.find(|(_, label)| *label != Label::Statistic)
+}
+
+/// Whether a row may be the total of a group that starts with its neighbors on one side.
+fn may_be_total_of(row: &Record<'_>, side: &[&Record<'_>]) -> bool {
+    let Some((column, label)) = find_any_label(row) else { return false };
+    let cells = row.filled().filter(|(idx, cell)| *idx != column && !is_vacant(cell));
+    let (amounts, words): (Vec<_>, Vec<_>) = cells.partition(|(_, cell)| is_amount(cell));
+    let is_data = |other: &&&Record<'_>| find_any_label(other).is_none();
+    if amounts.is_empty() || side.len() == NEIGHBOR_COUNT && !side.iter().any(|it| is_data(&it)) {
+        return false;
+    }
+    let group = add_up(&side[..side.iter().take_while(is_data).count()]);
+    if side.is_empty() || label == Label::Explicit || includes_group_name(row.cell(column), &group)
+    {
+        return true;
+    }
+    let is_key = |&(idx, cell): &(usize, &str)| side.iter().any(|other| other.cell(idx) == cell);
+    let may_be_sum = |&(idx, cell): &(usize, &str)| {
+        is_beside(idx, column, cell) && group.may_be_part_of(idx, cell)
+    };
+    (label != Label::Affixed || words.iter().all(is_key))
+        && (group.row_count() == 0
+            || group.has_gap(&row.values)
+            || group.is_typed(column)
+            || amounts.iter().any(may_be_sum))
+}
+
+/// What the check of a whole file adds to its shape.
+#[derive(Debug, Clone)]
+pub(crate) struct LateTotals {
+    skipped: Vec<u64>,
+    last_kept: Option<u64>,
+    pub(in crate::csv) note: Option<FileNote>,
+}
+
+impl LateTotals {
+    /// The excerpt is any part of the data that starts with a row.
+    pub(in crate::csv) fn new(
+        totals: Totals,
+        shape: &Shape,
+        excerpt: &Excerpt<'_>,
+        dialect: &Dialect,
+        names: &[String],
+    ) -> Self {
+        let Totals { rows, mut doubtful, .. } = totals.keep_unwatched(0);
+        let is_inside = |offset: &u64| shape.data_end.is_none_or(|end| *offset < end);
+        let skipped = Vec::from_iter(rows.iter().map(|total| total.offset).filter(is_inside));
+        doubtful.retain(|it| is_inside(&it.offset) && Some(it.offset) > shape.last_kept_total);
+        let records = read_records(dialect, excerpt.text, true, COMPARED_ROWS_MAX);
+        let rows = shape.filter.select(&records, excerpt.text);
+        let kept = Kept { totals: &doubtful, skipped: &skipped, rows: &rows, excerpt, names };
+        let note = kept.report(&mut Ending::default());
+        LateTotals { skipped, last_kept: doubtful.last().map(|total| total.offset), note }
+    }
+
+    pub(in crate::csv) fn apply(&self, shape: &mut Shape) {
+        shape.filter.subtotals.clone_from(&self.skipped);
+        shape.last_kept_total = shape.last_kept_total.max(self.last_kept);
+        shape.has_checked_totals = true;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_neighbors_of_a_row_rule_out_a_total_also_across_buffers() {
+        let rows = "East,shop,50\n".repeat(2 * NEIGHBOR_COUNT);
+        for (row, expected) in [
+            ("East,Total Wine,70", false),
+            ("West,Total Recall,9000", false),
+            ("East,Total,70", false),
+            ("East,Total,9000", true),
+            ("East,Subtotal,70", true),
+            ("Total,,70", true),
+        ] {
+            let mut watch = LabelWatch::new(&Dialect::default(), 3, &Shape::default());
+            let found = [rows.clone(), format!("{row}\n{rows}")]
+                .map(|text| watch.find(text.as_bytes(), 0..text.len()).is_some());
+            assert_eq!(found, [false, expected], "{row}");
+        }
+    }
+}
