@@ -25,6 +25,7 @@ use super::layout_cache::Layouts;
 use super::metadata_cache::Entry;
 use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
+use super::restored_rows::restore_rows;
 use super::sample::Sample;
 use super::siblings::inspect_files;
 use super::snapshot::Snapshot;
@@ -60,7 +61,8 @@ impl Dataset {
             Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
         let names = snapshot.file_names();
         let (sample, seen) = Sample::choose(files, &partitions, limit, request);
-        let layouts = inspect_files(files, &seen, &sample, &known, request);
+        let mut layouts = inspect_files(files, &seen, &sample, &known, request);
+        restore_rows(&mut layouts, !partitions.fields.is_empty());
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
         request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());
         let untyped = untype_null_columns(files, &layouts);

@@ -37,6 +37,7 @@ mod partition_types;
 pub mod path_keys;
 pub mod provider;
 pub(crate) mod pruning;
+mod restored_rows;
 pub mod row_ids;
 mod sample;
 pub mod schema_merge;

@@ -5,6 +5,7 @@ mod column_use;
 mod composed_reports;
 mod csv_rows;
 mod csv_shape;
+mod csv_totals;
 pub(crate) mod json;
 mod notation;
 pub(crate) mod oracle;

@@ -12,6 +12,8 @@ pub(crate) struct Reading {
     /// Each is `name => value`.
     options: Vec<String>,
     filter: String,
+    /// The file of a directory that a hint says to read separately.
+    file: Option<PathBuf>,
 }
 
 /// The outcome of reading a file.
@@ -27,6 +29,7 @@ const OPTION: &str = r"\b[a-z_]+ => (?:\[[^\]]*\]|\{[^}]*\}|'(?:[^']|'')*'|\d+|t
 
 impl Reading {
     pub(crate) fn run(&self, engine: &Engine, path: &Path) -> Outcome {
+        let path = self.file.as_deref().unwrap_or(path);
         let is_workbook = path.extension().is_some_and(|it| it == "xlsx");
         let function = if is_workbook { "read_xlsx" } else { "read_csv" };
         let options: String = self.options.iter().map(|option| format!(", {option}")).collect();
@@ -50,9 +53,11 @@ impl Reading {
         let follow = |hint: &str| {
             let mut reading = self.clone();
             if hint.starts_with("WHERE") {
-                reading.filter = hint.to_string();
+                reading.filter = hint.split(" (and ").next().unwrap_or(hint).to_string();
                 return reading;
             }
+            let read = message.split_once("separately: FROM ").map(|(_, read)| read);
+            reading.file = read.and_then(|it| it.split('\'').nth(1)).map(PathBuf::from);
             for option in ONE.find_iter(hint).map(|found| found.as_str()) {
                 reading.options.retain(|old| old.split(' ').next() != option.split(' ').next());
                 reading.options.push(option.to_string());
@@ -154,6 +159,55 @@ fn hints_give_the_correct_table() {
 }
 
 #[test]
+fn a_hint_about_some_files_of_a_directory_spares_the_others() {
+    let engine = Engine::builder().threads(1).build().expect("an engine");
+    // It has the labels, gaps and row numbers that the hints exclude.
+    let other = "k,n/All,15/,72/World,31/d,8/e,44/f,9";
+    let rows = "a,1210/b,3425/c,987/d,2011";
+    for text in [
+        format!("k,n/{rows}/All,7633"),
+        format!("k,n/World,7633/{rows}"),
+        format!("k,n/{rows}/Total,9000"),
+        format!("k,n/{rows}/Source: a shop,"),
+        format!("k,n/,m/{rows}"),
+        "k,n/a,1210/b,3425/,4635/c,987/d,2011/,2998".to_string(),
+        "k,n/a,1210/b,3425/a,4635/c,987/d,2011/c,2998".to_string(),
+    ] {
+        for count in [1, 5] {
+            let dir = tempfile::tempdir().expect("a directory");
+            for idx in 0..=count {
+                let text = if idx < count { text.as_str() } else { other };
+                let path = dir.path().join(format!("{idx}.csv"));
+                std::fs::write(path, text.replace('/', "\n")).expect("written");
+            }
+            let messages = Reading::default().run(&engine, dir.path()).messages;
+            let note = messages.iter().find(|it| it.contains("read as data")).expect(&text);
+            let reading = Reading::default().follow(note).pop().expect(note);
+            let expected = if reading.file.is_some() { 4 } else { 4 * count + 6 };
+            assert_eq!(reading.run(&engine, dir.path()).table.len(), 1 + expected, "{note}");
+        }
+    }
+}
+
+#[test]
+fn no_hint_about_one_file_of_a_directory_applies_to_all() {
+    let engine = Engine::builder().threads(1).build().expect("an engine");
+    for path in cases() {
+        let dir = tempfile::tempdir().expect("a directory");
+        std::fs::copy(&path, dir.path().join("a.csv")).expect("copied");
+        std::fs::write(dir.path().join("b.csv"), "other_key,other_value\na,1\n").expect("written");
+        let Outcome { table, messages } = Reading::default().run(&engine, dir.path());
+        for note in messages.iter().filter(|it| !table.is_empty() && it.contains("a.csv: ")) {
+            for Reading { options, filter, file } in Reading::default().follow(note) {
+                // A notation belongs to a column, in all files.
+                let is_notation = options.iter().any(|it| it.contains("format =>"));
+                assert!(file.is_some() || filter.contains("filename") || is_notation, "{note}");
+            }
+        }
+    }
+}
+
+#[test]
 fn the_parts_of_a_split_file_get_a_hint_with_its_names() {
     for (parts, word) in [
         (["k,n/a,1/b,2", "c,3/d,x", "e,5"], "names"),
@@ -187,10 +241,8 @@ fn the_hint_for_a_long_file_excludes_all_its_totals() {
         (format!("{east}{west}All,shop,{total}\n"), 6020),
         (format!("Country,shop,{total}\n{east}{west}"), 6020),
         (format!("{east},,{east_sum}\n{west},,{west_sum}\n"), 6020),
-        (
-            format!("{east}East Total,,{east_sum}\n{west}West Total,,{west_sum}\nTotal,,{total}\n"),
-            6020,
-        ),
+        (format!("{east}East,Total,{east_sum}\n{east}"), 12_000),
+        (format!("{east}North,shop,{east_sum}\n{east}South,shop,{east_sum}\n"), 12_000),
         (small, 6000),
     ] {
         let path = dir.path().join("t.csv");

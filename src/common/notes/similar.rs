@@ -27,6 +27,7 @@ pub enum RowsNote {
     KeptUnits,
     KeptTotal,
     KeptFooter,
+    KeptEmpty,
 }
 
 /// What hints need to know of a dataset.

@@ -8,6 +8,7 @@ use super::footer::{self, Ending, Footer, Table};
 use super::kept::Kept;
 use super::labels::find_categories;
 use super::late::LabelWatch;
+use super::lookalikes::Lookalikes;
 use super::quoting::Quoting;
 use super::row_filter::{EmptyRows, RowFilter};
 use super::sum_search::{SumSearch, may_be_sum};
@@ -155,7 +156,14 @@ impl Sample<'_> {
             });
             notes.extend(ending.notes(excerpt));
             ending.apply(excerpt, &mut shape);
+            if specified.is_none() {
+                let rows = shape.filter.select(&records, text);
+                shape.lookalikes = Lookalikes::find(&rows, &totals, &ending, excerpt);
+            }
         }
+        shape.lookalikes.may_have_null_rows = subheaders.is_empty()
+            && self.header.last().or(records.first()).is_some_and(|it| !self.is_export(it))
+            && (self.truncated || records.iter().any(Record::is_empty));
         let end = ending.footer.unwrap_or(text.len());
         records.retain(|row| {
             let skipped =
@@ -233,6 +241,11 @@ impl Sample<'_> {
         format!("skip => {count}, header => false, names => [{}]", names.join(", "))
     }
 
+    /// Whether the file has the line endings, byte order mark or title of a spreadsheet's export.
+    fn is_export(&self, first: &Record<'_>) -> bool {
+        self.excerpt.text[..first.end].ends_with(b"\r\n") || self.excerpt.offset > 0
+    }
+
     fn line_of(&self, record: &Record<'_>) -> Vec<u8> {
         trim_line_ending(&self.excerpt.text[record.start..record.end]).to_vec()
     }
@@ -296,8 +309,8 @@ impl Sample<'_> {
         let empty_count = body.iter().filter(|row| row.is_empty()).count();
         let is_rare = empty_count <= SPACER_ROWS_MAX || empty_count * 4 <= body.len();
         // A program cannot write a row of NULL strings in any other way, so in a table of strings
-        // only the line endings, byte order mark or title of an export show that it is spacing.
-        let is_export = text[..first.end].ends_with(b"\r\n") || self.excerpt.offset > 0;
+        // it is spacing only in an export.
+        let is_export = self.is_export(first);
         let is_typed = |idx: &usize| {
             let is_value = |row: &&Record<'_>| {
                 let cell = row.cell(*idx);
@@ -320,7 +333,11 @@ impl Sample<'_> {
             };
             let line = self.excerpt.describe_line(row.start);
             let message = format!("{line} has only empty fields; such rows were read as data");
-            notes.push(self.excerpt.note(&message).with_filter("to exclude them", condition));
+            notes.push(
+                self.excerpt
+                    .rows_note(RowsNote::KeptEmpty, &message)
+                    .with_filter("to exclude them", condition),
+            );
         }
         filter
     }

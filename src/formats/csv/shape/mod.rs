@@ -20,6 +20,7 @@ mod hierarchy;
 mod kept;
 pub mod labels;
 pub(super) mod late;
+pub mod lookalikes;
 pub mod quoting;
 pub(crate) mod row_filter;
 pub(super) mod screen;
@@ -38,6 +39,7 @@ use swath_common::units::quote_literal;
 pub(super) use self::columns::{is_mostly_typed, is_typed_value};
 use self::footer::Footer;
 use self::labels::Category;
+use self::lookalikes::Lookalikes;
 use self::quoting::Quoting;
 use self::row_filter::RowFilter;
 pub(super) use self::subheader::{is_dash_row, is_units_row};
@@ -50,6 +52,7 @@ use super::reader::shorten;
 pub struct Shape {
     pub(crate) filter: RowFilter,
     pub footer: Footer,
+    pub lookalikes: Lookalikes,
     pub(crate) quoting: Quoting,
     /// Whether all rows were compared with their totals, and not only those of the sample.
     pub(crate) has_checked_totals: bool,

@@ -24,6 +24,7 @@ impl Shape {
         Shape {
             filter: self.filter.for_range(0, 0),
             footer: if truncated { Footer::Pending { line_count: None } } else { Footer::None },
+            lookalikes: self.lookalikes.for_sibling(),
             quoting: self.quoting,
             categories: self.categories.clone(),
             ..Shape::default()

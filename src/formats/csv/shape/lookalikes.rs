@@ -1,0 +1,113 @@
+//! Rows that look like totals or spacing in a small file, but that the other files of a dataset can
+//! show to be data. Inspection records them, and the dataset may then restore them.
+
+use serde::{Deserialize, Serialize};
+use swath_common::notes::{NoteTag, RowsNote};
+use swath_common::table_words::Label;
+
+use super::Excerpt;
+use super::columns::{has_gap, is_typed};
+use super::footer::{Ending, Footer};
+use super::sums::{count_significant_digits, is_amount};
+use super::totals::{Totals, find_label};
+use crate::csv::sniff::sample::Record;
+use crate::{FileLayout, FormatDetails};
+
+/// A file records at most this many labels of each kind.
+const LABELS_MAX: usize = 8;
+
+/// What a file says about rows that only a word, a sum or their emptiness sets apart.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Lookalikes {
+    /// The labels of rows between others that are no sums.
+    pub data_labels: Vec<String>,
+    /// If all totals and doubtful rows have the form of data: their labels, each with the number of
+    /// digits of its row if that has a sum.
+    pub total_labels: Vec<(String, usize)>,
+    /// The offset of the first row, if it is such a total.
+    first_total: Option<u64>,
+    /// Whether the file is a bare table with a rule for empty rows, or with such rows.
+    pub may_have_null_rows: bool,
+    /// Whether the footer and the doubtful last lines are only empty rows.
+    has_empty_ending: bool,
+}
+
+impl Lookalikes {
+    /// For a file whose sample has only data rows.
+    pub(super) fn for_sibling(&self) -> Self {
+        Lookalikes { may_have_null_rows: self.may_have_null_rows, ..Lookalikes::default() }
+    }
+
+    /// Examines all rows of a file, including its totals and its footer.
+    pub(super) fn find(
+        rows: &[&Record<'_>],
+        totals: &Totals,
+        ending: &Ending,
+        excerpt: &Excerpt<'_>,
+    ) -> Self {
+        let end = ending.doubtful.map(|it| it.start).or(ending.footer).unwrap_or(usize::MAX);
+        let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
+        let is_sum = |row: &Record<'_>| {
+            totals.contains(offset_of(row))
+                || totals.doubtful.binary_search_by_key(&offset_of(row), |it| it.offset).is_ok()
+        };
+        let (suspects, data): (Vec<&Record<'_>>, Vec<&Record<'_>>) =
+            rows.iter().copied().partition(|row| row.start >= end || is_sum(row));
+        let describe = |row: &&Record<'_>| {
+            let (column, label) = find_label(row)?;
+            let amounts = row.filled().filter(|(_, cell)| is_sum(row) && is_amount(cell));
+            let digit_count = amounts.map(|(_, cell)| count_significant_digits(cell)).max();
+            (label != Label::Explicit && !has_gap(row, &data) && !is_typed(&data, column))
+                .then(|| (row.cell(column).to_string(), digit_count.unwrap_or(0)))
+        };
+        let mut data_labels: Vec<String> = (data.iter().rev().skip(1))
+            .filter_map(|row| Some(row.cell(find_label(row)?.0).to_string()))
+            .take(LABELS_MAX)
+            .collect();
+        data_labels.sort();
+        data_labels.dedup();
+        let total_labels: Option<Vec<_>> = if suspects.len() > LABELS_MAX {
+            None
+        } else {
+            suspects.iter().map(describe).collect()
+        };
+        Lookalikes {
+            data_labels,
+            total_labels: total_labels.unwrap_or_default(),
+            first_total: rows.first().map(|row| offset_of(row)).filter(|at| totals.contains(*at)),
+            may_have_null_rows: false,
+            has_empty_ending: !suspects.is_empty() && suspects.iter().all(|row| row.is_empty()),
+        }
+    }
+}
+
+impl FileLayout {
+    /// Reads the rows of [`Lookalikes::total_labels`] as data, without a note.
+    pub fn restore_labeled_rows(&mut self) {
+        let FormatDetails::Csv(csv) = &mut self.details else { return };
+        csv.data_start = csv.shape.lookalikes.first_total.unwrap_or(csv.data_start);
+        csv.shape.filter.subtotals.clear();
+        (csv.shape.footer, csv.shape.data_end) = (Footer::None, None);
+        self.remove_notes([RowsNote::SkippedTotal, RowsNote::KeptTotal]);
+        self.remove_notes([RowsNote::SkippedFooter, RowsNote::KeptFooter]);
+    }
+
+    /// Reads the rows in which every field is empty as data, without a note.
+    pub fn restore_empty_rows(&mut self) {
+        let FormatDetails::Csv(csv) = &mut self.details else { return };
+        // A file with totals or remarks is a report, whose empty rows are spacing.
+        let has_remarks = csv.shape.data_end.is_some() && !csv.shape.lookalikes.has_empty_ending;
+        if has_remarks || !csv.shape.filter.subtotals.is_empty() {
+            return;
+        }
+        csv.shape.filter.empty_rows = None;
+        if csv.shape.lookalikes.has_empty_ending {
+            csv.shape.footer = Footer::None;
+        }
+        self.remove_notes([RowsNote::KeptEmpty, RowsNote::SkippedFooter, RowsNote::KeptFooter]);
+    }
+
+    fn remove_notes<const N: usize>(&mut self, kinds: [RowsNote; N]) {
+        self.notes.retain(|it| !matches!(&it.tag, Some(NoteTag::Rows(own)) if kinds.contains(own)));
+    }
+}
