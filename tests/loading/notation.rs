@@ -176,7 +176,7 @@ fn leading_zeros_are_never_dropped_silently() {
         Write("raw/x=90210/a.csv", "id\n1\n"),
         Run(LOAD),
         Write("raw/x=01/a.csv", "id\n2\n"),
-        Notes(LOAD, ""),
+        Notes(LOAD, "leading zero"),
         Write("raw/x=01234/a.csv", "id\n3\n"),
         Fails(LOAD, "x=01234"),
     ]);

@@ -90,6 +90,33 @@ impl Bucket {
 }
 
 #[test]
+fn path_keys_prune_the_listing() {
+    let bucket = Bucket::refusing(None);
+    for idx in 0..300 {
+        bucket.put(
+            &format!("t/{}/{}.csv", 2020 + idx / 50, idx % 50),
+            format!("id\n{idx}\n").as_bytes(),
+        );
+    }
+    bucket.check("FROM read_csv('@t', path_keys => '{year}/{n}.csv') WHERE year = 2022 AND n = 7");
+    let is_listed = |year| !bucket.requests_with(&format!("prefix=t/{year}/")).is_empty();
+    assert_eq!([2021, 2022, 2023].map(is_listed), [false, true, false]);
+}
+
+#[test]
+fn uncommitted_parts_are_reported() {
+    let bucket = Bucket::refusing(None);
+    bucket.put("t/_started_1", b"");
+    bucket.put("t/part-0-tid-1-a.csv", b"id\n1\n");
+    for note_count in [1, 0] {
+        for sql in ["FROM '@t'", "FROM '@t/part-*.csv'"] {
+            assert_eq!(bucket.query(sql).expect(sql).notes().len(), note_count, "{sql}");
+        }
+        bucket.put("t/_committed_1", b"{}");
+    }
+}
+
+#[test]
 fn a_filter_on_partition_keys_lists_its_branch_and_a_sample() {
     let bucket = Bucket::with_days();
     for sql in [

@@ -129,7 +129,7 @@ impl BoundTemplate {
             let start = names_in(file).count() - template.names.len();
             if names_in(file).take(start).skip(depths[root]).any(|name| !name.contains('=')) {
                 return Err(mismatch_error(template, file, ": it has more directories").hint(
-                    "write `*` for a directory that is not a key, or `**` at the start or the end for any number of them",
+                    "write `*` for each directory or file name that is not a key, or `**` at the start or the end for any number of them",
                 ));
             }
             match bound.starts[root] {

@@ -196,12 +196,13 @@ fn resolve_target(planner: &Planner<'_>, name: &ObjectName) -> Result<Source> {
         && let ([_], Purpose::Read) = (&source.locations[..], source.purpose)
         // New files would not be written in the way that such options read them.
         && source.options.format_specific.is_empty()
+        && source.options.path_keys.is_none()
         && source.options.as_of.is_none()
     {
         return Ok(source.clone());
     }
     Err(Error::sql(format!(
-        "cannot load into {name}: it is not a view of one location without format options"
+        "cannot load into {name}: it is not a view of one location without format options or `path_keys`"
     ))
     .with_code(ErrorCode::FeatureNotSupported)
     .hint("name a directory or a Delta table in quotes: COPY INTO 'lake' FROM ...")

@@ -80,6 +80,9 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
         Some(_) => quote_literal(&object_store::shown(location)),
         None => name.to_string(),
     };
+    if source.options.path_keys.is_some() {
+        return Err(cannot_modify(&shown, "its partition keys come from `path_keys`"));
+    }
     let storage = &planner.executor.storage;
     #[cfg(feature = "iceberg")]
     if source.options.table_format == Some(TableFormat::Iceberg)
@@ -113,9 +116,6 @@ impl Location {
         let options = &self.source.options;
         if options.as_of.is_some() {
             return Err(cannot_modify(&self.shown, "it is a fixed version of a table"));
-        }
-        if options.path_keys.is_some() {
-            return Err(cannot_modify(&self.shown, "its partition keys come from `path_keys`"));
         }
         if options.first_schema || options.no_partitions || options.ignore_table_log {
             return Err(cannot_modify(&self.shown, "its options hide columns or a table log"));
