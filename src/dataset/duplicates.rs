@@ -43,19 +43,23 @@ pub(super) fn report_duplicates(
     values: &[Arc<[ScalarValue]>],
     request: &OpenRequest<'_>,
 ) -> Vec<Option<u32>> {
-    let is_chance = |one: usize, other: usize| {
-        let layout = layouts[one].as_ref();
-        layout.is_ok_and(|it| may_be_equal_by_chance(&files[one], it, &files[other], files.len()))
+    let is_small = |idx: usize| {
+        layouts[idx].as_ref().is_ok_and(|it| is_small_part(&files[idx], it, files.len()))
     };
+    let is_series = |one: usize, other: usize| is_same_series(&files[one].name, &files[other].name);
     // The files of a partition share one allocation of its values.
     let group_of = |idx: usize| (values[idx].as_ptr().addr(), files[idx].identity.len);
     // A preview has no rows of the later files.
     let count = files.len().min(request.hints.preview_rows.unwrap_or(usize::MAX));
     let readable = (0..count).filter(|idx| layouts[*idx].is_ok() && !files[*idx].is_stream());
     let groups = find_groups(readable.map(|idx| (group_of(idx), idx)).collect());
-    let suspects =
-        groups.into_iter().filter(|it| !it[1..].iter().all(|idx| is_chance(it[0], *idx)));
-    let suspects: Vec<usize> = suspects.flatten().collect();
+    // Counting the rows of an object may take a request, unlike its fingerprint.
+    let needs_fingerprints = |group: &Vec<usize>| {
+        files[group[0]].as_object().is_some()
+            || !is_small(group[0])
+            || !group[1..].iter().all(|idx| is_series(group[0], *idx))
+    };
+    let suspects: Vec<usize> = groups.into_iter().filter(needs_fingerprints).flatten().collect();
     let thread_count = request.thread_count.min(suspects.len() / FILES_PER_THREAD_MIN);
     let prints = in_parallel(suspects.len(), thread_count, |at| {
         let file = &files[suspects[at]];
@@ -76,6 +80,8 @@ pub(super) fn report_duplicates(
         if pairs.len() == PAIRS_MAX || !layouts[group[0]].as_ref().is_ok_and(has_rows) {
             continue;
         }
+        let are_small = is_small(group[0]);
+        let is_chance = |one, other| are_small && is_series(one, other);
         let found = group.iter().enumerate().filter_map(|(at, &copy)| {
             let mut earlier = group[..at.min(COMPARISONS_MAX)].iter().copied();
             let original = earlier
@@ -115,12 +121,10 @@ pub(super) fn has_rows(file: &Arc<SourceFile>, layout: &FileLayout) -> bool {
     }
 }
 
-/// Whether two files of the same length are small parts of a table of `file_count` files, with
-/// names that one writer has generated.
-pub(super) fn may_be_equal_by_chance(
+/// Whether one of `file_count` files is so small that another of its series may equal it by chance.
+pub(super) fn is_small_part(
     file: &Arc<SourceFile>,
     layout: &FileLayout,
-    other: &SourceFile,
     file_count: usize,
 ) -> bool {
     let len = file.identity.len;
@@ -129,11 +133,11 @@ pub(super) fn may_be_equal_by_chance(
         (_, Some(parquet)) => parquet.row_count(file).is_ok_and(|it| it <= SMALL_PARQUET_ROWS_MAX),
         _ => len <= SMALL_LEN_MAX_BYTES,
     };
-    is_small && file_count >= PARTS_MIN && is_same_series(&file.name, &other.name)
+    is_small && file_count >= PARTS_MIN
 }
 
 /// Whether two paths differ only in numbers, hexadecimal IDs and the values of Hive partitions.
-fn is_same_series(one: &str, other: &str) -> bool {
+pub(super) fn is_same_series(one: &str, other: &str) -> bool {
     fn fixed_parts(path: &str) -> impl Iterator<Item = &str> {
         let names = path.split('/').map(|name| name.split_once('=').map_or(name, |(key, _)| key));
         let words = names.flat_map(|name| name.split(['-', '_', '.']));

@@ -18,7 +18,7 @@ use swath_formats::csv::reject::{Reject, Rejects};
 use swath_formats::{ReadRequest, Wanted};
 
 use super::files::{numbers, strings};
-use crate::duplicates::{fingerprint, has_rows, may_be_equal_by_chance, same_content};
+use crate::duplicates::{fingerprint, has_rows, is_same_series, is_small_part, same_content};
 use crate::{Dataset, DatasetFile, provider};
 
 const BATCH_ROWS: usize = 8192;
@@ -169,13 +169,10 @@ fn find_duplicates_across_partitions(dataset: &Dataset) -> Vec<Reject> {
                 && same_content(&other.source, &file.source)
         });
         match duplicate {
+            Some(_) if !has_rows(&file.source, layout) => {}
             Some(other)
-                if may_be_equal_by_chance(
-                    &file.source,
-                    layout,
-                    &other.source,
-                    dataset.files.len(),
-                ) || !has_rows(&file.source, layout) => {}
+                if is_same_series(&file.source.name, &other.source.name)
+                    && is_small_part(&file.source, layout, dataset.files.len()) => {}
             Some(duplicate) => duplicates.push(Reject {
                 file: file.source.name.clone(),
                 reason: format!("same content as {}, in another partition", duplicate.source.name),
