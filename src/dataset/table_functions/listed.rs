@@ -66,7 +66,7 @@ impl ListedFunction {
                 *framing = Framing::from_option(value)?;
                 Ok(false)
             }
-            "filename" | "ignore_errors" | "compression" => Ok(true),
+            "filename" | "ignore_errors" | "compression" | "maximum_object_size" => Ok(true),
             _ => Err(error.hint("valid options: format, filename, ignore_errors, compression")),
         }
     }
