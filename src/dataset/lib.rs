@@ -194,6 +194,11 @@ impl Dataset {
         loop {
             let snapshot = Snapshot::from_listing(&request)?;
             if let Some(dataset) = Dataset::from_snapshot(snapshot, &request)? {
+                if let Some(columns) = dataset.find_uncompared_columns() {
+                    request.options.format.csv.compared_columns = columns;
+                    request.notes.restore(&checkpoint);
+                    continue;
+                }
                 if !request.selection.is_quick_sample() {
                     copies::report_copies(&dataset);
                 }
@@ -202,6 +207,18 @@ impl Dataset {
             request.selection.list_all_directories(request.id);
             request.notes.restore(&checkpoint);
         }
+    }
+
+    /// The columns whose type depends on all their quoted numbers, if a pass is affordable.
+    fn find_uncompared_columns(&self) -> Option<Vec<String>> {
+        const LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
+        let columns = self.columns.iter().filter(|column| column.needs_all_spellings);
+        let names: Vec<String> = columns.map(|column| column.name.clone()).collect();
+        let is_needed = !names.is_empty()
+            && self.options.format.csv.compared_columns.is_empty()
+            && self.files.iter().all(|file| file.is_seen && !file.source.is_stream())
+            && self.files.iter().map(|it| it.source.identity.len).sum::<u64>() <= LEN_MAX_BYTES;
+        is_needed.then_some(names)
     }
 }
 

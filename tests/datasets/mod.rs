@@ -10,6 +10,7 @@ mod partition_keys;
 mod partition_pruning;
 #[cfg(unix)]
 mod roots;
+mod siblings;
 mod streams;
 pub(crate) mod table_formats;
 mod trust;

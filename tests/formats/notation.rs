@@ -145,7 +145,7 @@ fn quoted_amounts_are_numbers() {
     check("\"x\"\n\"0\"\n\"0.00\"\n\"12.50\"\n", "max(x)", "12.5", "");
     check("id,x\n1,\"9.50\"\n2,\"10.00\"\n", "max(x)", "10.0", "");
     check("id,x\n1,\"-1.5\"\n2,\"2.5\"\n3,\"2.50\"\n", "max(x)", "2.5", "");
-    check("id,x\n\"a\",1.1\n\"b\",1.10\n", "count(DISTINCT x)", "1", "");
+    check("id,x\n\"a\",1.1\n\"b\",1.10\n", "count(DISTINCT x)", "1", "'1.1' and '1.10'");
 }
 
 #[test]

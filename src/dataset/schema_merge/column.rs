@@ -237,6 +237,7 @@ impl Column {
                 ..rule
             });
         }
+        spec.needs_all_spellings = self.evidence.needs_all_spellings();
         let column_notes = self.notes(notes);
         column_notes.report_spellings(&spec);
         if !is_string {

@@ -62,6 +62,8 @@ pub struct ColumnSpec {
     pub has_no_values: bool,
     /// The column is VARCHAR because its numbers may be strings, as `"9.5"` in JSON and `CAD 101`.
     pub has_quoted_numbers: bool,
+    /// Quoted numbers beyond the samples may be different spellings of one number.
+    pub needs_all_spellings: bool,
     /// The type of the column that the statement assigns the values to, if that may round them. The
     /// reader reports such values, and rounds them itself if this is also `data_type`.
     pub assigned_type: Option<DataType>,
@@ -87,6 +89,7 @@ impl ColumnSpec {
             majority: None,
             has_no_values: false,
             has_quoted_numbers: false,
+            needs_all_spellings: false,
             assigned_type: None,
             seen_notation: SeenNotation::default(),
             drift: Drift::None,

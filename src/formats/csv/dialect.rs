@@ -175,6 +175,8 @@ pub struct CsvOptions {
     /// In the outline of a sheet, the ascending offsets of the rows that have a formula which adds
     /// up its own column.
     pub formula_totals: Vec<u64>,
+    /// The columns in which all quoted numbers are compared, which takes a pass over the file.
+    pub compared_columns: Vec<String>,
     /// `normalize_names`: the names in the header become plain lower-case identifiers.
     pub normalizes_names: bool,
     /// `all_varchar`: no types are guessed.

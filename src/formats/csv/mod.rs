@@ -203,7 +203,7 @@ fn complete_layout(
     let is_utf8 = sniffed.dialect.encoding == encoding_rs::UTF_8;
     let is_plain = is_utf8 && compression == Compression::None && !file.is_stream();
     let mut all_seen = !truncated;
-    let reads_all = options.sample_rows == Some(usize::MAX);
+    let reads_all = options.sample_rows == Some(usize::MAX) || !options.compared_columns.is_empty();
     // The end of an object costs a request, so the reader finds the footer of a small one. It
     // cannot do so for a file that is split between tasks.
     let is_small_object = file.as_object().is_some() && file.identity.len <= RANGE_LEN_BYTES;
@@ -226,6 +226,11 @@ fn complete_layout(
         all_seen = true;
     } else if is_deep {
         sample_middle_and_end(file, &mut sniffed, options)?;
+    }
+    for (name, evidence) in sniffed.names.iter().zip(&mut sniffed.evidence) {
+        if options.compared_columns.iter().any(|column| column.eq_ignore_ascii_case(name)) {
+            evidence.keep_spellings();
+        }
     }
     Evidence::finish_file(&mut sniffed.evidence, !all_seen);
     let columns = sniffed
@@ -428,11 +433,15 @@ pub fn open(
         Some(lines) => Box::new(move || lines),
         None => Box::new(move || count_newlines(&counted, start, newline)),
     };
+    let len = match file.decompressed().filter(|_| csv.dialect.encoding == encoding_rs::UTF_8) {
+        Some(text) => Some(text.len() as u64),
+        None => (plain && !file.is_stream()).then_some(file.identity.len),
+    };
     let input = reader::Input {
         bytes,
         start,
         end,
-        len_max: (plain && !file.is_stream()).then(|| file.identity.len.saturating_sub(start)),
+        len_max: len.map(|len| len.saturating_sub(start)),
         dialect: csv.dialect.clone(),
         width: layout.columns.len(),
         shape: csv.shape.clone(),
@@ -455,7 +464,10 @@ fn open_decoded(
     dialect: &Dialect,
     start: u64,
 ) -> Result<(Box<dyn Read + Send>, u64)> {
-    let decoded = compression.decode(file.read_all()?);
+    let decoded = match file.decompressed() {
+        Some(text) => Ok(Box::new(std::io::Cursor::new(text)) as Box<dyn Read + Send>),
+        None => compression.decode(file.read_all()?),
+    };
     let mut bytes = decoded.map_err(|error| Error::io("decompress", &file.name, &error))?;
     if dialect.encoding != encoding_rs::UTF_8 {
         bytes = Box::new(Utf8Reader::new(bytes, dialect.encoding, &file.name));

@@ -48,6 +48,8 @@ pub struct SourceFile {
     listed_ns: i128,
     /// The contents of a small file, after the first read.
     small: OnceLock<Box<CachedContents>>,
+    /// The text of a small compressed file, if inspection has kept it for the scan.
+    decompressed: OnceLock<Box<bytes::Bytes>>,
     #[cfg(feature = "excel")]
     pub(super) sheet_cache: SheetCache,
 }
@@ -82,6 +84,7 @@ impl SourceFile {
             changed_ns: inode.changed_ns,
             listed_ns: now_ns(),
             small: OnceLock::new(),
+            decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
             sheet_cache: SheetCache::default(),
         }
@@ -100,6 +103,7 @@ impl SourceFile {
             changed_ns: 0,
             listed_ns: now_ns(),
             small: OnceLock::new(),
+            decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
             sheet_cache: SheetCache::default(),
         }
@@ -114,6 +118,7 @@ impl SourceFile {
             changed_ns: 0,
             listed_ns: 0,
             small: OnceLock::new(),
+            decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
             sheet_cache: SheetCache::default(),
         }
@@ -132,6 +137,7 @@ impl SourceFile {
             changed_ns: 0,
             listed_ns: 0,
             small: OnceLock::new(),
+            decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
             sheet_cache: SheetCache::default(),
         })
@@ -149,6 +155,7 @@ impl SourceFile {
             listed_ns: archive.listed_ns,
             bytes: Backing::Member(Box::new(Member::new(archive, entry))),
             small: OnceLock::new(),
+            decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
             sheet_cache: SheetCache::default(),
         }

@@ -1,19 +1,24 @@
 //! Small files are read whole and cached, so that detection, inspection and the scan share one
 //! read.
 
+use std::io::{Cursor, Read};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use bytes::Bytes;
 use swath_common::error::Result;
 use swath_storage::object_store::Charge;
 
 use super::{Backing, SourceFile};
+use crate::compression::Compression;
 
 /// Files up to this length are read once and cached until their statement ends.
 const SMALL_LEN_MAX_BYTES: u64 = 16 * 1024;
 /// The same limit for objects. It is higher because a second request costs more than a second read.
 const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 256 * 1024;
+/// The same limit for the text of a compressed file.
+const DECOMPRESSED_LEN_MAX_BYTES: usize = 256 * 1024;
 /// The limit on the total size of cached small files.
 const CACHED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -41,6 +46,34 @@ impl SourceFile {
         // Verifying after the read detects any write that preceded it.
         open.verify().and(read)?;
         Ok(Some(&self.small.get_or_init(|| Box::new(small)).bytes))
+    }
+
+    /// Decompresses `stored` and caches the text, if these are all bytes of a local file. Returns
+    /// `None` if the text is not small or is damaged, or if the cache is full.
+    pub(crate) fn decompress_if_small(
+        &self,
+        stored: Vec<u8>,
+        compression: Compression,
+    ) -> Option<Bytes> {
+        let has_room =
+            CACHED_BYTES.load(Ordering::Relaxed) + DECOMPRESSED_LEN_MAX_BYTES <= CACHED_BYTES_MAX;
+        let is_whole = self.path().is_some() && stored.len() as u64 == self.identity.len;
+        if has_room && is_whole && self.decompressed.get().is_none() {
+            let mut text = Vec::with_capacity(4 * stored.len());
+            let reader = compression.decode(Box::new(Cursor::new(stored))).ok()?;
+            let len = reader.take(DECOMPRESSED_LEN_MAX_BYTES as u64).read_to_end(&mut text).ok()?;
+            if len < DECOMPRESSED_LEN_MAX_BYTES && CachedContents::try_reserve(len) {
+                // The copy has no spare capacity.
+                let contents = CachedContents { bytes: text.clone(), _charge: None };
+                self.decompressed.get_or_init(|| Box::new(Bytes::from_owner(contents)));
+            }
+        }
+        self.decompressed()
+    }
+
+    /// The text that [`SourceFile::decompress_if_small`] has cached.
+    pub(crate) fn decompressed(&self) -> Option<Bytes> {
+        self.decompressed.get().map(|text| Bytes::clone(text))
     }
 
     /// The bytes of a range, if an earlier read has left them in memory.
@@ -75,6 +108,12 @@ impl CachedContents {
             return false;
         }
         true
+    }
+}
+
+impl AsRef<[u8]> for CachedContents {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 

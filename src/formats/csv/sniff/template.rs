@@ -10,6 +10,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use encoding_rs::UTF_8;
 use serde::Serialize;
 use swath_common::error::Result;
@@ -44,20 +45,28 @@ const COMPARED_RECORDS_MAX: usize = 8;
 pub struct Head<'a> {
     file: &'a Arc<SourceFile>,
     compression: Compression,
-    raw: Vec<u8>,
+    raw: Bytes,
     truncated: bool,
 }
 
 impl<'a> Head<'a> {
     /// `None` if the file is of another format or cannot be read, which a full search reports.
     pub fn read(file: &'a Arc<SourceFile>, options: &CsvOptions) -> Option<Self> {
-        let mut raw = file.head(SAMPLE_LEN_BYTES + 1).ok()?;
-        let compression = Compression::detect(&raw).for_text_file(file);
-        let mut truncated = raw.len() > SAMPLE_LEN_BYTES;
-        raw.truncate(SAMPLE_LEN_BYTES);
-        if compression != Compression::None || truncated && options.sample_rows.is_some() {
-            (raw, truncated) = read_head(file, compression, options, SAMPLE_LEN_BYTES).ok()?;
-        }
+        let stored = file.head(SAMPLE_LEN_BYTES + 1).ok()?;
+        let compression = Compression::detect(&stored).for_text_file(file);
+        let text = match compression {
+            Compression::None => Some(Bytes::from(stored)),
+            _ => file.decompress_if_small(stored, compression),
+        };
+        let (raw, truncated) = match text {
+            Some(text) if text.len() <= SAMPLE_LEN_BYTES => (text, false),
+            Some(text) if options.sample_rows.is_none() => (text.slice(..SAMPLE_LEN_BYTES), true),
+            _ => {
+                let (raw, truncated) =
+                    read_head(file, compression, options, SAMPLE_LEN_BYTES).ok()?;
+                (raw.into(), truncated)
+            }
+        };
         let (format, _) = detect_format(&raw[..raw.len().min(START_LEN_BYTES)], &file.name);
         (format == InputFormat::Csv).then_some(Head { file, compression, raw, truncated })
     }

@@ -210,6 +210,16 @@ impl Evidence {
         }
     }
 
+    /// Whether only a comparison of all quoted numbers can show that they stay distinct.
+    pub fn needs_all_spellings(&self) -> bool {
+        self.spellings.as_ref().is_some_and(|it| it.is_undecided()) && self.has_point_numbers()
+    }
+
+    /// Keeps all quoted numbers of a file, to compare them with those of other files.
+    pub(crate) fn keep_spellings(&mut self) {
+        self.spellings.iter_mut().for_each(|spellings| spellings.keeps_values = true);
+    }
+
     /// Treats quoted numbers like any others, because some file declares the type of the column.
     pub fn ignore_spellings(&mut self) {
         self.spellings = None;

@@ -5,7 +5,7 @@
 //! all of them are known, the quotes decide: they mark strings in a file that also has unquoted
 //! values, and mean nothing in a file that quotes every field.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 use swath_common::values::parse::{Spelling, SpellingRule, parse_integer};
@@ -52,6 +52,8 @@ pub(super) struct SpellingEvidence {
     example: Option<String>,
     /// One number on each line, after a `"` if it is quoted.
     values: String,
+    /// `values` stays in the layout, however long it is.
+    pub(super) keeps_values: bool,
     /// The column has numbers that are not in `values`.
     has_omitted_values: bool,
     /// All numbers of the column were compared, and none collide.
@@ -88,10 +90,19 @@ impl SpellingEvidence {
     }
 
     fn add_values(&mut self, parts: &[&str]) {
-        match self.values.len() < COMPARED_LEN_MAX_BYTES {
-            true => self.values.extend(parts.iter().copied()),
-            false => self.has_omitted_values = true,
+        if self.values.len() >= COMPARED_LEN_MAX_BYTES && !self.has_omitted_values {
+            self.remove_repeats();
+            self.has_omitted_values = self.values.len() >= COMPARED_LEN_MAX_BYTES / 2;
         }
+        if self.values.len() < COMPARED_LEN_MAX_BYTES {
+            self.values.extend(parts.iter().copied());
+        }
+    }
+
+    fn remove_repeats(&mut self) {
+        let mut seen = HashSet::new();
+        let distinct = self.values.split_inclusive('\n').filter(|line| seen.insert(*line));
+        self.values = String::from_iter(distinct);
     }
 
     fn add_scales(&mut self, (least, greatest): (usize, usize)) {
@@ -120,7 +131,9 @@ impl SpellingEvidence {
         self.has_marked_strings = has_unquoted && self.quoted_count > 0;
         self.has_omitted_values |= is_sample;
         self.compare(value_count);
-        if self.has_other_values || self.values.len() > STORED_LEN_MAX_BYTES {
+        if self.keeps_values {
+            self.remove_repeats();
+        } else if self.has_other_values || self.values.len() > STORED_LEN_MAX_BYTES {
             (self.values, self.has_omitted_values) = (String::new(), true);
         }
     }
@@ -160,6 +173,12 @@ impl SpellingEvidence {
     fn is_mixed(&self) -> bool {
         let least = self.scales.map(|(least, _)| least);
         self.has_unusual || self.padded_scale > least
+    }
+
+    /// Whether numbers are read as such, although some that were not compared may collide.
+    pub(super) fn is_undecided(&self) -> bool {
+        let is_known = self.has_other_values || self.is_distinct || self.collision.is_some();
+        self.is_mixed() && !self.has_marked_strings && !is_known
     }
 
     /// Whether values that are marked as strings share the column with plain numbers.
