@@ -11,11 +11,12 @@ use super::body::count_searched_rows;
 use super::columns::{is_typed_value, is_vacant};
 use super::footer::{Footer, is_candidate};
 use super::hierarchy::{self, Cell};
-use super::labels::LABEL_CELLS_MAX;
+use super::labels::LabelFinder;
 use super::subheader::is_dash_row;
 use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
 use super::sums::{Amount, EPSILON, ROUNDING_SHARE, count_significant_digits, parse_readings};
 use super::totals::DISTINCTIVE_DIGITS_MIN;
+use crate::csv::dialect::Dialect;
 use crate::csv::sniff::grid::Grid;
 
 impl Shape {
@@ -32,22 +33,17 @@ impl Shape {
     }
 }
 
-/// False if the rows may include units, empty rows, totals or a footer. `strings` says which
-/// columns have any.
-pub(in crate::csv) fn has_only_data(grid: &Grid<'_>, strings: &[bool], truncated: bool) -> bool {
-    let (count, width) = (grid.row_count(), strings.len());
+/// False if the rows may include units, empty rows, totals or a footer.
+pub(in crate::csv) fn has_only_data(grid: &Grid<'_>, dialect: &Dialect, truncated: bool) -> bool {
+    let (count, width) = (grid.row_count(), grid.width);
     if count == 0 {
         return true;
     }
     let cells = |row: usize| (0..width).map(move |column| grid.cell(row, column));
     let has_values = |row: usize| cells(row).any(is_typed_value);
-    let is_empty = |row: usize| cells(row).all(str::is_empty);
-    let has_label = |column: usize| {
-        let is_near_start = |row: usize| {
-            let mut filled = cells(row).take(column).filter(|cell| !cell.is_empty());
-            filled.nth(LABEL_CELLS_MAX - 1).is_none()
-        };
-        (0..count).any(|row| total_label(grid.cell(row, column)).is_some() && is_near_start(row))
+    let text = grid.text.as_bytes();
+    let is_empty = |(row, line): (usize, Range<usize>)| {
+        !text[line.start].is_ascii_alphanumeric() && cells(row).all(str::is_empty)
     };
     let stands_out = |row: usize, others: Range<usize>| {
         let mut others: Vec<_> = others.map(|other| grid.record(other)).collect();
@@ -62,8 +58,8 @@ pub(in crate::csv) fn has_only_data(grid: &Grid<'_>, strings: &[bool], truncated
     !(has_subheader
         || is_candidate(&grid.record(last), width)
         || count == 2 && grid.cell(last, 0).is_empty()
-        || (0..count).any(is_empty)
-        || (0..width).any(|column| strings[column] && has_label(column))
+        || grid.rows().enumerate().any(is_empty)
+        || !LabelFinder::new(dialect, &[]).find(text, true).is_empty()
         || (truncated || searched_count < count) && stands_out(0, 1..count.min(NEIGHBOR_COUNT + 1))
         || !truncated && searched_count < count && stands_out(last, last - NEIGHBOR_COUNT..last)
         || may_have_sums(grid, searched_count, width))
@@ -95,12 +91,11 @@ fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
         terms.extend(
             (0..count).filter_map(|row| Some((row, cells[row * width + column]?[notation]))),
         );
-        let mut compare = |at: usize, sum: f64, is_of_all: bool| {
+        let mut weigh = |at: usize, sum: f64, is_of_all: bool| {
             let (row, total) = terms[at];
             let (error, half) = ((total.value - sum).abs(), total.last_digit / 2.0);
-            let rounding = (half * count as f64).min(sum.abs() * ROUNDING_SHARE);
             let is_equal = error <= half + sum.abs() * EPSILON;
-            if (is_equal || error <= rounding) && total.value != 0.0 {
+            if (is_equal || error <= half * count as f64) && total.value != 0.0 {
                 digit_counts[row] += match is_set_apart(row) {
                     true => DISTINCTIVE_DIGITS_MIN,
                     false if is_equal || is_of_all => {
@@ -112,12 +107,15 @@ fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
         };
         let (all, mut above) = (terms.iter().map(|(_, term)| term.value).sum::<f64>(), 0.0_f64);
         for (at, (_, term)) in terms.iter().enumerate() {
-            compare(at, all - term.value, true);
-            if at > 1 {
-                let below_first = above + term.value - terms[0].1.value;
-                compare(at, above, false);
-                compare(0, below_first, false);
-                compare(1, if at > 2 { below_first - terms[1].1.value } else { 0.0 }, false);
+            let below_first = above + term.value - terms[0].1.value;
+            let below_second = if at > 2 { below_first - terms[1].1.value } else { 0.0 };
+            // A total of all others, of those above it, or of those below one of the first two.
+            let sums = [(at, all - term.value), (at, above), (0, below_first), (1, below_second)];
+            for (kind, &(total, sum)) in sums[..if at > 1 { 4 } else { 1 }].iter().enumerate() {
+                let Amount { value, last_digit } = terms[total].1;
+                if (value - sum).abs() <= last_digit / 2.0 + sum.abs() * ROUNDING_SHARE {
+                    weigh(total, sum, kind == 0);
+                }
             }
             above += term.value;
         }

@@ -16,10 +16,10 @@ const LEN_MAX_BYTES: usize = 1 << 30;
 
 /// The first records of a text that are complete and have the width of the table.
 pub(in crate::csv) struct Grid<'a> {
-    text: &'a str,
+    pub(in crate::csv) text: &'a str,
     structure: Structure,
     tokenizer: Tokenizer,
-    width: usize,
+    pub(in crate::csv) width: usize,
     /// The quote character, if it occurs.
     quote: Option<u8>,
     /// Whether no complete record follows those of the grid.
@@ -59,7 +59,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Where each record is in the text.
-    pub(super) fn rows(&self) -> impl Iterator<Item = Range<usize>> {
+    pub(in crate::csv) fn rows(&self) -> impl Iterator<Item = Range<usize>> {
         let mut start = 0;
         let ends = self.structure.records.iter().map(|record| record.1 as usize);
         ends.map(move |end| std::mem::replace(&mut start, end)..end)

@@ -154,12 +154,10 @@ impl Template {
         }
         let mut notes = Vec::from_iter(report_encoding(detected, file_name));
         notes.extend_from_slice(&self.heading.notes);
-        let mut evidence = grid.gather_evidence(options);
-        let strings: Vec<bool> = evidence.iter().map(Evidence::has_strings).collect();
         let is_plain = grid.is_regular
             && if truncated { self.is_of_long_file } else { start + grid.end() == text.len() }
             && options.skip_footer.is_none()
-            && has_only_data(&grid, &strings, truncated);
+            && has_only_data(&grid, &dialect, truncated);
         let mut shape = self.shape.for_sibling(truncated);
         if !is_plain {
             let (offset, newline) = (table_start as u64, dialect.newline);
@@ -173,16 +171,18 @@ impl Template {
             if rows != (start..start + grid.end()) {
                 start = rows.start;
                 grid = Grid::scan(&dialect, &text[rows], width).filter(|it| it.is_regular)?;
-                evidence = grid.gather_evidence(options);
             }
         }
+        let mut evidence = grid.gather_evidence(options);
         let is_new = |(own, had_strings): (&Evidence, &bool)| own.has_strings() && !had_strings;
         let repeats_header = |row: Range<usize>| {
             trim_line_ending(&text[start + row.start..start + row.end])
                 .ends_with(&self.heading.line)
         };
         if evidence.iter().zip(&self.strings).any(is_new)
-            || dialect.header && !strings.contains(&false) && grid.rows().any(repeats_header)
+            || dialect.header
+                && evidence.iter().all(Evidence::has_strings)
+                && grid.rows().any(repeats_header)
         {
             return None;
         }

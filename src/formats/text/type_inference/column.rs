@@ -2,7 +2,7 @@
 //!
 //! What a short number proves depends only on its form: its length, its sign, the position of its
 //! separator and the zeros at its ends. So only the first number of each form is parsed, and the
-//! others are counted.
+//! others are counted. The same holds for ISO dates and timestamps.
 //!
 //! Invariant: the result equals that of [`Evidence::observe_field`] for each field.
 
@@ -31,6 +31,8 @@ pub(crate) struct ColumnObserver<'a> {
     slots: [u8; FORM_COUNT],
     /// What one number of a form adds to the counters, and how many are yet to be added.
     repeats: Vec<([u64; COUNTER_COUNT], u64)>,
+    /// The form of the last date that was parsed.
+    date_form: Option<DateForm>,
 }
 
 impl<'a> ColumnObserver<'a> {
@@ -44,6 +46,7 @@ impl<'a> ColumnObserver<'a> {
             has_quotes,
             slots: [0; FORM_COUNT],
             repeats: Vec::new(),
+            date_form: None,
         }
     }
 
@@ -74,21 +77,29 @@ impl<'a> ColumnObserver<'a> {
                 evidence.force_text();
             }
             [b'1'..=b'9', _, _, _, b'-', _, _, b'-', .., b'0'..=b'9' | b'Z']
-                if evidence.string_count == 0 && evidence.dates.observe(value, self.notation) =>
+                if evidence.string_count == 0 && self.is_plain =>
             {
+                if self.date_form.as_ref().is_some_and(|form| form.fits(value.as_bytes())) {
+                    evidence.dates.repeat_iso();
+                } else if evidence.dates.observe(value, self.notation) {
+                    self.date_form = DateForm::new(value.as_bytes());
+                } else {
+                    return self.observe_any(value, quoting);
+                }
                 evidence.value_count += 1;
             }
-            _ => {
-                let had_strings = evidence.string_count > 0;
-                evidence.observe_field(value, quoting, self.notation);
-                if !had_strings && evidence.string_count > 0 {
-                    // Among many strings, a number with a comma is no longer parsed.
-                    self.slots[COMMA..].fill(0);
-                }
-                return;
-            }
+            _ => return self.observe_any(value, quoting),
         }
         evidence.observe_spelling(value, quoting);
+    }
+
+    fn observe_any(&mut self, value: &str, quoting: Quoting) {
+        let had_strings = self.evidence.has_strings();
+        self.evidence.observe_field(value, quoting, self.notation);
+        if !had_strings && self.evidence.has_strings() {
+            // Among many strings, a number with a comma is no longer parsed.
+            self.slots[COMMA..].fill(0);
+        }
     }
 
     /// Parses a number, and records what others of its form will add.
@@ -118,6 +129,53 @@ impl<'a> ColumnObserver<'a> {
             }
         }
         self.evidence
+    }
+}
+
+/// The least and the greatest byte at each position of the dates that are like a valid one.
+struct DateForm {
+    bounds: [[u8; 2 * WINDOW_LEN]; 2],
+    len: usize,
+}
+
+impl DateForm {
+    const LEAST: &[u8] = b"2000-00-00 00:00:00.000000";
+    const GREATEST: &[u8] = b"2199-19-39 29:59:59.999999";
+
+    fn new(text: &[u8]) -> Option<Self> {
+        let mut padded = [0; 2 * WINDOW_LEN];
+        padded.get_mut(..text.len())?.copy_from_slice(text);
+        let (mut bounds, mut len) = ([padded; 2], 0);
+        for (&byte, (&least, &greatest)) in text.iter().zip(Self::LEAST.iter().zip(Self::GREATEST))
+        {
+            if (least..=greatest).contains(&byte) {
+                (bounds[0][len], bounds[1][len]) = (least, greatest);
+            } else if (least, byte) != (b' ', b'T') {
+                break;
+            }
+            len += 1;
+        }
+        // Only a time zone may follow, which must be the same.
+        let is_usual = text.len() == 10 && len == 10
+            || len >= 19 && matches!(text[len..], [] | [b'Z' | b'+' | b'-', ..]);
+        is_usual.then_some(DateForm { bounds, len: text.len() })
+    }
+
+    fn fits(&self, text: &[u8]) -> bool {
+        if text.len() != self.len {
+            return false;
+        }
+        let is_within = |start: usize| {
+            let [own, least, greatest] = [text, &self.bounds[0][..], &self.bounds[1][..]]
+                .map(|bytes| u8x16::new(bytes[start..].first_chunk().copied().unwrap_or_default()));
+            own.max(least).min(greatest) == own
+        };
+        let pair = |at: usize| (text[at] & 0xf) * 10 + (text[at + 1] & 0xf);
+        let has_form = match text.len().checked_sub(WINDOW_LEN) {
+            Some(last) => is_within(0) && is_within(last) && pair(11) < 24,
+            None => (0..10).all(|at| (self.bounds[0][at]..=self.bounds[1][at]).contains(&text[at])),
+        };
+        has_form && (1..=12).contains(&pair(5)) && (1..=28).contains(&pair(8))
     }
 }
 
@@ -162,7 +220,8 @@ mod tests {
             "0|7|-3|-|10|123|456|007|-0|0.5|1.5|2.0|3.10|3.15|1.234|0.234|5.|.5|\
             1.2.3|-2.50|1,2|2,1|1,50|12,05|1,234|0,234|1234,567|123456789012345|1234567890123456|\
             1e5|12E4|NaN|NA|\\N|Err:502||word|true|été|2024-01-31|2024-02-31|9999-12-31|$5|\
-            2024-01-31 10:00:00|2024-01-31T10:00:00.123Z|13/01/2024|10:30| 5|=\"007\""
+            2024-13-01|2024-05-00|2024-05-06|2024-01-21 10:00:00|2024-01-21 25:00:00|\
+            2024-01-21T10:00:00.123Z|2025-03-04 23:59:59+02:00|13/01/2024|10:30| 5|=\"007\""
                 .split('|')
                 .collect();
         let notation = Notation::default();

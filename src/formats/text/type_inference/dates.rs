@@ -59,6 +59,14 @@ impl DateEvidence {
         fits
     }
 
+    /// Counts an ISO date or timestamp that shows nothing new.
+    pub(super) fn repeat_iso(&mut self) {
+        self.count += 1;
+        for order in [DateOrder::Iso, DateOrder::MonthName, DateOrder::MonthNameShort] {
+            self.order_counts[order as usize] += 1;
+        }
+    }
+
     /// Observes a date cell in ISO notation; false if it is not a valid date or timestamp.
     #[cfg(feature = "excel")]
     pub(super) fn observe_typed(&mut self, text: &[u8]) -> bool {
