@@ -65,7 +65,9 @@ fn categorical_columns_give_the_rows_and_types_of_the_plain_plan() {
         "SELECT DISTINCT ON (k) k, j, rank() OVER (PARTITION BY j ORDER BY k) FROM $t",
         "SELECT k, (SELECT j FROM $t b WHERE b.k > a.k ORDER BY j LIMIT 1) AS s FROM $t a",
         "WITH c AS MATERIALIZED (SELECT DISTINCT k FROM $t) FROM c a JOIN c b USING (k)",
-        "SELECT CASE WHEN n > 1 THEN k END AS a, [k] AS b, {'x': j} AS c, i + 1 AS d FROM $t",
+        "SELECT CASE k WHEN '2' THEN n END AS a, k, [k] AS b, {'x': j} AS c, i + 1 AS d FROM $t",
+        "SELECT if(n > 1, k, NULL) AS a, j FROM $t",
+        "FROM (PIVOT $t ON k USING sum(n) GROUP BY j)",
         "SELECT arrow_typeof(k) AS a FROM $t GROUP BY k",
     ] {
         let sql = over_file(&format!("{sql} ORDER BY ALL"));
@@ -73,6 +75,9 @@ fn categorical_columns_give_the_rows_and_types_of_the_plain_plan() {
         assert_eq!(found.schema(), expected.schema(), "{sql}");
         assert_eq!(rows(&found), rows(&expected), "{sql}");
     }
+    let sql = over_file("SELECT k, x FROM $t, range(40000) r(x) WHERE n = 0 ORDER BY x DESC");
+    let sorted = rows(&engine.query(&sql).expect("runs"));
+    assert!(sorted.iter().rev().enumerate().all(|(idx, row)| row[1] == idx.to_string()));
     let plan = engine.query(&over_file("EXPLAIN SELECT k, i, sum(n) FROM $t GROUP BY ALL"));
     let plan = format!("{:?}", rows(&plan.expect("a plan")));
     assert!(plan.contains("Aggregate") && !plan.contains("fallback"), "{plan}");
@@ -151,5 +156,5 @@ fn binary_as_string_merges_with_strings_and_rejects_other_bytes() {
     let found = query("a*.parquet", true).expect("reads");
     assert!(found.contains("VARCHAR") && found.contains('é'), "{found}");
     assert!(query("a1.parquet", false).expect("reads").contains("BLOB"));
-    assert!(query("b.parquet", true).is_err());
+    assert!(query("b.parquet", true).is_err_and(|error| error.to_string().contains("`s`")));
 }

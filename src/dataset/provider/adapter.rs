@@ -75,7 +75,8 @@ fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
         if uuid::is_read_as_text(from, to) {
             return Some(uuid::as_text());
         }
-        if is_plain_cast(from, to) {
+        // The error of a cast would not name the column whose bytes are not UTF-8.
+        if is_plain_cast(from, to) && !(from.is_binary() && to.is_string()) {
             return None;
         }
     }

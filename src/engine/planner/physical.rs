@@ -96,12 +96,26 @@ impl Planner<'_> {
         state: SessionState,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
+        let decoded = match self.executor.runtime.engine().options.plain_plans {
+            true => None,
+            false => decode_dictionaries::rewrite(logical, decode_categoricals)?,
+        };
+        let plan = Box::pin(self.plan_decoded(state, decoded.as_ref().unwrap_or(logical))).await?;
+        Ok(if decoded.is_some() {
+            decode_dictionaries::restore(plan, logical.schema())?
+        } else {
+            plan
+        })
+    }
+
+    async fn plan_decoded(
+        &self,
+        state: SessionState,
+        logical: &LogicalPlan,
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
         let (mut shared, mut logical) = (SharedPlans::default(), logical.clone());
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
-        }
-        if !self.executor.runtime.engine().options.plain_plans {
-            logical = decode_dictionaries::rewrite(logical, decode_categoricals)?;
         }
         if !shared_ctes::has_markers(&logical)? {
             let (passes, state) = self.prepare_passes(state).await?;

@@ -139,9 +139,11 @@ impl ParquetLayout {
             return Ok(());
         }
         let schema = Arc::new(SchemaDescriptor::new(renamed));
-        // The key-value metadata is dropped, because it may hold an Arrow schema with the stored
-        // names.
-        self.columns = Arc::new(Columns::all(with_schema(self.file_metadata(), &schema, None)));
+        // The Arrow schema has the stored names. Spark's keys say which calendar the file uses.
+        let pairs = self.file_metadata().key_value_metadata().into_iter().flatten();
+        let pairs = pairs.filter(|it| it.key.starts_with("org.apache.spark.")).cloned().collect();
+        self.columns =
+            Arc::new(Columns::all(with_schema(self.file_metadata(), &schema, Some(pairs))));
         self.types = FileSchema::from_footer(self.file_metadata())?;
         self.schema = Arc::clone(&self.types.arrow);
         Ok(())

@@ -17,11 +17,16 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{Column, DFSchema, Result};
+use datafusion::common::{DFSchema, Result};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::{
-    Expr, ExprSchemable, LogicalPlan, Projection, TableScanBuilder, TableSource, Union, cast,
+    Expr, ExprSchemable, LogicalPlan, TableScanBuilder, TableSource, Union,
 };
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::{Column, cast};
+use datafusion::physical_expr::projection::ProjectionExpr;
+use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::projection::ProjectionExec;
 use swath_common::nested_types::list_item;
 use swath_common::traverse::Traverse;
 use swath_formats::parquet::categorical_values;
@@ -30,42 +35,60 @@ use swath_plan::cte_marker::Marker;
 use swath_plan::inspect::{any_expr, any_node, schema_within};
 
 use crate::trace;
-use crate::tree::with_expressions;
+use crate::tree::{Plan, with_expressions};
 
 /// The same table with the [`categorical_values`] of its columns, if it can be read in that way.
 pub type DecodeTable = fn(&dyn TableProvider) -> Option<Arc<dyn TableProvider>>;
 
-/// Rewrites a bound plan. The names and types of its columns stay.
+/// The bound plan without dictionaries, whose physical plan needs [`restore`]; `None` if it stays.
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub fn rewrite(plan: LogicalPlan, decode_table: DecodeTable) -> Result<LogicalPlan> {
+pub fn rewrite(plan: &LogicalPlan, decode_table: DecodeTable) -> Result<Option<LogicalPlan>> {
     let is_encoded_scan = |node: &LogicalPlan| {
         Ok(matches!(node, LogicalPlan::TableScan(_)) && has_categoricals(node.schema()))
     };
     let mut decoder = Decoder { decode_table, tables: HashMap::new(), ctes: HashMap::new() };
-    if !any_node(&plan, is_encoded_scan)?
-        || !any_node(&plan, |node| Ok(!only_passes_columns(node)))?
-        || any_node(&plan, |node| decoder.needs_dictionaries(node))?
+    if !any_node(plan, is_encoded_scan)?
+        || !any_node(plan, |node| Ok(!only_passes_columns(node)))?
+        || has_categoricals(plan.schema()) && any_node(plan, has_categorical_case)?
+        || any_node(plan, |node| decoder.needs_dictionaries(node))?
     {
-        return Ok(plan);
+        return Ok(None);
     }
     trace::record_rule("decode_dictionaries");
-    let schema = Arc::clone(plan.schema());
-    let decoded = decoder.decode(plan)?;
-    if !has_categoricals(&schema) {
-        return Ok(decoded);
+    decoder.decode(plan.clone()).map(Some)
+}
+
+/// Gives a finished plan the dictionaries of its `bound` schema. Below such a projection, the
+/// optimizer would add an exchange that loses the order of the rows.
+///
+/// # Errors
+/// When the columns cannot be cast.
+pub fn restore(plan: Plan, bound: &DFSchema) -> Result<Plan> {
+    if !has_categoricals(bound) {
+        return Ok(plan);
     }
-    let columns = schema.iter().zip(decoded.schema().iter()).map(|((table, field), new)| {
-        let column = Expr::Column(Column::from(new));
-        match categorical_values(field.data_type()) {
-            Some(_) => cast(column, field.data_type().clone())
-                .alias_qualified(table.cloned(), field.name()),
-            None => column,
+    let (schema, mut columns) = (plan.schema(), Vec::new());
+    for (idx, (field, bound)) in schema.fields().iter().zip(bound.fields()).enumerate() {
+        let mut expr: Arc<dyn PhysicalExpr> = Arc::new(Column::new(field.name(), idx));
+        if categorical_values(bound.data_type()).is_some() {
+            expr = cast(expr, &schema, bound.data_type().clone())?;
         }
-    });
-    let columns = columns.collect();
-    Projection::try_new(columns, Arc::new(decoded)).map(LogicalPlan::Projection)
+        columns.push(ProjectionExpr { expr, alias: field.name().clone() });
+    }
+    let is_empty = plan.is::<EmptyExec>();
+    let restored: Plan = Arc::new(ProjectionExec::try_new(columns, plan)?);
+    Ok(if is_empty { Arc::new(EmptyExec::new(restored.schema())) } else { restored })
+}
+
+/// Whether such a CASE returns a dictionary is decided only by the analyzer.
+fn has_categorical_case(node: &LogicalPlan) -> Result<bool> {
+    any_expr(node, |expr| {
+        let Expr::Case(_) = expr else { return Ok(false) };
+        let data_type = expr.get_type(schema_within(node)?.as_ref());
+        Ok(data_type.is_ok_and(|data_type| categorical_values(&data_type).is_some()))
+    })
 }
 
 fn has_categoricals(schema: &DFSchema) -> bool {

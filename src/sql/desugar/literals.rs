@@ -17,6 +17,9 @@ use crate::ast::build;
 /// # Errors
 /// When its type has no literals.
 pub fn literal(value: &ScalarValue) -> Result<Expr> {
+    if let ScalarValue::Dictionary(_, value) = value {
+        return literal(value);
+    }
     let data_type = value.data_type();
     let text = match data_type {
         // A scalar would print these as numbers.
