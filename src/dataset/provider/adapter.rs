@@ -18,6 +18,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
 };
+use swath_common::error::{Error, ErrorCode};
 use swath_common::nested_types::find_counterpart;
 use swath_common::traverse::Traverse;
 use swath_common::units::STRUCT_FIELD;
@@ -71,12 +72,13 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
 /// The function that converts a column, unless DataFusion's cast does.
 fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
     let from = stored.data_type();
+    let checks_utf8 = to.is_string() && matches!(from, DataType::Binary | DataType::BinaryView);
     if !raw_types::has_raw_values(stored) {
         if uuid::is_read_as_text(from, to) {
             return Some(uuid::as_text());
         }
         // The error of a cast would not name the column whose bytes are not UTF-8.
-        if is_plain_cast(from, to) && !(from.is_binary() && to.is_string()) {
+        if is_plain_cast(from, to) && !checks_utf8 {
             return None;
         }
     }
@@ -84,7 +86,10 @@ fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
     let convert = move |args: &[ColumnarValue]| {
         let arrays = ColumnarValue::values_to_arrays(args)?;
         let decoded = raw_types::decode_column(&arrays[0], &field)?;
-        Ok(ColumnarValue::Array(convert_named(field.name(), &decoded, &target)?))
+        match convert_named(field.name(), &decoded, &target) {
+            Err(_) if checks_utf8 => Err(not_utf8(field.name()).into()),
+            converted => Ok(ColumnarValue::Array(converted?)),
+        }
     };
     let (arguments, volatility) = (vec![from.clone()], Volatility::Immutable);
     Some(Arc::new(create_udf(
@@ -94,6 +99,11 @@ fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
         volatility,
         Arc::new(convert),
     )))
+}
+
+fn not_utf8(column: &str) -> Error {
+    Error::data(format!("cannot read `{column}` as VARCHAR: a value is not valid UTF-8"))
+        .with_code(ErrorCode::InvalidTextRepresentation)
 }
 
 #[derive(Debug)]
