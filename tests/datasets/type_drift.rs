@@ -123,7 +123,7 @@ fn a_timestamp_beyond_nanoseconds_names_its_file_and_column() {
         [["TIMESTAMP_NS", "TIMESTAMP"], ["TIMESTAMP_NS", "DATE"], ["TIMESTAMPTZ", "TIMESTAMP"]]
     {
         let values = [format!("{fine}::{}", types[0]), format!("'9999-12-31'::{}", types[1])];
-        let table = Table::of_values(&[&values[0], &values[1]]);
+        let table = Table::of_values(&[&values[0], &values[1], &values[0], &values[0]]);
         let error = table.error("FROM @");
         assert!(error.message().contains("`c`"), "{error}");
         assert!(error.place().is_some_and(|it| it.to_string().contains("k=1")), "{error}");

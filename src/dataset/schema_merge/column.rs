@@ -296,9 +296,11 @@ impl Column {
 
     /// The most that a file loses by the chosen type, beyond what it would if all rows were in one.
     fn find_loss(&self, chosen: &DataType) -> Loss {
-        // Inference gives text the type that holds its values.
+        // Inference gives text the type that holds its values, and as VARCHAR it is read as written.
         let inferred = self.sniffed.iter().filter(|(seen, _)| {
-            self.typed.is_some() && !(seen.is_integer() && self.has_exact_doubles(chosen))
+            self.typed.is_some()
+                && !chosen.is_string()
+                && !(seen.is_integer() && self.has_exact_doubles(chosen))
         });
         let inferred = inferred.map(|(seen, _)| match find_loss(seen, chosen) {
             Loss::None => Loss::None,
