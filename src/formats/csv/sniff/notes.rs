@@ -169,7 +169,7 @@ fn report_short_years(all: &AllValues<'_>, name: &str, file_name: &str) -> Optio
         false => chrono::NaiveDate::parse_from_str(value, format).is_ok(),
     };
     let may_be_one = |value: &str| {
-        value.len() <= "31-Dec-99 12:00:00 PM".len()
+        ("1-1-99".len()..="31-Dec-99 12:00:00 PM".len()).contains(&value.len())
             && value.bytes().take(3).any(|byte| matches!(byte, b'/' | b'.' | b'-'))
     };
     if !all(&may_be_one) {
