@@ -232,8 +232,9 @@ fn weigh_column(total: Amount, terms: impl Iterator<Item = f64> + Clone) -> Opti
         (sum, count, last) = (sum + term, count + 1, term.abs());
     }
     let error = rounding_error(total, sum, count)?;
-    // Doses and sizes double.
-    if terms.clone().all(|term| term.abs() == last) {
+    // Doses and sizes double, and values repeat.
+    if terms.clone().all(|term| term.abs() == last) || terms.clone().any(|term| term == total.value)
+    {
         return Some(0.0);
     }
     // Round numbers and multiples of one price match more often.

@@ -6,6 +6,8 @@
 //! The rows are seen once. The sum of any run of them is the difference of two running sums, and
 //! only runs that start at a boundary are tried, because some other run nearly always matches.
 
+use std::ops::Range;
+
 use swath_common::table_words::{Label, is_missing, total_label};
 
 use super::Excerpt;
@@ -32,6 +34,8 @@ const CATEGORY_FACTOR: usize = 3;
 const TRIES_BITS: f64 = 3.0;
 /// What a label or an empty first cell adds to the weight of a match.
 const ODD_KEY_BITS: f64 = 8.0;
+/// The squares of some terms as a share of the square of the only large one.
+const REPEAT_SHARES: Range<f64> = 1.0 - 1e-9..1.01;
 const HEADINGS_MAX: usize = 4;
 const OUTLIERS_MAX: usize = 64;
 /// The number of neighbors that rule out most rows as a total of the whole file.
@@ -41,6 +45,8 @@ pub(super) const NEIGHBOR_COUNT: usize = 8;
 #[derive(Clone, Copy, Default)]
 struct Column {
     sums: [f64; 2],
+    /// The sum of the squares, with a decimal point. Blocks do not add to it.
+    squares: f64,
     /// The numbers that are not zero.
     term_count: usize,
     /// The last number, with a decimal point.
@@ -68,6 +74,7 @@ impl Prefix {
             if let Some([point, comma]) = amount {
                 column.sums = [column.sums[0] + point.value, column.sums[1] + comma.value];
                 column.term_count += usize::from(point.value != 0.0);
+                column.squares += point.value * point.value;
                 column.last = point.value;
             }
         }
@@ -81,6 +88,7 @@ impl Prefix {
         Column {
             sums: [end.sums[0] - start.sums[0], end.sums[1] - start.sums[1]],
             term_count: end.term_count - start.term_count,
+            squares: end.squares - start.squares,
             last: end.last,
             filled_count: end.filled_count - start.filled_count,
             word_count: end.word_count - start.word_count,
@@ -381,7 +389,13 @@ impl SumSearch {
         // In the first column or before the label, a small number is more likely an id.
         let is_beside =
             |idx: &usize| *idx > label.unwrap_or(0) || digits(idx) >= DISTINCTIVE_DIGITS_MIN;
-        let is_term = |idx: &usize| column(*idx).term_count > 1 && is_beside(idx);
+        // A value that repeats one term is their sum if the others are tiny or cancel out. The
+        // square of a real sum exceeds the squares of its terms.
+        let repeats = |idx: usize| {
+            let share = |value: f64| column(idx).squares / (value * value);
+            amounts[idx].is_some_and(|[it, _]| REPEAT_SHARES.contains(&share(it.value)))
+        };
+        let is_term = |idx: &usize| column(*idx).term_count > 1 && is_beside(idx) && !repeats(*idx);
         let sums: Vec<usize> = equal.iter().copied().filter(is_term).collect();
         let amount_count = amounts.iter().flatten().filter(|[it, _]| it.value != 0.0).count();
         let has_only_sums = equal.len() == amount_count;
