@@ -22,7 +22,7 @@ use super::file_notes::report_file_notes;
 use super::file_selection::Deferred;
 use super::hive_partitions::{KeyTyping, Partitions};
 use super::layout_cache::Layouts;
-use super::metadata_cache::Entry;
+use super::metadata_cache::{Entry, digest_reading};
 use super::null_columns::untype_null_columns;
 use super::options::ReadOptions;
 use super::restored_rows::restore_rows;
@@ -227,10 +227,12 @@ fn load_cache_entries(
     let options = options_key(&request.options);
     let load = |idx: usize| {
         let (file, layout) = (&files[idx], layouts[idx].as_ref().ok()?);
-        request
-            .cache
-            .filter(|_| request.uses_zone_maps)?
-            .load(file, is_worth_caching(file, layout).then_some(&options)?)
+        let cache = request.cache.filter(|_| request.uses_zone_maps)?;
+        let mut entry = cache.load(file, is_worth_caching(file, layout).then_some(&options)?)?;
+        if entry.reading != digest_reading(layout) {
+            entry.zone_map = Default::default();
+        }
+        Some(entry)
     };
     let thread_count = request.thread_count.min(files.len() / 64);
     in_parallel(files.len(), thread_count, load).into_iter().map(Option::flatten).collect()

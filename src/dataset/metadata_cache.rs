@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use swath_formats::FileLayout;
 use swath_formats::csv::zone_map::ZoneMap;
 use swath_formats::source_file::SourceFile;
 use swath_storage::disk_cache::DiskCache;
 
-use super::layout_cache::{Key, Value};
+use super::layout_cache::{Digest, Key, Value, digest};
 
 /// Must be increased when a cached layout changes, because its encoding is not self-describing. It
 /// must also be increased when type inference or the wording of a cached note changes, because an
@@ -31,6 +32,8 @@ pub(crate) struct Entry {
     /// The zone map from a full scan. It has no ranges if there was no such scan.
     #[serde(rename = "learned")]
     pub zone_map: ZoneMap,
+    /// The [`digest_reading`] of the layout that the zone map was built with.
+    pub reading: Digest,
     /// Values that did not fit the inferred type of their column, by lower-case column name.
     #[serde(rename = "misfits")]
     pub mismatches: BTreeMap<String, Vec<String>>,
@@ -80,6 +83,12 @@ impl MetadataCache {
         entry.mismatches.entry(column.to_lowercase()).or_default().push(text.to_string());
         self.keep(file, options, &entry);
     }
+}
+
+/// Identifies the parts of a layout that may depend on the siblings of its file.
+pub(crate) fn digest_reading(layout: &FileLayout) -> Digest {
+    let names: Vec<&str> = layout.columns.iter().map(|column| column.name.as_str()).collect();
+    digest(&(names, layout.csv().map(|csv| (csv.data_start, format!("{:?}", csv.dialect)))))
 }
 
 /// Row counts and bounds depend on the layout, so they are discarded with it.

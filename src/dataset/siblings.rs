@@ -88,6 +88,11 @@ fn may_be_csv(file: &SourceFile, options: &FormatOptions) -> bool {
     !file.is_stream() && options.format.or_else(named).is_none_or(|it| it == InputFormat::Csv)
 }
 
+/// Whether a search has reported something on the evidence of at most one row.
+fn is_weak(layout: &FileLayout) -> bool {
+    layout.csv().is_some_and(|csv| csv.findings.row_count <= 1) && !layout.notes.is_empty()
+}
+
 struct Inspector<'a> {
     files: &'a [Arc<SourceFile>],
     sample: &'a Sample,
@@ -163,41 +168,20 @@ impl Inspector<'_> {
     ) -> Vec<(usize, Result<Inspected>)> {
         let Inspector { files, sample, known, .. } = *self;
         let options_id = digest(&format!("{options:?}"));
-        let with_key = |idx: usize, mut layout: Arc<FileLayout>| {
-            if layout.csv().is_some() {
-                Arc::make_mut(&mut layout)
-                    .notes
-                    .iter_mut()
-                    .for_each(|it| it.detach(&files[idx].name));
-            }
-            (PoolKey::new(&layout), layout)
-        };
         let json_samples = self.request.selection.json_samples();
         let (mut pending, mut done) = (batch.to_vec(), Vec::with_capacity(batch.len()));
+        let mut weak: Vec<usize> = Vec::new();
         // A round of requests takes longer than its searches.
         let (mut tried_count, mut search_count) =
             (0, if self.is_remote { REQUESTS_MAX } else { 1 });
         while !pending.is_empty() {
             if tried_count < candidates.len() {
-                let verify = |idx: usize| {
-                    let (file, depth) = (&files[idx], sample.depth(idx));
-                    let head = LazyCell::new(|| Head::read(file, &options.csv));
-                    for (at, candidate) in candidates.iter().enumerate().skip(tried_count) {
-                        let found = known.get_or_verify(file, candidate.id, depth, || {
-                            let Some(head) = &*head else { return Ok(None) };
-                            candidate.template.verify(head, &options.csv, depth)
-                        })?;
-                        if let Some(layout) = found {
-                            return Ok(Some((at, with_key(idx, layout))));
-                        }
-                    }
-                    Ok(None)
-                };
+                let verify = |idx: usize| self.verify(idx, &candidates[tried_count..], options);
                 let results = self.map_files(&pending, verify);
                 for (idx, result) in std::mem::take(&mut pending).into_iter().zip(results) {
                     match result {
                         Ok(Some((at, inspected))) => {
-                            candidates[at].is_used = true;
+                            candidates[tried_count + at].is_used = true;
                             done.push((idx, Ok(inspected)));
                         }
                         Ok(None) => pending.push(idx),
@@ -213,7 +197,7 @@ impl Inspector<'_> {
                 let (depth, may_sample) = (sample.depth(idx), sample.allows_provisional);
                 let layout =
                     known.inspect_with(&files[idx], (options, options_id), depth, may_sample)?;
-                Ok(with_key(idx, json_samples.track(&files[idx], layout, options)?))
+                Ok(self.add_key(idx, json_samples.track(&files[idx], layout, options)?))
             };
             for (result, idx) in self.map_files(&searched, search).into_iter().zip(searched) {
                 if let Ok((_, layout)) = &result
@@ -225,12 +209,53 @@ impl Inspector<'_> {
                         candidates.push(Candidate { template, id, is_used: false });
                     }
                 }
+                if batch.len() > 1 && result.as_ref().is_ok_and(|(_, layout)| is_weak(layout)) {
+                    weak.push(done.len());
+                }
                 done.push((idx, result));
             }
             search_count *= 3;
         }
+        // These may have been searched before the template that they fit.
+        let positions: Vec<usize> = weak.iter().map(|at| done[*at].0).collect();
+        let results = self.map_files(&positions, |idx| self.verify(idx, candidates, options));
+        for (at, result) in weak.into_iter().zip(results) {
+            if let Ok(Some((_, inspected))) = result {
+                done[at].1 = Ok(inspected);
+            }
+        }
         done.sort_by_key(|(idx, _)| *idx);
         done
+    }
+
+    /// The position of the first template that a file fits, and the layout that results.
+    fn verify(
+        &self,
+        idx: usize,
+        candidates: &[Candidate],
+        options: &FormatOptions,
+    ) -> Result<Option<(usize, Inspected)>> {
+        let (file, depth) = (&self.files[idx], self.sample.depth(idx));
+        let head = LazyCell::new(|| Head::read(file, &options.csv));
+        for (at, candidate) in candidates.iter().enumerate() {
+            let found = self.known.get_or_verify(file, candidate.id, depth, || {
+                let Some(head) = &*head else { return Ok(None) };
+                candidate.template.verify(head, &options.csv, depth)
+            })?;
+            if let Some(layout) = found {
+                return Ok(Some((at, self.add_key(idx, layout))));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Removes the name of the file from its notes, so that it can share its layout.
+    fn add_key(&self, idx: usize, mut layout: Arc<FileLayout>) -> Inspected {
+        if layout.csv().is_some() {
+            let notes = &mut Arc::make_mut(&mut layout).notes;
+            notes.iter_mut().for_each(|note| note.detach(&self.files[idx].name));
+        }
+        (PoolKey::new(&layout), layout)
     }
 
     /// Sets the layouts of the pools, after inspecting those with weak evidence again.

@@ -109,6 +109,7 @@ fn a_weak_header_follows_the_siblings() {
     }
     check(&["Q1,Q2\nA2,B2\nA3,B3\nA4,B4\n", "Q1,Q2\nA5,B1\n"], count, "4", "");
     check(&["a,b\n1,x\n2,y\n", "a,b\n", "a,b\n3, z\n"], count, "3", "");
+    check(&["a,b\n1,x\n2,y\n", "a,b\n3, the largest file\n"], count, "3", "");
     let sum = "SELECT sum(qty) FROM '$d'";
     check(&["pet,qty\nant,3\n", "bee,4\ncat,9\n"], sum, "16", "took the column names");
     check(&["pet,qty\nant,3\n", "4,bee\n9,cat\n"], sum, "3", "missing");
@@ -156,5 +157,23 @@ fn spellings_that_become_one_value_are_reported() {
         let first = quoted(count).replacen("2.5", "3.10", 1);
         check(&[first.clone(), quoted(count) + "\"2\",\"3.1\"\n"], sql, "3", "read as VARCHAR");
         check(&[first, quoted(count + 1)], sql, "2", "");
+    }
+}
+
+#[test]
+fn caches_keep_the_readings_of_a_file_apart() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let long = format!("dog,\n{}", "a long name of an eel,5\n".repeat(12_000));
+    for (name, text) in [("a.csv", "ant,3\nbee,4\n"), ("b.csv", &long)] {
+        let mut file = std::fs::File::create(dir.path().join(name)).expect("created");
+        file.write_all(text.as_bytes()).expect("written");
+        file.set_modified(std::time::UNIX_EPOCH).expect("dated");
+    }
+    // A file is not cached in the clock tick of its last change.
+    std::thread::sleep(std::time::Duration::from_millis(60));
+    let engine = Engine::builder().cache_dir(dir.path().join("cache")).build().expect("an engine");
+    for (name, expected) in [("b", "12000"), ("*", "12003")].repeat(2) {
+        let sql = format!("SELECT count(*) FROM '{}/{name}.csv'", with_slashes(dir.path()));
+        assert_eq!(rows(&engine.query(&sql).expect("a count")).concat(), [expected]);
     }
 }

@@ -21,6 +21,7 @@ use swath_formats::{FileLayout, Wanted};
 
 use super::bundles::Bundler;
 use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
+use crate::metadata_cache::digest_reading;
 use crate::options::ReadOptions;
 use crate::pruning::FilePruner;
 use crate::{DatasetFile, is_worth_caching, options_key};
@@ -184,9 +185,10 @@ impl DatasetTable {
             _ => len.map_or(1, range_count),
         };
         let (source, options) = (Arc::clone(&file.source), options_key(&self.dataset.options));
+        let reading = digest_reading(layout);
         let keep = move |zone_map: &ZoneMap| {
             let mut entry = cache.load(&source, &options).unwrap_or_default();
-            entry.zone_map = zone_map.clone();
+            (entry.zone_map, entry.reading) = (zone_map.clone(), reading);
             cache.keep(&source, &options, &entry);
         };
         let builder = ZoneMapBuilder::new(file.zone_map.clone(), len, range_count, Box::new(keep));
