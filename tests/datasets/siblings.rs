@@ -110,6 +110,8 @@ fn a_weak_header_follows_the_siblings() {
     check(&["Q1,Q2\nA2,B2\nA3,B3\nA4,B4\n", "Q1,Q2\nA5,B1\n"], count, "4", "");
     check(&["a,b\n1,x\n2,y\n", "a,b\n", "a,b\n3, z\n"], count, "3", "");
     check(&["a,b\n1,x\n2,y\n", "a,b\n3, the largest file\n"], count, "3", "");
+    let codes = "Chad,148\nChile,152\nAngola,024\nAruba,533\n";
+    check(&["Albania,008\n", codes], count, "5", "first line as data");
     let sum = "SELECT sum(qty) FROM '$d'";
     check(&["pet,qty\nant,3\n", "bee,4\ncat,9\n"], sum, "16", "took the column names");
     check(&["pet,qty\nant,3\n", "4,bee\n9,cat\n"], sum, "3", "missing");

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use encoding_rs::Encoding;
 use swath_common::notes::{FileNote, NoteKind, NoteTag};
 
-use super::findings::{Clues, hash_line};
+use super::findings::{Clues, OpenHeader, hash_line};
 use super::notes::report_encoding;
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::text::encoding::Detected;
@@ -129,6 +129,8 @@ struct Consensus<'a> {
     headers: Vec<&'a Group<'a>>,
     /// The leaders that clearly have no header.
     headerless: Vec<&'a Group<'a>>,
+    /// Whether the first file and half of all have no header.
+    are_headerless: bool,
     /// The first file, if it has the only header of a table that was cut into parts.
     first_part: Option<&'a Group<'a>>,
     /// The line that most files start with, which is hardly a row.
@@ -174,7 +176,6 @@ impl<'a> Consensus<'a> {
         groups.iter().for_each(|it| *counts.entry(it.first_hash()).or_default() += it.file_count);
         let file_count: usize = counts.values().sum();
         let common = counts.iter().find(|(_, count)| **count * 2 > file_count.max(2));
-        // Strings alone are weak evidence, so it takes the first file and half of all.
         let are_headerless = groups.first().is_some_and(|first| !first.dialect.header)
             && groups.iter().filter(|it| it.dialect.header).map(|it| it.file_count).sum::<usize>()
                 * 2
@@ -183,7 +184,7 @@ impl<'a> Consensus<'a> {
         let (mut headers, mut headerless): (Vec<&Group<'_>>, Vec<&Group<'_>>) =
             leaders.iter().copied().partition(|it| it.dialect.header);
         headers.retain(|it| is_proven(it) || groups.iter().all(|other| other.has_header_of(it)));
-        headerless.retain(|it| if it.has_typed_column() { is_proven(it) } else { are_headerless });
+        headerless.retain(|it| is_proven(it) || are_headerless && !it.has_typed_column());
         let first_part = groups.first().copied().filter(|first| {
             let is_part = |it: &&Group<'_>| {
                 it.has_header_of(first)
@@ -195,7 +196,7 @@ impl<'a> Consensus<'a> {
                 && groups.iter().all(is_part)
         });
         let common_line = common.and_then(|(hash, _)| *hash);
-        Consensus { leaders, headers, headerless, first_part, common_line }
+        Consensus { leaders, headers, headerless, are_headerless, first_part, common_line }
     }
 
     fn advise(&self, group: &Group<'_>, options: &CsvOptions) -> Advice {
@@ -215,8 +216,10 @@ impl<'a> Consensus<'a> {
             advice.names = self.first_part.map(|first| first.names().cloned().collect());
             // A doubt about a row is settled only by a sibling that has none.
             let settles = |it: &&Group<'_>| group.dialect.header || it.clues.open_header.is_none();
-            advice.is_headerless =
-                is_open && self.headerless.iter().any(|it| settles(it) && group.continues(it));
+            // A line of only words fits any table of strings, so it takes more siblings.
+            let may_be_row = |open: &OpenHeader| open.words.contains(&false) || self.are_headerless;
+            advice.is_headerless = group.clues.open_header.as_ref().is_some_and(may_be_row)
+                && self.headerless.iter().any(|it| settles(it) && group.continues(it));
         }
         advice
     }

@@ -8,9 +8,9 @@ use swath_common::notes::{FileNote, NoteKind, NoteTag};
 use swath_common::table_words::is_missing;
 
 use super::dialect::score;
-use super::header::is_proven;
+use super::header::{is_proven, may_be_value};
 use super::header_search::PREAMBLE_RECORDS_MAX;
-use super::sample::{Record, is_text_value};
+use super::sample::Record;
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::csv::shape::trim_line_ending;
 
@@ -96,7 +96,7 @@ impl OpenHeader {
         options: &CsvOptions,
     ) -> Option<Self> {
         let first = records.first()?;
-        let is_word = |cell: &str| is_text_value(cell) && !is_missing(cell);
+        let is_word = |cell: &str| !may_be_value(cell) && !is_missing(cell);
         let words: Vec<bool> =
             (0..first.values.len()).map(|idx| is_word(first.cell(idx))).collect();
         // A title, and names that are like their rows, may have been taken for data.
