@@ -43,7 +43,9 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
-pub(super) use partition_filter::{depends_only_on, matching_partitions};
+pub(super) use partition_filter::depends_only_on;
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+pub(super) use partition_filter::matching_partitions;
 use swath_common::forward_scan;
 use swath_common::notes::Counts;
 use swath_formats::Wanted;
@@ -182,9 +184,8 @@ impl DatasetTable {
         if deciding.is_empty() || files.is_empty() {
             return Ok(files);
         }
-        let rows: Vec<_> = files.iter().map(|file| self.constants_of(file)).collect();
-        let (fields, notes) = (self.file_constants().into(), &self.dataset.notes);
-        let keep = matching_partitions(state, fields, &rows, deciding.into_iter(), notes)?;
+        let keep =
+            self.constants(&files).match_all(state, deciding.into_iter(), &self.dataset.notes)?;
         Ok(files.into_iter().zip(keep).filter(|(_, keep)| *keep).map(|(file, _)| file).collect())
     }
 

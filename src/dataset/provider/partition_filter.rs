@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, AsArray, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::array::{ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Fields, Schema};
 use datafusion::catalog::Session;
@@ -11,7 +11,6 @@ use datafusion::common::ToDFSchema;
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, Operator};
-use datafusion::scalar::ScalarValue;
 use swath_common::error::nearest;
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::traverse::contains_subquery;
@@ -25,47 +24,79 @@ pub(crate) fn depends_only_on(filter: &Expr, is_known: impl Fn(&str) -> bool) ->
 }
 
 /// For each of `rows`, which has one value for each of `fields`, whether all filters hold.
+#[cfg(any(feature = "delta", feature = "iceberg"))]
 pub(crate) fn matching_partitions<'a>(
     state: &dyn Session,
     fields: Fields,
-    rows: &[Vec<ScalarValue>],
+    rows: &[Vec<datafusion::scalar::ScalarValue>],
     filters: impl Iterator<Item = &'a Expr>,
     notes: &Notes,
 ) -> Result<Vec<bool>> {
+    use datafusion::scalar::ScalarValue;
     if rows.is_empty() {
         return Ok(Vec::new());
     }
-    let schema = Arc::new(Schema::new(fields));
-    let arrays = (0..schema.fields().len())
-        .map(|idx| ScalarValue::iter_to_array(rows.iter().map(|row| row[idx].clone())))
-        .collect::<Result<Vec<_>>>()?;
-    let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
-    let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), arrays, &options)?;
-    let df_schema = Arc::clone(&schema).to_dfschema()?;
-    let mut keep = vec![true; rows.len()];
-    for filter in filters {
-        let holds = state
-            .create_physical_expr(unnormalize_col(filter.clone()), &df_schema)?
-            .evaluate(&batch)?
-            .into_array(rows.len())?;
-        let holds = cast(&holds, &DataType::Boolean)?;
-        let holds = holds.as_boolean();
-        if holds.true_count() == 0
-            && let Some((key, text)) = equal_text(filter)
-            && let Ok(idx) = schema.index_of(key)
-        {
-            let known: HashSet<&str> =
-                rows.iter().filter_map(|row| row[idx].try_as_str().flatten()).collect();
-            if let Some(nearest) = nearest(text, known) {
-                let found = format!("no partition matches {key}={text}; did you mean {nearest}?");
-                notes.add(NoteKind::Layout, found);
+    let column = |idx: usize| ScalarValue::iter_to_array(rows.iter().map(|row| row[idx].clone()));
+    let constants = Constants { fields, file_count: rows.len(), column: Box::new(column) };
+    constants.match_all(state, filters, notes)
+}
+
+/// The columns that are constant within a file, for at least one file.
+pub(super) struct Constants<'a> {
+    pub fields: Fields,
+    pub file_count: usize,
+    /// Builds the column at a position. It is called only for those that an expression uses.
+    pub column: Box<dyn Fn(usize) -> Result<ArrayRef> + 'a>,
+}
+
+impl Constants<'_> {
+    pub(super) fn evaluate(&self, state: &dyn Session, expr: &Expr) -> Result<ArrayRef> {
+        let (used, mut fields, mut arrays) = (expr.column_refs(), Vec::new(), Vec::new());
+        for (idx, field) in self.fields.iter().enumerate() {
+            if used.iter().any(|column| column.name == *field.name()) {
+                arrays.push((self.column)(idx)?);
+                fields.push(Arc::clone(field));
             }
         }
-        for (idx, keep) in keep.iter_mut().enumerate() {
-            *keep &= holds.is_valid(idx) && holds.value(idx);
-        }
+        let options = RecordBatchOptions::new().with_row_count(Some(self.file_count));
+        let batch =
+            RecordBatch::try_new_with_options(Arc::new(Schema::new(fields)), arrays, &options)?;
+        state
+            .create_physical_expr(unnormalize_col(expr.clone()), &batch.schema().to_dfschema()?)?
+            .evaluate(&batch)?
+            .into_array(self.file_count)
     }
-    Ok(keep)
+
+    pub(super) fn test(&self, state: &dyn Session, filter: &Expr) -> Result<BooleanArray> {
+        Ok(cast(&self.evaluate(state, filter)?, &DataType::Boolean)?.as_boolean().clone())
+    }
+
+    /// For each file, whether all filters hold. Reports a string that seems to be misspelled.
+    pub(super) fn match_all<'e>(
+        &self,
+        state: &dyn Session,
+        filters: impl Iterator<Item = &'e Expr>,
+        notes: &Notes,
+    ) -> Result<Vec<bool>> {
+        let mut keep = vec![true; self.file_count];
+        for filter in filters {
+            let holds = self.test(state, filter)?;
+            if holds.true_count() == 0
+                && let Some((key, text)) = equal_text(filter)
+                && let Some((idx, _)) = self.fields.find(key)
+            {
+                let values = cast(&(self.column)(idx)?, &DataType::Utf8View)?;
+                let known: HashSet<&str> = values.as_string_view().iter().flatten().collect();
+                if let Some(nearest) = nearest(text, known) {
+                    let found =
+                        format!("no partition matches {key}={text}; did you mean {nearest}?");
+                    notes.add(NoteKind::Layout, found);
+                }
+            }
+            keep.iter_mut().zip(&holds).for_each(|(keep, holds)| *keep &= holds == Some(true));
+        }
+        Ok(keep)
+    }
 }
 
 /// The column and the string of `column = 'text'`.

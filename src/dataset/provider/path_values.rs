@@ -3,26 +3,22 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, StringViewArray,
-};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::arrow::array::{ArrayRef, StringViewArray};
 use datafusion::catalog::Session;
-use datafusion::common::{Column, ToDFSchema};
+use datafusion::common::Column;
 use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
-use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::scalar::ScalarValue;
 
 use super::DatasetTable;
+use super::partition_filter::Constants;
 use crate::DatasetFile;
 use crate::unlisted::is_placeholder;
 
 impl DatasetTable {
     /// The value of an expression for each file. The keys that a placeholder lacks are NULL.
     pub fn evaluate_on_paths(&self, state: &dyn Session, expr: &Expr) -> Result<ArrayRef> {
-        self.evaluate_for(state, expr, &Vec::from_iter(&self.dataset.files))
+        self.constants(&Vec::from_iter(&self.dataset.files)).evaluate(state, expr)
     }
 
     /// For each file, whether the filters that can be evaluated on its path hold.
@@ -30,7 +26,7 @@ impl DatasetTable {
         let files = Vec::from_iter(&self.dataset.files);
         let mut kept = vec![true; files.len()];
         for filter in filters.iter().filter(|filter| self.decides_by_path(filter)) {
-            let Ok(holds) = self.test_paths(state, filter, &files) else { continue };
+            let Ok(holds) = self.constants(&files).test(state, filter) else { continue };
             kept.iter_mut().zip(&holds).for_each(|(kept, holds)| *kept &= holds == Some(true));
         }
         kept
@@ -78,41 +74,18 @@ impl DatasetTable {
         !is_placeholder(&file.source) || columns.iter().all(is_fixed)
     }
 
-    pub(super) fn test_paths(
-        &self,
-        state: &dyn Session,
-        filter: &Expr,
-        files: &[&DatasetFile],
-    ) -> Result<BooleanArray> {
-        let holds = self.evaluate_for(state, filter, files)?;
-        Ok(cast(&holds, &DataType::Boolean)?.as_boolean().clone())
-    }
-
-    fn evaluate_for(
-        &self,
-        state: &dyn Session,
-        expr: &Expr,
-        files: &[&DatasetFile],
-    ) -> Result<ArrayRef> {
-        let (used, mut fields, mut arrays) = (expr.column_refs(), Vec::new(), Vec::new());
-        for (idx, field) in self.file_constants().into_iter().enumerate() {
-            if !used.iter().any(|column| column.name == *field.name()) {
-                continue;
+    /// The partition keys and the names of some files.
+    pub(super) fn constants<'a>(&self, files: &'a [&'a DatasetFile]) -> Constants<'a> {
+        let key_count = self.dataset.partitions.fields.len();
+        let column = move |idx: usize| -> Result<ArrayRef> {
+            if idx < key_count {
+                return ScalarValue::iter_to_array(
+                    files.iter().map(|it| it.partition_values[idx].clone()),
+                );
             }
-            let array: ArrayRef = if idx < self.dataset.partitions.fields.len() {
-                ScalarValue::iter_to_array(files.iter().map(|it| it.partition_values[idx].clone()))?
-            } else {
-                Arc::new(StringViewArray::from_iter_values(files.iter().map(|it| &it.source.name)))
-            };
-            arrays.push(array);
-            fields.push(field);
-        }
-        let options = RecordBatchOptions::new().with_row_count(Some(files.len()));
-        let batch =
-            RecordBatch::try_new_with_options(Arc::new(Schema::new(fields)), arrays, &options)?;
-        state
-            .create_physical_expr(unnormalize_col(expr.clone()), &batch.schema().to_dfschema()?)?
-            .evaluate(&batch)?
-            .into_array(files.len())
+            Ok(Arc::new(StringViewArray::from_iter_values(files.iter().map(|it| &it.source.name))))
+        };
+        let fields = self.file_constants().into();
+        Constants { fields, file_count: files.len(), column: Box::new(column) }
     }
 }

@@ -100,7 +100,7 @@ impl DatasetTable {
         // A filter that fails here, or that is on `filename`, is left to the files.
         let keys = &self.dataset.partitions.fields;
         let holds = depends_only_on(filter, |name| keys.iter().any(|key| key.name() == name))
-            .then(|| self.test_paths(state, filter, directories));
+            .then(|| self.constants(directories).test(state, filter));
         let Some(Ok(holds)) = holds else { return vec![Verdict::Included; directories.len()] };
         let columns = filter.column_refs();
         let verdict = |(directory, holds): (&&DatasetFile, Option<bool>)| {
