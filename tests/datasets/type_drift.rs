@@ -158,6 +158,8 @@ fn widening_is_a_warning_only_if_values_may_change() {
     ] {
         assert_eq!(Table::of_files(extension, &parts).warns("FROM @"), warns, "{parts:?}");
     }
+    let nested = Table::of_files("json", &[r#"{"p":{"q":[1]}}"#]);
+    assert!(!nested.warns("FROM read_json(@, maximum_depth => 1)"));
 }
 
 #[test]

@@ -220,7 +220,7 @@ impl Column {
         let decision = self.evidence.decide();
         let data_type = self.combined(&decision);
         let is_string = data_type == DataType::Utf8View;
-        if !is_string {
+        if !is_string && !data_type.is_binary() {
             // A file whose values have two readings has no type of its own to report.
             self.sniffed.retain(|(seen, _)| *seen != DataType::Utf8View);
         }

@@ -151,7 +151,10 @@ impl ColumnSpec {
         let has_dates = matches!(self.data_type, DataType::Date32 | DataType::Timestamp(..));
         // A value that is parsed but does not fit needs another type, not another format.
         let is_parsed = self.notation.moment(text.trim().as_bytes(), self.order).is_some();
-        let wider = wider_type(self, text).filter(|_| has_dates && is_parsed && !self.guessed);
+        let wider = wider_type(self, text).filter(|wider| match self.guessed {
+            true => wider.is_numeric() && !is_code(text.as_bytes()),
+            false => has_dates && is_parsed,
+        });
         let wider = wider.map(|wider| {
             let wider = sql_type_name(&wider);
             format!("to read it as {wider}: {function}({file}, types => {{{name}: '{wider}'}})")

@@ -41,6 +41,8 @@ pub(super) struct Context {
     /// The values of the current record that do not have the type of their column.
     pub(super) mismatches: Vec<Mismatch>,
     pub(super) unescaper: Unescaper,
+    /// Whether objects and arrays are read as JSON strings without a note.
+    pub(super) has_depth_limit: bool,
 }
 
 /// A value that cannot be read as the type of its column or field.
@@ -250,6 +252,7 @@ impl Decoder {
         let event = match (value.kind(), self.basis) {
             (Kind::String, _) => Event::UnpairedSurrogate,
             (_, Basis::Declared) => return,
+            (Kind::Object | Kind::Array, _) if context.has_depth_limit => return,
             (Kind::Object | Kind::Array, _) => Event::NestedAsString,
             (_, Basis::Sample) => Event::ScalarAsString,
             (_, Basis::WholeFile) => return,

@@ -163,6 +163,8 @@ pub struct JsonLayout {
     pub on_error: OnError,
     record_len_max_bytes: usize,
     all_varchar: bool,
+    /// Whether the user has asked for JSON strings below some depth.
+    has_depth_limit: bool,
     /// Set if the layout is provisional.
     #[serde(skip)]
     pub(super) confirmation: Option<Arc<Confirmation>>,
@@ -183,6 +185,7 @@ impl JsonLayout {
             on_error: options.on_error,
             record_len_max_bytes: record_options(options).len_max_bytes,
             all_varchar: options.all_varchar,
+            has_depth_limit: options.nesting_max.is_some(),
             confirmation: findings.is_provisional.then(|| Arc::new(Confirmation::new(1, options))),
         }
     }
@@ -220,6 +223,7 @@ impl JsonLayout {
             on_error,
             record_len_max_bytes,
             all_varchar,
+            has_depth_limit,
             members: _,
             is_stream: _,
             is_sample: _,
@@ -227,7 +231,7 @@ impl JsonLayout {
             confirmation: _,
             samples: _,
         } = self;
-        format!("{encoding:?} {on_error:?} {record_len_max_bytes} {all_varchar}")
+        format!("{encoding:?} {on_error:?} {record_len_max_bytes} {all_varchar} {has_depth_limit}")
     }
 }
 

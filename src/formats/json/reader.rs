@@ -133,7 +133,7 @@ impl JsonReader {
         JsonReader {
             records,
             columns,
-            context: Context::default(),
+            context: Context { has_depth_limit: layout.has_depth_limit, ..Context::default() },
             policy,
             rows_before: 0,
             verifier: None,

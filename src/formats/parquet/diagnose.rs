@@ -3,7 +3,7 @@
 //! Errors and panics of the decoder carry no file name. After one, the files that tasks opened last
 //! are decoded again to find the one that caused it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -72,37 +72,24 @@ fn has_far_timestamp(file: &Arc<SourceFile>, column: &str) -> Option<bool> {
     Some(layout.parquet()?.read_columns(file, &columns, |_, _| Ok(())).is_err())
 }
 
-/// The files that tasks have opened. An error without a file name comes from one of them.
+/// The file that each task opened last. An error without a file name comes from one of them.
 #[derive(Debug, Clone, Default)]
-pub struct InFlight(Arc<Mutex<OpenedFiles>>);
-
-#[derive(Debug, Default)]
-struct OpenedFiles {
-    last_by_task: BTreeMap<usize, Arc<SourceFile>>,
-    /// The latest first. A scan that reads ahead has opened others when it converts the values of
-    /// a file.
-    recent: VecDeque<Arc<SourceFile>>,
-}
+pub struct InFlight(Arc<Mutex<BTreeMap<usize, Arc<SourceFile>>>>);
 
 impl InFlight {
     pub(super) fn opened(&self, task: usize, file: &Arc<SourceFile>) {
-        const RECENT_FILES_MAX: usize = 4096;
-        let mut files = self.0.lock();
-        files.last_by_task.insert(task, Arc::clone(file));
-        files.recent.push_front(Arc::clone(file));
-        files.recent.truncate(RECENT_FILES_MAX);
+        self.0.lock().insert(task, Arc::clone(file));
     }
 
     /// The first of these files that can have caused an error, with what is wrong with it.
     pub fn diagnose(&self, error: &Error) -> Option<Error> {
+        let files: Vec<_> = self.0.lock().values().cloned().collect();
         if let Some(column) = error.subjects().next()
             && error.has_detail(&Detail::FarTimestamp)
         {
-            let files = self.0.lock().recent.clone();
             let file = files.iter().find(|file| has_far_timestamp(file, column) == Some(true))?;
             return Some(error.clone().at(Place::file(&file.name)));
         }
-        let files: Vec<_> = self.0.lock().last_by_task.values().cloned().collect();
         files.iter().find_map(diagnose)
     }
 }
