@@ -28,7 +28,7 @@ fn a_subtotal_that_no_sample_shows_is_skipped() {
         (&plain, "合計,,9003", "24001,72003"),
         (&multiline, "Total,,9003", "24001,72003"),
         (&long, "Total,,9003", "24001,72003"),
-        (&plain, "East,Total Wine,9000", "24002,81003"),
+        (&plain, "East,Total Wine,8000", "24002,80003"),
         (&plain, "\"Total\",,9003", "24002,81006"),
     ]
     .into_iter()

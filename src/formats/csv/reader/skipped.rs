@@ -7,6 +7,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 
 use super::CsvReader;
+use crate::csv::shape::row_filter::Skipped;
 use crate::csv::sniff::comments::count_delimiters;
 use crate::csv::sniff::directives::field_list;
 
@@ -18,6 +19,10 @@ impl CsvReader {
         let Some(skipped) = skipped else { return false };
         if let Some(zones) = &mut self.zones {
             zones.discard_zone();
+        }
+        // The zone is discarded even so, because the file may also be read without its dataset.
+        if skipped == Skipped::Empty && self.input.shape.keeps_empty_rows {
+            return false;
         }
         let (name, subject) = (&self.input.name, skipped.subject());
         let order = Some((name.clone(), self.offset(), 0));

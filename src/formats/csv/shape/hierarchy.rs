@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::sums::{Amount, EPSILON, ROUNDING_SHARE, is_like_key};
+use super::sums::{Amount, EPSILON, ROUNDING_SHARE};
 
 /// The weight that is needed for each row of the table that could have matched.
 const BITS_MIN: f64 = 18.0;
@@ -210,6 +210,11 @@ impl<'a> Table<'a> {
         bits -= chosen_count as f64 * ((equal_count + other_count) as f64).log2();
         bits - 1.0 - other_count.saturating_sub(equal_count) as f64 * DISAGREEMENT_BITS
     }
+}
+
+/// Whether two adjacent values are those of a key or of a row number, which no total adds up.
+fn is_like_key(one: f64, other: f64) -> bool {
+    one.fract() == 0.0 && other.fract() == 0.0 && (one - other).abs() <= 1.0
 }
 
 /// How far a total is from the sum of `count` terms, if rounding them explains it.

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use swath_common::notes::{NoteTag, RowsNote};
-use swath_common::table_words::Label;
+use swath_common::table_words::{Label, is_sentence};
 
 use super::Excerpt;
 use super::columns::{has_gap, is_typed};
@@ -28,7 +28,7 @@ pub struct Lookalikes {
     first_total: Option<u64>,
     /// Whether the file is a bare table with a rule for empty rows, or with such rows.
     pub may_have_null_rows: bool,
-    /// Whether the footer and the doubtful last lines are only empty rows.
+    /// Whether nothing but empty rows sets the footer or the doubtful last lines apart.
     has_empty_ending: bool,
 }
 
@@ -71,12 +71,20 @@ impl Lookalikes {
         } else {
             suspects.iter().map(describe).collect()
         };
+        let is_sparse_data = |row: &Record<'_>| {
+            ending.footer.is_none()
+                && !is_sum(row)
+                && find_label(row).is_none()
+                && row.filled().all(|(idx, cell)| !is_sentence(cell) && !is_typed(&data, idx))
+        };
+        let has_empty_ending = !suspects.is_empty()
+            && suspects.iter().all(|row| row.is_empty() || is_sparse_data(row));
         Lookalikes {
             data_labels,
             total_labels: total_labels.unwrap_or_default(),
             first_total: rows.first().map(|row| offset_of(row)).filter(|at| totals.contains(*at)),
             may_have_null_rows: false,
-            has_empty_ending: !suspects.is_empty() && suspects.iter().all(|row| row.is_empty()),
+            has_empty_ending,
         }
     }
 }
@@ -100,7 +108,7 @@ impl FileLayout {
         if has_remarks || !csv.shape.filter.subtotals.is_empty() {
             return;
         }
-        csv.shape.filter.empty_rows = None;
+        csv.shape.keeps_empty_rows = true;
         if csv.shape.lookalikes.has_empty_ending {
             csv.shape.footer = Footer::None;
         }

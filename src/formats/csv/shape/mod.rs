@@ -53,6 +53,8 @@ pub struct Shape {
     pub(crate) filter: RowFilter,
     pub footer: Footer,
     pub lookalikes: Lookalikes,
+    /// Whether the dataset has overruled the filter for empty rows.
+    pub(crate) keeps_empty_rows: bool,
     pub(crate) quoting: Quoting,
     /// Whether all rows were compared with their totals, and not only those of the sample.
     pub(crate) has_checked_totals: bool,

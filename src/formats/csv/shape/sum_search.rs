@@ -16,8 +16,7 @@ use super::hierarchy::{self, Cell};
 use super::kept::{Locator, TOTALS_MAX, Total};
 use super::summary::Block;
 use super::sums::{
-    Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, is_like_key,
-    parse_readings,
+    Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, parse_readings,
 };
 use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
 use crate::csv::sniff::sample::Record;
@@ -35,7 +34,8 @@ const TRIES_BITS: f64 = 3.0;
 /// What a label or an empty first cell adds to the weight of a match.
 const ODD_KEY_BITS: f64 = 8.0;
 /// The squares of some terms as a share of the square of the only large one.
-const REPEAT_SHARES: Range<f64> = 1.0 - 1e-9..1.01;
+const REPEAT_SHARES: Range<f64> = 1.0 - SHARE_ERROR..1.01;
+const SHARE_ERROR: f64 = 1e-10;
 const HEADINGS_MAX: usize = 4;
 const OUTLIERS_MAX: usize = 64;
 /// The number of neighbors that rule out most rows as a total of the whole file.
@@ -49,8 +49,6 @@ struct Column {
     squares: f64,
     /// The numbers that are not zero.
     term_count: usize,
-    /// The last number, with a decimal point.
-    last: f64,
     filled_count: usize,
     word_count: usize,
 }
@@ -75,7 +73,6 @@ impl Prefix {
                 column.sums = [column.sums[0] + point.value, column.sums[1] + comma.value];
                 column.term_count += usize::from(point.value != 0.0);
                 column.squares += point.value * point.value;
-                column.last = point.value;
             }
         }
     }
@@ -89,7 +86,6 @@ impl Prefix {
             sums: [end.sums[0] - start.sums[0], end.sums[1] - start.sums[1]],
             term_count: end.term_count - start.term_count,
             squares: end.squares - start.squares,
-            last: end.last,
             filled_count: end.filled_count - start.filled_count,
             word_count: end.word_count - start.word_count,
         }
@@ -410,18 +406,24 @@ impl SumSearch {
         }
         // A column that doubles has such sums, and one that counts up from zero: 37, 74 and 111.
         let is_series = |idx: &usize| {
-            let Column { sums: [sum, _], term_count, last, .. } = column(*idx);
-            let is_ratio = |ratio: f64| (sum - ratio * last).abs() <= sum.abs() * EPSILON;
-            term_count == 2 && (is_ratio(1.5) || is_ratio(2.0))
+            let Column { sums: [sum, _], squares, term_count, .. } = column(*idx);
+            let has_share = |share: f64| (squares / (sum * sum) - share).abs() <= SHARE_ERROR;
+            term_count == 2 && (has_share(1.0 / 2.0) || has_share(5.0 / 9.0))
         };
         // A copy of a column is no further evidence.
         let mut telling: Vec<usize> = sums.iter().copied().filter(|idx| !is_series(idx)).collect();
         telling.sort_by_key(|idx| cell(*idx));
         telling.dedup_by_key(|idx| cell(*idx));
+        // A total may have the key or the mean of its rows, and the next row number.
         let disagrees = |idx: &usize| {
-            amounts[*idx]
-                .is_some_and(|[it, _]| it.value != 0.0 && !is_like_key(it.value, column(*idx).last))
-                && equal.binary_search(idx).is_err()
+            let mean = column(*idx).sums[0] / row_count as f64;
+            let differs = |[it, _]: [Amount; 2]| {
+                let distance = (it.value - mean).abs();
+                it.value != 0.0
+                    && distance > it.last_digit / 2.0
+                    && distance != (row_count + 1) as f64 / 2.0
+            };
+            amounts[*idx].is_some_and(differs) && equal.binary_search(idx).is_err()
         };
         let other_count = (label.unwrap_or(0) + 1..amounts.len()).filter(disagrees).count();
         // Few terms with many digits may be computed from few distinct values.

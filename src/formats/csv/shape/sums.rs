@@ -247,11 +247,6 @@ impl Sums {
     }
 }
 
-/// Whether two adjacent values are those of a key or of a row number, which no total adds up.
-pub(super) fn is_like_key(one: f64, other: f64) -> bool {
-    one.fract() == 0.0 && other.fract() == 0.0 && (one - other).abs() <= 1.0
-}
-
 /// The digits of a number without its leading and trailing zeros.
 pub(super) fn count_significant_digits(cell: &str) -> usize {
     let digits = cell.trim_matches(|c: char| !matches!(c, '1'..='9'));
