@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use swath_common::notes::{FileNote, NoteKind};
+use swath_common::notes::{FileNote, Hint, NoteKind};
 
 use super::SheetLayout;
 use super::cells::{Cell, Kind};
@@ -31,13 +31,24 @@ pub(super) fn report(
     let more =
         tables.get(RANGES_SHOWN_MAX).map(|next| format!("; more tables follow from {next} on"));
     let more = more.unwrap_or_default();
-    let options = tables.iter().take(RANGES_SHOWN_MAX).map(|range| format!("range => '{range}'"));
-    let message = format!(
-        "seems to have another table in {second}, which was read as {effect} of the first; to \
-         read one table: {}{more}",
-        options.collect::<Vec<_>>().join(" or ")
-    );
-    Some(sheet.range_note(&message))
+    let note = sheet.range_note(&format!(
+        "seems to have another table in {second}, which was read as {effect} of the first{more}"
+    ));
+    let shown = tables.iter().take(RANGES_SHOWN_MAX).enumerate();
+    Some(shown.fold(note, |note, (idx, range)| {
+        with_range_hint(note, sheet, format!("to read table {}", idx + 1), range)
+    }))
+}
+
+fn with_range_hint(
+    mut note: FileNote,
+    sheet: &Sheet,
+    purpose: String,
+    range: &CellRange,
+) -> FileNote {
+    let (options, sheet) = (Some(format!("range => '{range}'")), Some(sheet.name.clone()));
+    note.hints.push(Hint { purpose, options, filter: None, sheet });
+    note
 }
 
 /// A note if a table was taken for the title of a wider one, whose data starts in row `data_start`.
@@ -55,11 +66,13 @@ pub(super) fn report_skipped(sheet: &Sheet, data_start: u32) -> Option<FileNote>
     blocks.next_back();
     let block = blocks.find(|block| block.windows(3).any(is_table))?;
     let range = CellRange::around(block.iter().copied().flatten().map(|cell| cell.position))?;
-    let message = format!(
-        "seems to have another table in {range}, which was skipped as a title; to read it: range \
-         => '{range}'"
-    );
-    Some(sheet.note(NoteKind::Layout, &message))
+    let message = format!("seems to have another table in {range}, which was skipped as a title");
+    Some(with_range_hint(
+        sheet.note(NoteKind::Layout, &message),
+        sheet,
+        "to read it".into(),
+        &range,
+    ))
 }
 
 /// The ranges of tables that are below each other. Each later one starts with a row of names

@@ -141,9 +141,10 @@ pub(super) fn sniff_with(
     };
     if start.title_lines > 0 {
         let lines = format_counted(start.title_lines as u64, "line");
-        let other_table = start.other_table.as_deref().unwrap_or_default();
+        let (other_table, hint) = start.other_table.clone().unwrap_or_default();
         let message = format!("skipped {lines} before the header{other_table}");
-        notes.push(excerpt.rows_note(RowsNote::SkippedTitle, &message));
+        let note = excerpt.rows_note(RowsNote::SkippedTitle, &message);
+        notes.push(hint.into_iter().fold(note, |note, it| note.with_options("to read it", it)));
     }
     let record_count = header.len();
     if header.is_empty() {
@@ -284,8 +285,8 @@ pub(super) fn sniff_with(
 struct Preamble {
     /// The number of lines that the header search has skipped.
     title_lines: usize,
-    /// What their note adds if they may hold a table of their own.
-    other_table: Option<String>,
+    /// What their note adds if they may hold a table of their own, and the options that read it.
+    other_table: Option<(String, Option<String>)>,
     /// The offset, from the first record on, of a later line that may be the real header.
     later_header: Option<usize>,
 }
@@ -325,15 +326,17 @@ fn describe_skipped_table(
     skipped: &[Record<'_>],
     excerpt: &Excerpt<'_>,
     truncated: bool,
-) -> Option<String> {
+) -> Option<(String, Option<String>)> {
     let table = &skipped[find_longest_table(skipped)?];
     let (start, end) = (table.first()?.start, table.last()?.end);
     let (first, last) = (excerpt.line_number(start)?, excerpt.line_number(end)? - 1);
-    let advice = match truncated {
-        true => "copy them to a file of their own".to_string(),
-        false => format!("skip => {}, skip_footer => {}", first - 1, excerpt.count_lines_from(end)),
-    };
-    Some(format!("; lines {first} to {last} may be another table; to read it: {advice}"))
+    let finding = format!("; lines {first} to {last} may be another table");
+    let options =
+        format!("skip => {}, skip_footer => {}", first - 1, excerpt.count_lines_from(end));
+    Some(match truncated {
+        true => (finding + "; to read it: copy them to a file of their own", None),
+        false => (finding, Some(options)),
+    })
 }
 
 /// The width of the header. Without one, a short first row does not decide it.
