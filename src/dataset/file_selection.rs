@@ -13,7 +13,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
@@ -405,5 +405,7 @@ pub(super) fn sample_files(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
 
 /// The error that takes the place of the layout of a file that was not inspected.
 pub(super) fn not_inspected() -> Error {
-    Error::internal("a scan would read a file that was not inspected")
+    static ERROR: LazyLock<Error> =
+        LazyLock::new(|| Error::internal("a scan would read a file that was not inspected"));
+    ERROR.clone()
 }

@@ -11,7 +11,7 @@ mod from_datafusion;
 
 use std::fmt;
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use datafusion::error::DataFusionError;
 use parquet::errors::ParquetError;
@@ -151,7 +151,7 @@ const TOKEN_END: char = '>';
 
 /// What went wrong, where, and what to type next.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Error(Box<Inner>);
+pub struct Error(Arc<Inner>);
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Inner {
@@ -170,6 +170,11 @@ struct Inner {
 }
 
 impl Error {
+    /// Clones share their contents, because a dataset may hold one for each of its files.
+    fn inner_mut(&mut self) -> &mut Inner {
+        Arc::make_mut(&mut self.0)
+    }
+
     /// A column name that matches columns of several tables.
     #[doc(hidden)]
     pub fn ambiguous(name: &str) -> Self {
@@ -233,7 +238,7 @@ impl Error {
 
     /// Creates an error. Messages are in lower case and have no full stop.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Error(Box::new(Inner {
+        Error(Arc::new(Inner {
             kind,
             message: message.into(),
             place: None,
@@ -267,7 +272,7 @@ impl Error {
         }
         let mut converted = Self::data(format!("cannot {what}: {error}")).at(Place::file(path));
         // The file existed when it was listed, so another process has deleted it since.
-        converted.0.is_transient = error.kind() == std::io::ErrorKind::NotFound;
+        converted.inner_mut().is_transient = error.kind() == std::io::ErrorKind::NotFound;
         converted.with_code(ErrorCode::for_io(error))
     }
 
@@ -308,7 +313,7 @@ impl Error {
     /// Sets a code that is more specific than the default of the kind.
     #[must_use]
     pub fn with_code(mut self, code: ErrorCode) -> Self {
-        self.0.code = Some(code);
+        self.inner_mut().code = Some(code);
         self
     }
 
@@ -316,7 +321,7 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn with_detail(mut self, detail: Detail) -> Self {
-        self.0.details.push(detail);
+        self.inner_mut().details.push(detail);
         self
     }
 
@@ -372,15 +377,15 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn reworded(mut self, message: String, hint: impl Fn(&str) -> String) -> Self {
-        self.0.message = message;
-        self.0.hints.iter_mut().for_each(|text| *text = hint(text));
+        self.inner_mut().message = message;
+        self.inner_mut().hints.iter_mut().for_each(|text| *text = hint(text));
         self
     }
 
     /// Sets the position.
     #[must_use]
     pub fn at(mut self, place: Place) -> Self {
-        self.0.place = Some(place);
+        self.inner_mut().place = Some(place);
         self
     }
 
@@ -388,14 +393,14 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn without_place(mut self) -> Self {
-        self.0.place = None;
+        self.inner_mut().place = None;
         self
     }
 
     /// Adds a hint: something to type or to try.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.0.hints.push(hint.into());
+        self.inner_mut().hints.push(hint.into());
         self
     }
 
@@ -403,7 +408,7 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn without_hints(mut self) -> Self {
-        self.0.hints.clear();
+        self.inner_mut().hints.clear();
         self
     }
 
@@ -411,7 +416,7 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn because(mut self, cause: &str) -> Self {
-        self.0.message = format!("{}: {cause}", self.0.message);
+        self.inner_mut().message = format!("{}: {cause}", self.0.message);
         self
     }
 
@@ -420,7 +425,7 @@ impl Error {
     #[doc(hidden)]
     pub fn about(mut self, value: &str) -> Self {
         static X: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\bx\b").ok());
-        for hint in &mut self.0.hints {
+        for hint in &mut self.inner_mut().hints {
             if let Some(x) = X.as_ref() {
                 *hint = x.replace_all(hint, NoExpand(value)).into_owned();
             }
@@ -431,7 +436,7 @@ impl Error {
     /// Marks the error as a type mismatch, which widening the column would fix.
     #[must_use]
     pub fn misfit(mut self, mismatch: TypeMismatch) -> Self {
-        self.0.type_mismatch = Some(mismatch);
+        self.inner_mut().type_mismatch = Some(mismatch);
         self
     }
 
@@ -439,7 +444,7 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn transient(mut self) -> Self {
-        self.0.is_transient = true;
+        self.inner_mut().is_transient = true;
         self
     }
 
@@ -448,7 +453,7 @@ impl Error {
     #[doc(hidden)]
     pub fn permanent(mut self) -> Self {
         let code = self.code();
-        self.0.is_transient = false;
+        self.inner_mut().is_transient = false;
         self.with_code(code)
     }
 
