@@ -171,7 +171,7 @@ impl Dataset {
 /// Merges the columns of the files, widened for the type mismatches that earlier scans found.
 fn merge_columns(
     readable: &[(&str, &FileLayout)],
-    entries: &[Option<Entry>],
+    entries: &[Option<Box<Entry>>],
     partitions: &Partitions,
     options: &ReadOptions,
     request: &OpenRequest<'_>,
@@ -223,7 +223,7 @@ fn load_cache_entries(
     files: &[Arc<SourceFile>],
     layouts: &[Result<Arc<FileLayout>>],
     request: &OpenRequest<'_>,
-) -> Vec<Option<Entry>> {
+) -> Vec<Option<Box<Entry>>> {
     let options = options_key(&request.options);
     let load = |idx: usize| {
         let (file, layout) = (&files[idx], layouts[idx].as_ref().ok()?);
@@ -232,7 +232,7 @@ fn load_cache_entries(
         if entry.reading != digest_reading(layout) {
             entry.zone_map = Default::default();
         }
-        Some(entry)
+        Some(Box::new(entry))
     };
     let thread_count = request.thread_count.min(files.len() / 64);
     in_parallel(files.len(), thread_count, load).into_iter().map(Option::flatten).collect()

@@ -22,6 +22,7 @@ use swath_common::error::{Error, ErrorCode};
 use swath_common::nested_types::find_counterpart;
 use swath_common::traverse::Traverse;
 use swath_common::units::STRUCT_FIELD;
+use swath_common::values::canonical_nan;
 use swath_formats::convert::{convert_named, is_plain_cast};
 use swath_formats::parquet::{raw_types, uuid};
 
@@ -126,6 +127,9 @@ impl PhysicalExprAdapter for CaselessAdapter {
             && let Some(idx) = self.unchanged.get(column.name())
         {
             return Ok(Arc::new(Column::new(column.name(), *idx)));
+        }
+        if let Some(value) = canonical_nan::argument(&expr).cloned() {
+            return expr.with_new_children(vec![self.rewrite(value)?]);
         }
         let converted = replace_columns(expr, &self.conversions, |column, (function, result)| {
             let options = Arc::new(ConfigOptions::default());

@@ -6,6 +6,7 @@
 //! analyzer must still report; DataFusion's rule removes the rest.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
@@ -79,7 +80,23 @@ impl Pruner {
                 plan,
                 LogicalPlan::Join(_) | LogicalPlan::SubqueryAlias(_) | LogicalPlan::Window(_)
             );
-        Ok(Transformed::yes(if is_stale { plan.recompute_schema()? } else { plan }))
+        Ok(Transformed::yes(if is_stale { plan.recompute_schema()? } else { drop_wildcard(plan) }))
+    }
+}
+
+/// Removes a projection of exactly the columns of a wide table. Each rule that rebuilds it would
+/// search the schema for every column, which takes quadratic time.
+fn drop_wildcard(plan: LogicalPlan) -> LogicalPlan {
+    const WIDTH_MIN: usize = 32;
+    match plan {
+        LogicalPlan::Projection(Projection { expr, input, schema, .. })
+            if expr.len() >= WIDTH_MIN
+                && expr.iter().all(|it| it.try_as_col().is_some())
+                && schema.iter().eq(input.schema().iter()) =>
+        {
+            Arc::unwrap_or_clone(input)
+        }
+        other => other,
     }
 }
 
