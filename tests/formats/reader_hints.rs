@@ -210,7 +210,7 @@ fn no_hint_about_one_file_of_a_directory_applies_to_all() {
 #[test]
 fn the_parts_of_a_split_file_get_a_hint_with_its_names() {
     for (parts, word) in [
-        (["k,n/a,1/b,2", "c,3/d,x", "e,5"], "names"),
+        (["k,n/a,1/b,2", "c,3/d,4/e,x", "f,5"], "names"),
         (["k,n/a,v/b,w", "c,x/d,y", "e,z"], "columns"),
     ] {
         let dir = tempfile::tempdir().expect("a directory");

@@ -133,8 +133,9 @@ struct Consensus<'a> {
     are_headerless: bool,
     /// The first file, if it has the only header of a table that was cut into parts.
     first_part: Option<&'a Group<'a>>,
-    /// The line that most files start with, which is hardly a row.
-    common_line: Option<u64>,
+    /// How many files start with each line that may be a header.
+    line_counts: HashMap<Option<u64>, usize>,
+    file_count: usize,
 }
 
 /// The advice for each of the layouts, which come in path order with their numbers of files.
@@ -175,7 +176,6 @@ impl<'a> Consensus<'a> {
         let mut counts = HashMap::<Option<u64>, usize>::new();
         groups.iter().for_each(|it| *counts.entry(it.first_hash()).or_default() += it.file_count);
         let file_count: usize = counts.values().sum();
-        let common = counts.iter().find(|(_, count)| **count * 2 > file_count.max(2));
         let are_headerless = groups.first().is_some_and(|first| !first.dialect.header)
             && groups.iter().filter(|it| it.dialect.header).map(|it| it.file_count).sum::<usize>()
                 * 2
@@ -195,8 +195,15 @@ impl<'a> Consensus<'a> {
                 && first.has_typed_column()
                 && groups.iter().all(is_part)
         });
-        let common_line = common.and_then(|(hash, _)| *hash);
-        Consensus { leaders, headers, headerless, are_headerless, first_part, common_line }
+        Consensus {
+            leaders,
+            headers,
+            headerless,
+            are_headerless,
+            first_part,
+            line_counts: counts,
+            file_count,
+        }
     }
 
     fn advise(&self, group: &Group<'_>, options: &CsvOptions) -> Advice {
@@ -212,7 +219,7 @@ impl<'a> Consensus<'a> {
                 || !group.is_split_like(leader)
                     && group.dialect.skip_lines == leader.dialect.skip_lines;
             advice.header = (is_open && is_misread).then(|| leader.dialect.clone());
-        } else if options.header.is_none() && !(is_open && group.first_hash() == self.common_line) {
+        } else if options.header.is_none() && !(is_open && self.has_common_line(group)) {
             advice.names = self.first_part.map(|first| first.names().cloned().collect());
             // A doubt about a row is settled only by a sibling that has none.
             let settles = |it: &&Group<'_>| group.dialect.header || it.clues.open_header.is_none();
@@ -222,6 +229,13 @@ impl<'a> Consensus<'a> {
                 && self.headerless.iter().any(|it| settles(it) && group.continues(it));
         }
         advice
+    }
+
+    /// Whether so many files start with the first line of a group that it is hardly a row. Two are
+    /// enough to keep the warning on a line that is read as data.
+    fn has_common_line(&self, group: &Group<'_>) -> bool {
+        let count = self.line_counts.get(&group.first_hash()).copied().unwrap_or(0);
+        count > 1 && (!group.dialect.header || count * 2 > self.file_count)
     }
 
     /// The leaders that have the columns of a group.

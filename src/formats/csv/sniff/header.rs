@@ -313,10 +313,13 @@ pub fn may_be_value(name: &str) -> bool {
     is_typed_value(name) || is_never_a_name(name)
 }
 
-/// Whether a record has several integers, each of which differs from the last by one.
+/// Whether a record has several integers, each of which differs from the last by one, or
+/// many in order, of which at least every other does.
 pub(super) fn are_consecutive_years(record: &Record<'_>) -> bool {
     let years: Vec<u32> = record.filled().filter_map(|(_, cell)| cell.parse().ok()).collect();
-    years.len() > 1 && years.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1)
+    let step_count = years.windows(2).filter(|pair| pair[0].abs_diff(pair[1]) == 1).count();
+    step_count > 0 && step_count + 1 == years.len()
+        || step_count > 2 && step_count * 2 >= years.len() && years.is_sorted()
 }
 
 /// Whether the numbers in the first record are years that name their columns. `None` unless they

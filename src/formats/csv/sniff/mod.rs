@@ -623,6 +623,10 @@ mod tests {
         );
         let words: String = (0..200).map(|word| format!("w{word}\n")).collect();
         check(&format!("word\n{words}word\n"), "`,` header=true skip=0: word Utf8View");
+        check(
+            "2018,2019,2021,2022,2023\n5,6,7,8,9\n",
+            "`,` header=true skip=0: 2018 Int64, 2019 Int64, 2021 Int64, 2022 Int64, 2023 Int64",
+        );
         check("2023,2024\n5,6\n", "`,` header=true skip=0: 2023 Int64, 2024 Int64");
         check(
             "2024-01-01 10:00:00 INFO start\n2024-01-01 10:00:01 WARN stop\n",

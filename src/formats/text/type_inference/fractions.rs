@@ -99,10 +99,11 @@ impl Evidence {
         }
     }
 
-    /// Two spellings of one number, and whether all values may be versions or codes.
+    /// Two unquoted spellings of one number, and whether all values may be versions or codes.
     pub fn equal_fractions(&self) -> Option<([String; 2], bool)> {
         let fractions = &self.numbers.fractions;
-        let pair = fractions.collision.filter(|_| self.has_point_numbers())?;
+        let pair =
+            fractions.collision.filter(|_| self.spellings.is_none() && self.has_point_numbers())?;
         Some((pair.map(Fraction::format), !fractions.has_amounts))
     }
 }
