@@ -652,7 +652,7 @@ fn a_read_checks_few_parents_and_tolerates_denied_requests() {
 }
 
 #[test]
-fn json_values_after_the_sample_widen_their_columns_or_get_a_note() {
+fn json_values_after_the_sample_widen_their_columns() {
     use crate::formats::json::{LATE_ROW, rows_ending_with};
     let last = format!("{LATE_ROW}\n{{\"user\":[1]}}");
     put("late/t.jsonl", rows_ending_with(&last).as_bytes());
@@ -660,5 +660,5 @@ fn json_values_after_the_sample_widen_their_columns_or_get_a_note() {
     let answer = engine().query(sql).expect("a result");
     assert_eq!(crate::slt::rows(&answer), [["40495500.5", "9002"]]);
     let notes = format!("{:?}", answer.notes());
-    assert!(notes.contains("key `extra`") && notes.contains("read as JSON strings"), "{notes}");
+    assert!(!notes.contains("key `extra`") && notes.contains("read as JSON strings"), "{notes}");
 }
