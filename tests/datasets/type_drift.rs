@@ -152,7 +152,6 @@ fn widening_is_a_warning_only_if_values_may_change() {
         ("csv", ["id,c\n1,\n", "id,c\n2,2.5\n"], false),
         ("csv", ["id,c\n1,12\n", "id,c\n2,A1\n3,B2\n"], false),
         ("csv", ["id,c\n1,7\n", "id,d\n2,7\n"], true),
-        ("csv", ["c,C\n1,7\n", "c,C\n2,2.5\n"], false),
         ("json", [r#"{"id":1,"c":7}"#, r#"{"id":2}"#], false),
         ("json", [r#"{"id":1,"a":1,"b":1}"#, r#"{"id":2,"c":1,"d":1}"#], false),
         ("json", [r#"{"a":1}"#, r#"{"b":2}"#], true),

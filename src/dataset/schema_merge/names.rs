@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use swath_common::notes::{FileNote, NoteKind, Notes};
 use swath_formats::json::Member;
 use swath_formats::text::type_inference::Evidence;
 use swath_formats::{FileColumn, FileLayout, Found};
@@ -133,9 +133,6 @@ fn split_by_spelling(
     notes: &Notes,
 ) -> Result<Vec<MatchedColumn>> {
     let mut columns: Vec<MatchedColumn> = Vec::new();
-    // In a file with only one of the spellings, that may mean either column.
-    let mut by_file = sources.chunk_by(|one, other| one.file == other.file);
-    let is_clear = by_file.all(|run| run.len() > 1 || run[0].json_member(files).is_some());
     for &source in sources {
         let (file, written) = (files[source.file].0, &source.column(files).name);
         let known = columns.iter_mut().find(|column| column.source_name.as_ref() == Some(written));
@@ -157,8 +154,7 @@ fn split_by_spelling(
                 "{file}: column {} has the duplicate name `{written}`; renamed it to `{unique}`",
                 source.position + 1
             );
-            let tag = is_clear.then_some(NoteTag::Routine);
-            let note = FileNote { tag, ..FileNote::new(NoteKind::Renamed, message) };
+            let note = FileNote::new(NoteKind::Renamed, message);
             notes.add_file_note(&note.about([name.as_str(), unique.as_str()]));
         }
         let source_name = Some(written.clone());

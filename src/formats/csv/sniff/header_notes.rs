@@ -150,8 +150,7 @@ pub(super) fn unique_names(
             "column {} has the duplicate name `{name}`; renamed it to `{candidate}`",
             idx + 1
         );
-        let remark = FileNote { tag: Some(NoteTag::Routine), ..note(message) };
-        notes.push(remark.about([name.as_str(), candidate.as_str()]));
+        notes.push(note(message).about([name.as_str(), candidate.as_str()]));
     }
     unique
 }
