@@ -104,3 +104,17 @@ fn small_partitions_keep_their_rows_and_get_no_note_but_for_a_true_total() {
         assert_eq!((count.as_str(), notes.len()), ("305", 2), "{notes:?}");
     }
 }
+
+#[test]
+fn a_frequent_category_is_no_label() {
+    let (engine, dir) = (Engine::open().expect("an engine"), tempfile::tempdir().expect("dir"));
+    for category in ["Total", "ALL"] {
+        let rows = format!("Shell,{{}}\n{category},407\n");
+        let rows: String = (500..560).map(|n| rows.replace("{}", &n.to_string())).collect();
+        let path = dir.path().join(format!("{category}.csv"));
+        let text = format!("k,n\n{rows}BP,121\nEni,233\n{category},354\n{rows}");
+        std::fs::write(&path, text).expect("written");
+        let sql = format!("SELECT count(*) FROM '{}'", path.display());
+        assert_eq!(query(&engine, &sql), ("243".to_string(), Vec::new()));
+    }
+}

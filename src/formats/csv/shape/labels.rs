@@ -29,7 +29,7 @@ pub const LABEL_CELLS_MAX: usize = 3;
 /// A label that this many rows of data have is a category.
 const CATEGORY_ROWS_MIN: usize = 3;
 const CATEGORIES_MAX: usize = 64;
-const COUNTED_LABELS_MAX: usize = 1024;
+pub(super) const COUNTED_LABELS_MAX: usize = 1024;
 
 /// A value such as `Total Wine` that is frequent in the data, with the number of delimiters before
 /// it in its line.

@@ -64,7 +64,13 @@ impl StrideColumn {
     ) -> Lanes {
         let (mut filled, mut words, mut found): (Lanes, Lanes, Lanes) = (0, 0, 0);
         let ordinary = b'0'..=if known.has_words { u8::MAX } else { b'9' };
-        for (lane, span) in spans.iter().enumerate() {
+        let is_ordinary = |span: &Span| {
+            span.len() > 0 && span.front::<1>(text).is_some_and(|[it]| ordinary.contains(it))
+        };
+        // In most strides, this loop sees all fields.
+        let ordinary_count = spans.iter().take_while(|span| is_ordinary(span)).count();
+        filled |= Lanes::MAX.unbounded_shr((STRIDE - ordinary_count) as u32);
+        for (lane, span) in spans.iter().enumerate().skip(ordinary_count) {
             match text[span.range()] {
                 [first, ..] if ordinary.contains(&first) => filled |= 1 << lane,
                 [b'-', b'0'..=b'9', ..] => filled |= 1 << lane,

@@ -27,8 +27,8 @@ const SET_APART_DIGITS_MIN: usize = 4;
 const CONVINCING_DIGITS_MIN: usize = 5;
 /// The search ends after this many cells, since it can only produce a note.
 const CELLS_MAX: usize = 600_000;
-/// `all` is a category if fewer than one in this many of its rows match a sum.
-const CATEGORY_FACTOR: usize = 3;
+/// A label is a category if fewer than one in this many of its rows match a sum.
+pub(super) const CATEGORY_FACTOR: usize = 3;
 /// A table has about eight runs of rows that could match, which costs this many bits.
 const TRIES_BITS: f64 = 3.0;
 /// What a label or an empty first cell adds to the weight of a match.

@@ -125,6 +125,7 @@ impl<'a> Summarizer<'a> {
             text,
             offset,
             stops: labels.chain(formulas).collect(),
+            quote: self.dialect.quote.filter(|quote| memchr::memchr(*quote, text).is_some()),
             outlier_count: 0,
             block: Block::default(),
             parts: Vec::new(),
@@ -159,6 +160,8 @@ struct Chunk<'a> {
     offset: u64,
     /// Offsets in the rows that may be totals.
     stops: BTreeSet<usize>,
+    /// The quote, if the text has any.
+    quote: Option<u8>,
     outlier_count: usize,
     block: Block,
     parts: Vec<(Block, Range<usize>)>,
@@ -262,7 +265,7 @@ impl Chunk<'_> {
                 is_last: idx + 1 == width,
             };
             fields.locate(0, spans);
-            if let Some(quote) = file.dialect.quote {
+            if let Some(quote) = self.quote {
                 strip_quotes(text, spans, quote);
             }
             let (column, known) = (&mut self.stride[idx], &self.block.sums.columns[idx]);

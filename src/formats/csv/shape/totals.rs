@@ -5,15 +5,16 @@
 //! rows are totals too.
 
 use std::cmp::Reverse;
+use std::collections::HashMap;
 
 use swath_common::table_words::{Label, is_row_count, total_label};
 
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::kept::{Locator, TOTALS_MAX, Total};
-use super::labels::LABEL_CELLS_MAX;
+use super::labels::{COUNTED_LABELS_MAX, LABEL_CELLS_MAX};
 use super::quoting::Quoting;
-use super::sum_search::SumSearch;
+use super::sum_search::{CATEGORY_FACTOR, SumSearch};
 use super::summary::Block;
 use super::sums::{Sums, count_significant_digits, is_amount};
 use crate::csv::sniff::sample::Record;
@@ -157,6 +158,8 @@ pub(in crate::csv) struct TotalScan {
     has_affixed_data: bool,
     /// The same for a row such as `Total,44`.
     has_labeled_data: bool,
+    /// For each label and its column, the number of rows that have turned out to be ordinary data.
+    data_counts: HashMap<(usize, String), usize>,
     has_marks: bool,
     record_count: usize,
     first_offset: Option<u64>,
@@ -179,6 +182,7 @@ impl TotalScan {
             formula_totals: formula_totals.to_vec(),
             has_affixed_data: false,
             has_labeled_data: false,
+            data_counts: HashMap::new(),
             has_marks: false,
             record_count: 0,
             first_offset: None,
@@ -305,7 +309,28 @@ impl TotalScan {
         self.has_labeled_data |= is_bare && matches!(row.label, Label::Plain | Label::Explicit);
         if row.label != Label::Statistic && stands_out(&row, &self.unlabeled) {
             self.add_doubt(row.total);
+        } else if self.data_counts.len() < COUNTED_LABELS_MAX {
+            *self.data_counts.entry((row.column, row.cells[row.column].clone())).or_default() += 1;
         }
+    }
+
+    /// Among the many rows of a category such as `Total`, a few equal a short sum by chance.
+    fn drop_coincidences(&mut self, searched: &mut Vec<Total>) {
+        let found_count = searched.len().max(self.matches.len() + self.doubtful.len());
+        self.data_counts.retain(|_, count| *count > CATEGORY_FACTOR * (found_count + 1));
+        let is_chance = |total: &Total| {
+            let cells = || total.cells.iter().map(|cell| cell.trim_ascii());
+            self.data_counts.iter().any(|((column, label), count)| {
+                let digits_max = count.ilog10() as usize + DISTINCTIVE_DIGITS_MIN - 1;
+                let mut amounts = cells().skip(*column).filter(|cell| is_amount(cell));
+                cells().nth(*column) == Some(label.as_str())
+                    && !cells().any(is_vacant)
+                    && amounts.all(|cell| count_significant_digits(cell) <= digits_max)
+            })
+        };
+        self.matches.retain(|found| !is_chance(&found.total));
+        self.doubtful.retain(|total| !is_chance(total));
+        searched.retain(|total| !is_chance(total));
     }
 
     fn add_doubt(&mut self, total: Total) {
@@ -323,6 +348,8 @@ impl TotalScan {
                 None => self.add_data(row),
             }
         }
+        let mut doubtful = std::mem::take(&mut self.search).finish();
+        self.drop_coincidences(&mut doubtful);
         let mut matches = std::mem::take(&mut self.matches);
         matches.sort_by_key(|found| found.total.offset);
         let has_sums = matches.iter().any(|found| found.proof != Proof::Trivial);
@@ -339,7 +366,6 @@ impl TotalScan {
                 self.add_doubt(total);
             }
         }
-        let mut doubtful = self.search.finish();
         let mut totals = Totals {
             has_matches: has_sums || !rows.is_empty(),
             has_sums: !doubtful.is_empty(),
