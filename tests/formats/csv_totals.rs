@@ -78,6 +78,26 @@ fn a_late_subtotal_that_swath_wrote_reads_back() {
     }
 }
 
+/// Releases put quotes only on the labels among the first rows and the last ones of each batch.
+#[test]
+fn the_late_subtotals_that_a_release_wrote_are_read() {
+    let engine = Engine::open().expect("an engine");
+    let group = "East,a shop,3\n".repeat(6001);
+    for (name, last) in [
+        ("part-00000.csv", "East,a shop,3"),
+        ("part-0a1b2c-00012.csv", "East,a shop,3"),
+        ("sales.compacted-0a1b2c.csv", "East,a shop,3"),
+        ("rollup.csv", "\"East\",\"Subtotal\",18003"),
+    ] {
+        let dir = tempfile::tempdir().expect("dir");
+        let text = format!("region,shop,n\n{group}East,Subtotal,18003\n{group}{last}\n");
+        std::fs::write(dir.path().join(name), text).expect("written");
+        let (count, notes) =
+            query(&engine, &format!("SELECT count(*) FROM '{}'", dir.path().display()));
+        assert_eq!((count.as_str(), notes.len()), ("12004", 1), "{name}: {notes:?}");
+    }
+}
+
 #[test]
 fn small_partitions_keep_their_rows_and_get_no_note_but_for_a_true_total() {
     let engine = Engine::open().expect("an engine");

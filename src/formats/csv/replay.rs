@@ -13,6 +13,7 @@ use swath_common::parallel::{fill_in_parallel, map_in_parallel, thread_count};
 use super::dialect::Dialect;
 use super::open_decoded;
 use super::reader::RECORD_LEN_MAX_BYTES;
+use super::shape::quoting::has_own_name;
 use super::shape::summary::{Summarizer, Summary, Suspects};
 use super::shape::totals::{TotalScan, Totals};
 use super::shape::{Excerpt, Shape};
@@ -115,6 +116,7 @@ impl Replay {
             // The reader reports a record that is malformed or too long.
             if !truncated || suspects.has_only_doubts || kept_len > RECORD_LEN_MAX_BYTES {
                 let mut totals = scan.finish();
+                totals.is_own_output |= has_own_name(file_name);
                 totals.is_partial = truncated && suspects.has_only_doubts;
                 return Ok(Some(totals));
             }

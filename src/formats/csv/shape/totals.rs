@@ -70,8 +70,8 @@ pub(crate) struct Totals {
     pub(in crate::csv) has_sums: bool,
     /// Whether only the first rows of the file were searched.
     pub(in crate::csv) is_partial: bool,
-    /// Whether the writer has marked a labeled row as data.
-    has_marks: bool,
+    /// Whether a mark or the name of the file suggests that swath wrote it.
+    pub(in crate::csv) is_own_output: bool,
     /// The offset of the last row that has a number and no label.
     last_data_offset: u64,
 }
@@ -79,7 +79,7 @@ pub(crate) struct Totals {
 impl Totals {
     /// For a file whose sample has no total: makes those totals doubtful that a reader may have
     /// returned before it met a label. These are statistics between the rows, and all rows before
-    /// `passed`. A file with marks keeps its subtotals too, as not every version of the writer marks
+    /// `passed`. Our own output keeps its subtotals too, as not every version of the writer marks
     /// them all.
     pub(super) fn keep_unwatched(mut self, passed: u64) -> Self {
         let is_watched = |cell: &String| total_label(cell).is_some_and(|it| it != Label::Statistic);
@@ -87,7 +87,7 @@ impl Totals {
             std::mem::take(&mut self.rows).into_iter().partition(|total| {
                 total.offset >= passed
                     && (total.offset > self.last_data_offset
-                        || !self.has_marks && total.cells.iter().any(is_watched))
+                        || !self.is_own_output && total.cells.iter().any(is_watched))
             });
         self.rows = skipped;
         self.doubtful.extend(kept);
@@ -370,7 +370,7 @@ impl TotalScan {
             has_matches: has_sums || !rows.is_empty(),
             has_sums: !doubtful.is_empty(),
             is_partial: false,
-            has_marks: self.has_marks,
+            is_own_output: self.has_marks,
             rows,
             doubtful: Vec::new(),
             last_data_offset: self.last_data_offset,
