@@ -209,6 +209,14 @@ fn missing_numbers_and_far_timestamps() {
 }
 
 #[test]
+fn a_trailing_delimiter_is_fatal_only_if_a_value_may_hold_one() {
+    for (text, code) in [("k\tn\na\t1\nb\t2\t\nc\t7\n", 0), ("k,n\na,1\nb,2,\nc,7\n", 3)] {
+        let run = swath_with_input(&["--fatal-notes", "FROM stdin"], Some(text));
+        assert_eq!(run.code, code, "{text}: {}", run.stderr);
+    }
+}
+
+#[test]
 fn a_byte_order_mark_is_written_on_request() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.csv").display().to_string();
