@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use swath_common::table_words::total_label;
+use swath_common::values::parse::digits::Digits;
 
 use super::Shape;
 use super::body::count_searched_rows;
@@ -65,16 +66,40 @@ pub(in crate::csv) fn has_only_data(grid: &Grid<'_>, dialect: &Dialect, truncate
         || may_have_sums(grid, searched_count, width))
 }
 
+/// A faster [`parse_readings`] for short numbers that have one reading.
+#[inline(always)]
+fn read_plain(text: &[u8], start: usize, end: usize) -> Cell {
+    const LAST_DIGITS: [f64; 3] = [1.0, 0.1, 0.1 * 0.1];
+    let digits = Digits::read(text, start, end, b'.')?;
+    let last_digit = *LAST_DIGITS.get(digits.fraction_len as usize)?;
+    let size = digits.number.cast_signed() as f64 * last_digit;
+    Some([Amount { value: if digits.negative { -size } else { size }, last_digit }; 2])
+}
+
 /// Whether one of the first rows may be the sum of others.
 fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
     if count < 3 {
         return false;
     }
-    let mut cells: Vec<Cell> = Vec::with_capacity(count * width);
-    for row in 0..count {
-        cells.extend((0..width).map(|column| parse_readings(grid.cell(row, column))));
+    let (mut cells, mut is_ambiguous): (Vec<Cell>, bool) = (vec![None; count * width], false);
+    let text = grid.text.as_bytes();
+    for column in 0..width {
+        for row in 0..count {
+            let Range { start, end } = grid.locate_cell(row, column);
+            // Words and ISO dates are no amounts.
+            if let []
+            | [b'A'..=b'Z' | b'a'..=b'z', ..]
+            | [b'1' | b'2', _, _, _, b'-', _, _, b'-', ..] = &text[start..end]
+            {
+                continue;
+            }
+            cells[row * width + column] = read_plain(text, start, end).or_else(|| {
+                let [point, comma] = parse_readings(grid.cell(row, column))?;
+                is_ambiguous |= point.value != comma.value;
+                Some([point, comma])
+            });
+        }
     }
-    let is_ambiguous = cells.iter().flatten().any(|[point, comma]| point.value != comma.value);
     let is_set_apart = |row: usize| {
         (0..width).map(|column| grid.cell(row, column)).any(|cell| {
             is_vacant(cell) || cell.eq_ignore_ascii_case("all") || total_label(cell).is_some()
@@ -88,9 +113,16 @@ fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
             continue;
         }
         terms.clear();
-        terms.extend(
-            (0..count).filter_map(|row| Some((row, cells[row * width + column]?[notation]))),
-        );
+        let (mut all, mut largest, mut has_negatives) = (0.0_f64, 0.0_f64, false);
+        for (row, own) in cells.chunks_exact(width).enumerate() {
+            if let Some(readings) = &own[column] {
+                let term = readings[notation];
+                all += term.value;
+                largest = if term.value > largest { term.value } else { largest };
+                has_negatives |= term.value < 0.0;
+                terms.push((row, term));
+            }
+        }
         let mut weigh = |at: usize, sum: f64, is_of_all: bool| {
             let (row, total) = terms[at];
             let (error, half) = ((total.value - sum).abs(), total.last_digit / 2.0);
@@ -105,7 +137,7 @@ fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
                 };
             }
         };
-        let (all, mut above) = (terms.iter().map(|(_, term)| term.value).sum::<f64>(), 0.0_f64);
+        let mut above = 0.0_f64;
         for (at, (_, term)) in terms.iter().enumerate() {
             let below_first = above + term.value - terms[0].1.value;
             let below_second = if at > 2 { below_first - terms[1].1.value } else { 0.0 };
@@ -118,6 +150,10 @@ fn may_have_sums(grid: &Grid<'_>, count: usize, width: usize) -> bool {
                 }
             }
             above += term.value;
+            // From here on, each of these sums exceeds every value.
+            if !has_negatives && above > 4.0 * largest + 1.0 {
+                break;
+            }
         }
     }
     let rows = (0..count).map(|row| row * width..(row + 1) * width);

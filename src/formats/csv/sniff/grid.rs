@@ -11,6 +11,8 @@ use crate::csv::simd::{Scanner, Structure};
 use crate::csv::tokenizer::Tokenizer;
 use crate::text::type_inference::{ColumnObserver, Evidence, Quoting};
 
+/// The number of fields that are counted together if none of them shows anything new.
+const CHUNK_LEN: usize = 32;
 /// The scanner has 32-bit offsets.
 const LEN_MAX_BYTES: usize = 1 << 30;
 
@@ -79,10 +81,16 @@ impl<'a> Grid<'a> {
         fields.locate(0, spans);
     }
 
+    /// Where a field is in the text, with its quotes and any carriage return.
+    #[inline(always)]
+    pub(in crate::csv) fn locate_cell(&self, row: usize, column: usize) -> Range<usize> {
+        self.structure.span(row * self.width + column).range()
+    }
+
     /// A value without surrounding spaces, and with its escapes.
     #[inline]
     pub(in crate::csv) fn cell(&self, row: usize, column: usize) -> &'a str {
-        let cell = self.text[self.structure.span(row * self.width + column).range()].trim_ascii();
+        let cell = self.text[self.locate_cell(row, column)].trim_ascii();
         match cell.as_bytes() {
             [first, .., last] if Some(*first) == self.quote && first == last => {
                 cell[1..cell.len() - 1].trim_ascii()
@@ -123,8 +131,10 @@ impl<'a> Grid<'a> {
         let unquoted = if self.quote.is_some() { Quoting::Unquoted } else { Quoting::Unused };
         let mut observer = ColumnObserver::new(&options.notation, has_quotes);
         if !has_quotes && options.null_words.is_none() {
-            for span in spans {
-                observer.observe(text, span.range(), unquoted);
+            for chunk in spans.chunks(CHUNK_LEN) {
+                if !observer.count_all(chunk.iter().map(|span| &bytes[span.range()])) {
+                    chunk.iter().for_each(|span| observer.observe(text, span.range(), unquoted));
+                }
             }
             return observer.finish();
         }

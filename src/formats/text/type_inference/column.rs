@@ -50,6 +50,30 @@ impl<'a> ColumnObserver<'a> {
         }
     }
 
+    /// Counts unquoted fields if all are words among strings, or dates of the last form. Otherwise
+    /// returns false, and each is still to be observed.
+    #[inline]
+    pub(crate) fn count_all<'t>(
+        &mut self,
+        mut fields: impl ExactSizeIterator<Item = &'t [u8]>,
+    ) -> bool {
+        let (evidence, count) = (&mut self.evidence, fields.len() as u64);
+        if let Some(form) = &self.date_form
+            && !evidence.has_strings()
+        {
+            if !fields.all(|field| form.fits(field)) {
+                return false;
+            }
+            evidence.dates.repeat_iso(count);
+        } else if evidence.has_prose && evidence.is_mostly_strings() && fields.all(is_word) {
+            evidence.string_count += count;
+        } else {
+            return false;
+        }
+        evidence.value_count += count;
+        true
+    }
+
     /// Observes `text[range]`.
     #[inline(always)]
     pub(crate) fn observe(&mut self, text: &str, range: Range<usize>, quoting: Quoting) {
@@ -70,17 +94,12 @@ impl<'a> ColumnObserver<'a> {
         match value.as_bytes() {
             [] => return,
             _ if form != 0 => return self.observe_form(value, form, quoting),
-            // Only NULL words and error cells start with the other letters.
-            [first @ b'A'..=u8::MAX, ..]
-                if evidence.is_mostly_strings() && !matches!(first, b'E' | b'N' | b'n' | b'\\') =>
-            {
-                evidence.force_text();
-            }
+            word if is_word(word) && evidence.is_mostly_strings() => evidence.force_text(),
             [b'1'..=b'9', _, _, _, b'-', _, _, b'-', .., b'0'..=b'9' | b'Z']
                 if evidence.string_count == 0 && self.is_plain =>
             {
                 if self.date_form.as_ref().is_some_and(|form| form.fits(value.as_bytes())) {
-                    evidence.dates.repeat_iso();
+                    evidence.dates.repeat_iso(1);
                 } else if evidence.dates.observe(value, self.notation) {
                     self.date_form = DateForm::new(value.as_bytes());
                 } else {
@@ -132,6 +151,15 @@ impl<'a> ColumnObserver<'a> {
     }
 }
 
+/// Whether a field starts with a letter, and is clearly neither a NULL word nor an error cell.
+#[inline(always)]
+fn is_word(field: &[u8]) -> bool {
+    match field {
+        [b'N' | b'n', b'A' | b'U' | b'u' | b'/', ..] | [b'E', b'r', ..] | [b'\\', ..] => false,
+        _ => field.first().is_some_and(|first| *first >= b'A'),
+    }
+}
+
 /// The least and the greatest byte at each position of the dates that are like a valid one.
 struct DateForm {
     bounds: [[u8; 2 * WINDOW_LEN]; 2],
@@ -139,6 +167,8 @@ struct DateForm {
 }
 
 impl DateForm {
+    /// The days that each month has in every year.
+    const DAYS: &[u8] = &[0, 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
     const LEAST: &[u8] = b"2000-00-00 00:00:00.000000";
     const GREATEST: &[u8] = b"2199-19-39 29:59:59.999999";
 
@@ -161,21 +191,25 @@ impl DateForm {
         is_usual.then_some(DateForm { bounds, len: text.len() })
     }
 
+    #[inline(always)]
     fn fits(&self, text: &[u8]) -> bool {
         if text.len() != self.len {
             return false;
         }
         let is_within = |start: usize| {
-            let [own, least, greatest] = [text, &self.bounds[0][..], &self.bounds[1][..]]
-                .map(|bytes| u8x16::new(bytes[start..].first_chunk().copied().unwrap_or_default()));
-            own.max(least).min(greatest) == own
+            let load = |bytes: &[u8]| u8x16::new(*bytes[start..].first_chunk().unwrap_or(&[0; 16]));
+            let own = load(text);
+            own.max(load(&self.bounds[0])).min(load(&self.bounds[1])) == own
         };
         let pair = |at: usize| (text[at] & 0xf) * 10 + (text[at + 1] & 0xf);
         let has_form = match text.len().checked_sub(WINDOW_LEN) {
             Some(last) => is_within(0) && is_within(last) && pair(11) < 24,
             None => (0..10).all(|at| (self.bounds[0][at]..=self.bounds[1][at]).contains(&text[at])),
         };
-        has_form && (1..=12).contains(&pair(5)) && (1..=28).contains(&pair(8))
+        has_form
+            && Self::DAYS
+                .get(usize::from(pair(5)))
+                .is_some_and(|last| (1..=*last).contains(&pair(8)))
     }
 }
 
@@ -192,6 +226,9 @@ fn find_form(text: &[u8], range: &Range<usize>) -> usize {
     let digits = values.min(u8x16::splat(9)).simd_eq(values).to_bitmask() as usize;
     let (sign, end) = (usize::from(byte(0) == b'-'), 1_usize << len);
     let others = !(digits | sign) & (end - 1);
+    if others | sign == 0 && byte(0) != b'0' {
+        return len | (len << 4);
+    }
     let point = (others | end).trailing_zeros() as usize;
     let (starts_with_zero, ends_with_zero) = (byte(sign) == b'0', byte(len - 1) == b'0');
     let (is_integer, has_comma) = (others == 0, byte(point) == b',');
@@ -219,7 +256,7 @@ mod tests {
         let values: Vec<&str> =
             "0|7|-3|-|10|123|456|007|-0|0.5|1.5|2.0|3.10|3.15|1.234|0.234|5.|.5|\
             1.2.3|-2.50|1,2|2,1|1,50|12,05|1,234|0,234|1234,567|123456789012345|1234567890123456|\
-            1e5|12E4|NaN|NA|\\N|Err:502||word|true|été|2024-01-31|2024-02-31|9999-12-31|$5|\
+            1e5|12E4|NaN|NA|n/a|null|NULL|north|\\N|Err:502||word|true|été|2024-01-31|2024-02-31|9999-12-31|$5|\
             2024-13-01|2024-05-00|2024-05-06|2024-01-21 10:00:00|2024-01-21 25:00:00|\
             2024-01-21T10:00:00.123Z|2025-03-04 23:59:59+02:00|13/01/2024|10:30| 5|=\"007\""
                 .split('|')
@@ -233,7 +270,11 @@ mod tests {
                 let (mut expected, mut start) = (Evidence::default(), 0);
                 for field in &fields {
                     expected.observe_field(field, quoting, &notation);
-                    observer.observe(&text, start..start + field.len(), quoting);
+                    if quoting == Quoting::Quoted
+                        || !observer.count_all([field.as_bytes()].into_iter())
+                    {
+                        observer.observe(&text, start..start + field.len(), quoting);
+                    }
                     start += field.len() + 1;
                 }
                 assert_eq!(observer.finish(), expected, "{one} and {other}");

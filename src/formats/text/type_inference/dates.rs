@@ -59,11 +59,11 @@ impl DateEvidence {
         fits
     }
 
-    /// Counts an ISO date or timestamp that shows nothing new.
-    pub(super) fn repeat_iso(&mut self) {
-        self.count += 1;
+    /// Counts ISO dates or timestamps that show nothing new.
+    pub(super) fn repeat_iso(&mut self, count: u64) {
+        self.count += count;
         for order in [DateOrder::Iso, DateOrder::MonthName, DateOrder::MonthNameShort] {
-            self.order_counts[order as usize] += 1;
+            self.order_counts[order as usize] += count;
         }
     }
 
