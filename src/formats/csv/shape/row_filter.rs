@@ -163,6 +163,8 @@ pub(crate) struct QuickFilter {
     filter: RowFilter,
     /// For each first byte, the shortest record that may be skipped and how many lengths may be.
     lengths: Box<[(u32, u32); 256]>,
+    /// The second bytes of such records, for files in which every row starts with a quote.
+    second_bytes: Box<[bool; 256]>,
 }
 
 impl QuickFilter {
@@ -186,7 +188,13 @@ impl QuickFilter {
         if let Some(rule) = &filter.empty_rows {
             rule.bytes.iter().chain(&rule.quote).for_each(|first| allow(*first, 0, rule.len_max));
         }
-        QuickFilter { filter: filter.for_range(0, 0), lengths }
+        let mut second_bytes = Box::new([false; 256]);
+        let of_headers = filter.header_lines.iter().filter_map(|line| line.get(1));
+        let of_empty = filter.empty_rows.iter().flat_map(|it| it.bytes.iter().chain(&it.quote));
+        for byte in of_headers.chain(of_empty).copied().chain([BOM[1], b'\r', b'\n']) {
+            second_bytes[usize::from(byte)] = true;
+        }
+        QuickFilter { filter: filter.for_range(0, 0), lengths, second_bytes }
     }
 
     /// Whether the record in `text[start..end]` is skipped.
@@ -194,6 +202,7 @@ impl QuickFilter {
     pub(crate) fn skips(&self, text: &[u8], start: u32, end: u32) -> bool {
         let (min, count) = self.lengths[usize::from(text[start as usize])];
         end.wrapping_sub(start).wrapping_sub(min) < count
+            && text.get(start as usize + 1).is_none_or(|it| self.second_bytes[usize::from(*it)])
             && self.filter.classify_text(&text[start as usize..end as usize]).is_some()
     }
 }
