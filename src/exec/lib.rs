@@ -145,6 +145,9 @@ pub fn remap_columns(
     let renumber = |expr: Arc<dyn PhysicalExpr>| {
         let Some(column) = expr.downcast_ref::<Column>() else { return Ok(Transformed::no(expr)) };
         let at = kept.partition_point(|idx| *idx < column.index());
+        if at == column.index() {
+            return Ok(Transformed::no(expr));
+        }
         Ok(Transformed::yes(Arc::new(Column::new(column.name(), at)) as _))
     };
     Arc::clone(expr).transform_up(renumber).data()
