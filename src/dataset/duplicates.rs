@@ -147,6 +147,14 @@ pub(super) fn is_same_series(one: &str, other: &str) -> bool {
         })
     }
     let shared_len = one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+    // Most names differ in one number, which is much faster to test.
+    let [one_end, other_end] = [one, other].map(|path| {
+        let rest = &path.as_bytes()[shared_len..];
+        &rest[rest.iter().take_while(|it| it.is_ascii_digit()).count()..]
+    });
+    if one_end == other_end {
+        return true;
+    }
     let start = one.as_bytes()[..shared_len].iter().rposition(|it| *it == b'/').unwrap_or(0);
     fixed_parts(&one[start..]).eq(fixed_parts(&other[start..]))
 }
