@@ -148,6 +148,7 @@ pub struct FileLayout {
 
 /// The format-specific part of a [`FileLayout`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "a layout is on the heap, and files share it")]
 pub enum FormatDetails {
     /// The format needs nothing besides the columns.
     None,
