@@ -73,7 +73,9 @@ def normal(rows, exact_integers):
 
 
 def data(suite, size, form):
-    folder = os.path.join(tempfile.gettempdir(), f"swath-{suite.removesuffix('-held-out')}-{size}-{form}")
+    tuned = suite.removesuffix("-held-out")
+    name = tuned if suites.GENERATORS[tuned] is suites.GENERATORS[suite] else suite
+    folder = os.path.join(tempfile.gettempdir(), f"swath-{name}-{size}-{form}")
     done = os.path.join(folder, ".done")
     if not os.path.exists(done):
         os.makedirs(folder, exist_ok=True)

@@ -14,6 +14,7 @@ import everyday_data
 import everyday_held_out
 import layouts
 import layouts_data
+import layouts_held_out
 import nested
 import nested_data
 import nested_held_out
@@ -212,6 +213,7 @@ SUITES = {
     "h2o": (h2o, make_h2o, 10_000_000),
     "1brc": (one_billion, make_one_billion, 100_000_000),
     "layouts": (layouts.questions, layouts_data.make, 1_000_000),
+    "layouts-held-out": (layouts_held_out.questions, layouts_held_out.make, 1_000_000),
     "nested": (nested.questions, nested_data.make, 3_000_000),
     "nested-held-out": (nested_held_out.questions, nested_data.make, 3_000_000),
     "statements": (statements.questions, statements.make, 1_000_000),
