@@ -17,7 +17,7 @@ use super::footer::RowGroups;
 use crate::source_file::{Identity, SourceFile};
 
 /// Decoding a footer again costs little, so few decoded ones are kept.
-const DECODED_LEN_MAX_BYTES: usize = 32 << 20;
+const DECODED_LEN_MAX_BYTES: usize = 16 << 20;
 /// The limit of a cache that belongs to no engine.
 const DEFAULT_LIMIT_BYTES: usize = 128 << 20;
 /// What an entry takes besides its value and the name of its file.

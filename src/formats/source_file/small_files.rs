@@ -21,6 +21,8 @@ const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 256 * 1024;
 const DECOMPRESSED_LEN_MAX_BYTES: usize = 256 * 1024;
 /// The limit on the total size of cached small files.
 const CACHED_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The stored bytes of a local file are cheap to read again, so they fill the cache only this far.
+const LOCAL_BYTES_MAX: usize = 20 * 1024 * 1024;
 
 /// The total size of the small files that are cached now.
 static CACHED_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -37,7 +39,8 @@ impl SourceFile {
         }
         let len = self.identity.len as usize;
         let charge = self.as_object().map(|object| object.try_charge_copy());
-        if matches!(charge, Some(None)) || !CachedContents::try_reserve(len) {
+        let limit = if charge.is_some() { CACHED_BYTES_MAX } else { LOCAL_BYTES_MAX };
+        if matches!(charge, Some(None)) || !CachedContents::try_reserve(len, limit) {
             return Ok(None);
         }
         let mut small = CachedContents { bytes: vec![0; len], _charge: charge.flatten() };
@@ -62,7 +65,9 @@ impl SourceFile {
             let mut text = Vec::with_capacity(4 * stored.len());
             let reader = compression.decode(Box::new(Cursor::new(stored))).ok()?;
             let len = reader.take(DECOMPRESSED_LEN_MAX_BYTES as u64).read_to_end(&mut text).ok()?;
-            if len < DECOMPRESSED_LEN_MAX_BYTES && CachedContents::try_reserve(len) {
+            if len < DECOMPRESSED_LEN_MAX_BYTES
+                && CachedContents::try_reserve(len, CACHED_BYTES_MAX)
+            {
                 // The copy has no spare capacity.
                 let contents = CachedContents { bytes: text.clone(), _charge: None };
                 self.decompressed.get_or_init(|| Box::new(Bytes::from_owner(contents)));
@@ -101,9 +106,9 @@ pub(super) struct CachedContents {
 
 impl CachedContents {
     /// Reserves `len` bytes. Returns false if that would exceed the limit.
-    fn try_reserve(len: usize) -> bool {
+    fn try_reserve(len: usize, limit: usize) -> bool {
         let before = CACHED_BYTES.fetch_add(len, Ordering::Relaxed);
-        if before + len > CACHED_BYTES_MAX {
+        if before + len > limit {
             CACHED_BYTES.fetch_sub(len, Ordering::Relaxed);
             return false;
         }
