@@ -4,6 +4,7 @@ mod alter;
 #[cfg(feature = "iceberg")]
 mod attach;
 mod change;
+mod commit;
 mod changed_table;
 mod copied_record;
 mod copy;
