@@ -7,7 +7,6 @@
 //! Invariant: an error means that the commit is not in the log and never will be.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,7 +24,6 @@ const ATTEMPTS_MAX: u32 = 200;
 /// How often the request for one version is sent while its outcome is unknown.
 const SENDS_MAX: u32 = 3;
 const BACKOFF_MAX_MS: u64 = 250;
-const CHECKPOINT_INTERVAL_DEFAULT: u64 = 10;
 
 /// How a commit ended, unless it is known to have failed.
 #[derive(Debug)]
@@ -213,23 +211,6 @@ impl DeltaTable {
             }
             read => read,
         }
-    }
-
-    fn is_checkpoint_due(&self, version: u64) -> bool {
-        let interval = self.property("delta.checkpointInterval").and_then(|text| text.parse().ok());
-        self.log.pending().is_none()
-            && version.is_multiple_of(interval.unwrap_or(CHECKPOINT_INTERVAL_DEFAULT))
-    }
-
-    /// Writes a checkpoint of the version that follows this one, if the table asks for it.
-    pub(super) fn checkpoint_if_due(&self, version: u64) -> Result<()> {
-        let is_due = self.is_checkpoint_due(version);
-        let Some(previous) = self.snapshot.as_ref().filter(|_| is_due) else { return Ok(()) };
-        self.check_checkpoint_retention()?;
-        let engine = self.log.engine();
-        let committed = Snapshot::builder_from(Arc::clone(previous)).at_version(version);
-        let written = committed.build(engine).and_then(|one| one.checkpoint(engine, None));
-        written.map(drop).map_err(|error| self.log.error(error))
     }
 
     pub(super) fn conflict(&self, cause: &str) -> Error {

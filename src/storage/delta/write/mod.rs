@@ -6,7 +6,8 @@
 //! layout     the columns of the data files, and changes to the schema
 //! loads      the record of the files that COPY INTO has loaded
 //! actions    the contents of a commit
-//! commit     put-if-absent, conflicts and checkpoints
+//! commit     put-if-absent and conflicts
+//! checkpoint the state of a version in one file
 //! combined   the one commit of a transaction
 //! maintain   ALTER TABLE, RESTORE and VACUUM
 //! conflicts  which concurrent commits a row change can follow
@@ -16,6 +17,7 @@
 //! response is resolved by comparing the stored commit with the bytes that were sent.
 
 mod actions;
+mod checkpoint;
 mod combined;
 mod commit;
 mod conflicts;
