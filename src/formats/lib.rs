@@ -22,6 +22,7 @@ pub mod file_source;
 pub mod json;
 pub mod packed_layout;
 pub mod parquet;
+pub mod part_names;
 mod prefetch;
 pub mod source_file;
 pub mod text;

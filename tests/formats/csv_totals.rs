@@ -65,6 +65,30 @@ fn a_subtotal_that_no_sample_shows_is_skipped() {
 }
 
 #[test]
+fn statistics_are_skipped_alike_in_short_and_long_groups() {
+    let engine = Engine::builder().threads(4).build().expect("an engine");
+    for (row, summary, kept_count) in [
+        ("1234567890,3", "Average,3", 0),
+        ("a long name,3", "Total,SUM/Average,3", 0),
+        ("a long name,3", "Average,3/Max,3/Total,SUM", 0),
+        ("a long name,3", "Max,7", 2),
+    ] {
+        for count in [41, 9001] {
+            let lines = summary.replace('/', "\n").replace("SUM", &(3 * count).to_string());
+            let group = format!("{row}\n").repeat(count);
+            let dir = tempfile::tempdir().expect("dir");
+            // The name is Spark's.
+            let path = dir.path().join("part-00000-5f0c1b1e-3a44-4c55-9d66-0a1b2c3d4e5f-c000.csv");
+            std::fs::write(&path, format!("k,n\n{group}{lines}\n{group}{lines}\n{group}"))
+                .expect("written");
+            let (found, notes) =
+                query(&engine, &format!("SELECT count(*) FROM '{}'", path.display()));
+            assert_eq!(found, (3 * count + kept_count).to_string(), "{summary}: {notes:?}");
+        }
+    }
+}
+
+#[test]
 fn a_late_subtotal_that_swath_wrote_reads_back() {
     let (engine, dir) = (Engine::open().expect("an engine"), tempfile::tempdir().expect("dir"));
     for label in ["Subtotal", "Total of the first shops"] {
@@ -85,7 +109,7 @@ fn the_late_subtotals_that_a_release_wrote_are_read() {
     let group = "East,a shop,3\n".repeat(6001);
     for (name, last) in [
         ("part-00000.csv", "East,a shop,3"),
-        ("part-0a1b2c-00012.csv", "East,a shop,3"),
+        ("part-18f6f4a1e9281fd2-281b-4-00012.csv", "East,a shop,3"),
         ("sales.compacted-0a1b2c.csv", "East,a shop,3"),
         ("rollup.csv", "\"East\",\"Subtotal\",18003"),
     ] {

@@ -13,12 +13,12 @@ use swath_common::parallel::{fill_in_parallel, map_in_parallel, thread_count};
 use super::dialect::Dialect;
 use super::open_decoded;
 use super::reader::RECORD_LEN_MAX_BYTES;
-use super::shape::quoting::has_own_name;
 use super::shape::summary::{Summarizer, Summary, Suspects};
 use super::shape::totals::{TotalScan, Totals};
 use super::shape::{Excerpt, Shape};
 use super::sniff::sample::read_records;
 use crate::compression::Compression;
+use crate::part_names::has_own_name;
 use crate::source_file::SourceFile;
 
 /// The unit of work, which also bounds a search that can only produce a note.

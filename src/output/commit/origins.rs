@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+pub(super) use swath_formats::part_names::{COMPACTED, PATCH};
 use swath_formats::source_file::Identity;
 use swath_storage::load_record::{hash, hash_stamp};
 use swath_storage::sandbox::Sandbox;
@@ -25,10 +26,6 @@ use swath_storage::sandbox::Sandbox;
 use super::JOURNAL;
 use super::markers::list_markers;
 
-/// These infixes follow the stem of a replaced file. They sort next to its extension, so files keep
-/// their order.
-pub(super) const PATCH: &str = ".patch-";
-pub(super) const COMPACTED: &str = ".compacted-";
 pub(super) const MOVED_ROWS: &str = ".patch-new";
 pub(super) const FROM: &str = "-from-";
 

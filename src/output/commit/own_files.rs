@@ -9,13 +9,11 @@ use std::path::{Path, PathBuf};
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::paths::path_text;
+use swath_formats::part_names::{is_own_stem, may_be_earlier_output, original_stem};
 
 use super::Commit;
-use super::origins::{COMPACTED, PATCH};
+use super::origins::COMPACTED;
 use crate::{OutputFormat, PartitionedWriteOptions, key_and_value};
-
-/// The digits to which the number of a file is padded.
-const NUMBER_LEN: usize = 5;
 
 /// Restricts a write to replacing the files that swath has named.
 #[derive(Debug, Clone, Copy)]
@@ -92,39 +90,4 @@ impl Commit {
         let Some((directory, name)) = self.files.first() else { return Ok(Vec::new()) };
         own_files.select(files, &Path::new(directory).join(name)).map_err(io::Error::other)
     }
-}
-
-/// A file name without its extension, and without what UPDATE and DELETE have added to it.
-fn original_stem(name: &str) -> &str {
-    let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
-    plain.split_once(PATCH).or_else(|| plain.rsplit_once('.')).map_or(plain, |(stem, _)| stem)
-}
-
-/// Whether a stem is `part-N`, or `part-ID-N` with the ID of a local commit or of an upload.
-fn is_own_stem(stem: &str) -> bool {
-    let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let parts: Vec<&str> = stem.split('-').collect();
-    match parts[..] {
-        ["part", number] => number.len() == NUMBER_LEN && is_number(number),
-        ["part", uuid, number] => {
-            uuid.len() == 32 && is_hex(uuid) && number.len() >= NUMBER_LEN && is_number(number)
-        }
-        ["part", nanos, process, count, number] => {
-            nanos.len() == 16
-                && [nanos, process, count].into_iter().all(is_hex)
-                && is_number(number)
-        }
-        _ => false,
-    }
-}
-
-/// Whether a stem is DuckDB's `data_N`, or has a number that is either ours or a month, such as
-/// `part-202401`.
-fn may_be_earlier_output(stem: &str) -> bool {
-    let long_number = stem.strip_prefix("part-").filter(|number| number.len() == NUMBER_LEN + 1);
-    stem.strip_prefix("data_").or(long_number).is_some_and(is_number)
-}
-
-fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

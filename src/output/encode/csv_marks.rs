@@ -11,7 +11,7 @@ use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use swath_common::table_words::{
-    Label, is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
+    is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
 };
 use swath_formats::csv::shape::labels::{LABEL_CELLS_MAX, may_contain_label};
 use swath_formats::csv::shape::quoting::{is_plain_word, is_unmarkable_label};
@@ -241,7 +241,7 @@ impl<'a> Rows<'a> {
     /// The rows that have the label of a total where the reader looks for one.
     fn find_labeled(&self) -> BTreeSet<usize> {
         const SEARCHED_ROW_LEN_MAX_BYTES: usize = 256;
-        let is_label = |cell: &str| total_label(cell).is_some_and(|it| it != Label::Statistic);
+        let is_label = |cell: &str| total_label(cell).is_some();
         let (mut labeled, mut filled_count) = (BTreeSet::new(), 0);
         for (idx, array) in self.batch.columns().iter().enumerate() {
             if filled_count == LABEL_CELLS_MAX || self.batch.num_columns() == 1 {

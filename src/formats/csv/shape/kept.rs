@@ -29,7 +29,7 @@ const LISTED_ROW_NUMBERS_MAX: usize = 100;
 pub(crate) struct Total {
     pub(super) offset: u64,
     /// The number of rows before it, including totals.
-    index: usize,
+    pub(super) index: usize,
     line_number: u64,
     /// Enough of its first line to quote it.
     line_start: Vec<u8>,

@@ -38,12 +38,13 @@ pub(crate) type Category = (usize, Vec<u8>);
 /// Whether some bytes, in which strings need not be separated, may include the label of a total.
 pub fn may_contain_label(bytes: &[u8]) -> bool {
     let mut is_found = false;
-    search_total_stems(bytes, &mut |_, _| is_found = true);
+    search_stems(bytes, &mut |_, _| is_found = true);
     is_found
 }
 
-fn search_total_stems(text: &[u8], visit: &mut dyn FnMut(usize, &str)) {
+fn search_stems(text: &[u8], visit: &mut dyn FnMut(usize, &str)) {
     LATIN_STEMS.search(text, visit);
+    STATISTIC_STEMS.search(text, visit);
     if !text.is_ascii() {
         OTHER_STEMS.search(text, visit);
     }
@@ -69,7 +70,7 @@ impl LabelFinder {
     }
 
     /// The cells that are labels, in ascending order. The text starts with a line.
-    pub(super) fn find(&self, text: &[u8], with_statistics: bool) -> Vec<Range<usize>> {
+    pub(super) fn find(&self, text: &[u8]) -> Vec<Range<usize>> {
         let [delimiter, quote, newline] = self.separators;
         let (mut cells, mut cell) = (Vec::new(), 0..0_usize);
         let mut visit = |at: usize, stem: &str| {
@@ -87,10 +88,7 @@ impl LabelFinder {
                 cells.push(cell.clone());
             }
         };
-        search_total_stems(text, &mut visit);
-        if with_statistics {
-            STATISTIC_STEMS.search(text, &mut visit);
-        }
+        search_stems(text, &mut visit);
         cells.sort_by_key(|cell| cell.start);
         cells
     }
@@ -123,7 +121,7 @@ impl LabelFinder {
 /// The labels that are frequent in lines of data.
 pub(super) fn find_categories(dialect: &Dialect, text: &[u8]) -> Vec<Category> {
     let mut finder = LabelFinder::new(dialect, &[]);
-    for cell in finder.find(text, true) {
+    for cell in finder.find(text) {
         finder.add_data(text, cell);
     }
     finder.categories
@@ -141,7 +139,7 @@ mod tests {
         for label in [PLAIN_LABELS, EXPLICIT_LABELS, STATISTIC_LABELS].concat() {
             for cell in [label.to_string(), label.to_ascii_uppercase(), format!("\"* {label}:\"")] {
                 let text = format!("Consumer,Totally\n7,{cell}\r\n");
-                let found = finder.find(text.as_bytes(), STATISTIC_LABELS.contains(&label));
+                let found = finder.find(text.as_bytes());
                 assert_eq!(found.len(), 1, "{cell}");
             }
         }
@@ -151,7 +149,7 @@ mod tests {
     fn a_category_is_no_label_in_its_own_column() {
         let text = b"a,Total,1\nb,Total,2\nc,Total,4\nTotal,,7\n";
         let categories = find_categories(&Dialect::default(), text);
-        let found = LabelFinder::new(&Dialect::default(), &categories).find(text, false);
+        let found = LabelFinder::new(&Dialect::default(), &categories).find(text);
         assert_eq!(Vec::from_iter(found.iter().map(|cell| cell.start)), [30]);
     }
 }

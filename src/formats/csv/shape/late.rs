@@ -17,7 +17,7 @@ use super::quoting::Quoting;
 use super::sum_search::NEIGHBOR_COUNT;
 use super::summary::Suspects;
 use super::sums::is_amount;
-use super::totals::{Totals, add_up, includes_group_name, is_beside};
+use super::totals::{Totals, add_up, find_label, includes_group_name, is_beside};
 use super::{Excerpt, Shape};
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::sample::{Record, read_records};
@@ -58,7 +58,7 @@ impl LabelWatch {
         if lines.start > 0 {
             self.earlier.clear();
         }
-        for cell in self.labels.find(searched, false) {
+        for cell in self.labels.find(searched) {
             if self.labels.is_category(searched, &cell) {
                 continue;
             }
@@ -113,7 +113,7 @@ fn find_any_label(row: &Record<'_>) -> Option<(usize, Label)> {
 
 /// Whether a row may be the total of a group that starts with its neighbors on one side.
 fn may_be_total_of(row: &Record<'_>, side: &[&Record<'_>]) -> bool {
-    let Some((column, label)) = find_any_label(row) else { return false };
+    let Some((column, label)) = find_any_label(row) else { return may_be_statistic_of(row, side) };
     let cells = row.filled().filter(|(idx, cell)| *idx != column && !is_vacant(cell));
     let (amounts, words): (Vec<_>, Vec<_>) = cells.partition(|(_, cell)| is_amount(cell));
     let is_data = |other: &&&Record<'_>| find_any_label(other).is_none();
@@ -134,6 +134,21 @@ fn may_be_total_of(row: &Record<'_>, side: &[&Record<'_>]) -> bool {
             || group.has_gap(&row.values)
             || group.is_typed(column)
             || amounts.iter().any(may_be_sum))
+}
+
+/// The same for a row such as `Average`. Any number may be a statistic, so `Max,30` must also
+/// differ from its neighbors, or be next to another labeled row.
+fn may_be_statistic_of(row: &Record<'_>, side: &[&Record<'_>]) -> bool {
+    let Some((column, _)) = find_label(row) else { return false };
+    let mut cells =
+        row.filled().filter(|(idx, cell)| *idx != column && !is_vacant(cell)).peekable();
+    if cells.peek().is_none() || !cells.all(|(idx, cell)| idx > column && is_amount(cell)) {
+        return false;
+    }
+    let group = add_up(side);
+    side.first().is_none_or(|next| find_label(next).is_some())
+        || group.has_gap(&row.values)
+        || group.is_typed(column)
 }
 
 /// What the check of a whole file adds to its shape.
@@ -185,6 +200,8 @@ mod tests {
             ("East,Total,9000", true),
             ("East,Subtotal,70", true),
             ("Total,,70", true),
+            ("Max,shop,70", false),
+            ("Average,,50", true),
         ] {
             let mut watch = LabelWatch::new(&Dialect::default(), 3, &Shape::default());
             let found = [rows.clone(), format!("{row}\n{rows}")]

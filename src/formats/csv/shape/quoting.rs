@@ -72,15 +72,6 @@ impl Quoting {
     }
 }
 
-/// Whether a file is named like those that swath writes to a directory, such as `part-00000.csv`.
-pub(in crate::csv) fn has_own_name(path: &str) -> bool {
-    const NUMBER_LEN: usize = 5;
-    let name = path.rsplit(['/', '\\']).next().unwrap_or(path);
-    let mut numbers = name.split(|c: char| !c.is_ascii_digit());
-    name.starts_with("part-") && numbers.any(|number| number.len() >= NUMBER_LEN)
-        || name.contains(".compacted-")
-}
-
 fn has_marked_number(row: &Record<'_>, delimiter: u8) -> bool {
     let quoted = || row.quoted.iter().filter_map(|idx| row.values.get(*idx));
     quoted().any(|value| is_unmarkable_label(value, delimiter))

@@ -60,7 +60,7 @@ pub(in crate::csv) fn has_only_data(grid: &Grid<'_>, dialect: &Dialect, truncate
         || is_candidate(&grid.record(last), width)
         || count == 2 && grid.cell(last, 0).is_empty()
         || grid.rows().enumerate().any(is_empty)
-        || !LabelFinder::new(dialect, &[]).find(text, true).is_empty()
+        || !LabelFinder::new(dialect, &[]).find(text).is_empty()
         || (truncated || searched_count < count) && stands_out(0, 1..count.min(NEIGHBOR_COUNT + 1))
         || !truncated && searched_count < count && stands_out(last, last - NEIGHBOR_COUNT..last)
         || may_have_sums(grid, searched_count, width))

@@ -117,7 +117,7 @@ impl<'a> Summarizer<'a> {
     /// Summarizes a text that starts with a record at an offset of the file, up to the first record
     /// that is incomplete or malformed.
     pub(in crate::csv) fn summarize(&self, text: &[u8], offset: u64, truncated: bool) -> Summary {
-        let labels = self.labels.find(text, true).into_iter().map(|cell| cell.start);
+        let labels = self.labels.find(text).into_iter().map(|cell| cell.start);
         let formulas = self.shape.formula_totals.iter().filter_map(|it| it.checked_sub(offset));
         let formulas = formulas.map(|at| at as usize).take_while(|at| *at < text.len());
         let mut chunk = Chunk {

@@ -77,17 +77,14 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
-    /// For a file whose sample has no total: makes those totals doubtful that a reader may have
-    /// returned before it met a label. These are statistics between the rows, and all rows before
-    /// `passed`. Our own output keeps its subtotals too, as not every version of the writer marks
-    /// them all.
+    /// For a file whose sample has no total: makes the totals before `passed` doubtful, which a
+    /// reader has already returned. Our own output keeps its subtotals too, as not every version of
+    /// the writer marks them all.
     pub(super) fn keep_unwatched(mut self, passed: u64) -> Self {
-        let is_watched = |cell: &String| total_label(cell).is_some_and(|it| it != Label::Statistic);
         let (skipped, kept): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.rows).into_iter().partition(|total| {
                 total.offset >= passed
-                    && (total.offset > self.last_data_offset
-                        || !self.is_own_output && total.cells.iter().any(is_watched))
+                    && (total.offset > self.last_data_offset || !self.is_own_output)
             });
         self.rows = skipped;
         self.doubtful.extend(kept);
@@ -135,6 +132,9 @@ struct Match {
     proof: Proof,
     /// Whether the row covers all rows above it, or all below it.
     is_grand_total: bool,
+    /// Whether it is a statistic that looks like a row of data, as `Max,30` does. Between the rows,
+    /// it counts only next to another total.
+    needs_neighbor: bool,
 }
 
 /// Compares each labeled row with the rows above it, and else with those below it.
@@ -209,7 +209,12 @@ impl TotalScan {
                 self.add_labeled(Labeled { cells, label, column, total, is_marked });
             } else if counts_rows(row, self.record_count) && !is_marked() {
                 let total = locator.locate(row, self.record_count);
-                self.matches.push(Match { total, proof: Proof::Weak, is_grand_total: true });
+                self.matches.push(Match {
+                    total,
+                    proof: Proof::Weak,
+                    is_grand_total: true,
+                    needs_neighbor: false,
+                });
             } else if self.group.add(&row.values) {
                 self.last_data_offset = offset;
             }
@@ -298,7 +303,9 @@ impl TotalScan {
                 self.add_doubt(row.total);
             }
         } else {
-            self.matches.push(Match { total: row.total, proof, is_grand_total });
+            let needs_neighbor =
+                row.label == Label::Statistic && !stands_out(&row, &self.unlabeled);
+            self.matches.push(Match { total: row.total, proof, is_grand_total, needs_neighbor });
         }
     }
 
@@ -356,11 +363,16 @@ impl TotalScan {
         let is_regular =
             has_sums && matches.len() > 1 && !self.has_labeled_data && !self.has_affixed_data;
         let mut rows = Vec::new();
-        for Match { total, proof, is_grand_total } in matches {
+        let positions: Vec<usize> = matches.iter().map(|found| found.total.index).collect();
+        let has_neighbor = |at: usize| {
+            [at.wrapping_sub(1), at + 1].iter().any(|it| positions.binary_search(it).is_ok())
+        };
+        for Match { total, proof, is_grand_total, needs_neighbor } in matches {
             let is_outside =
                 total.offset > self.last_data_offset || self.first_offset == Some(total.offset);
             let is_alone = is_outside && is_grand_total && !self.has_labeled_data;
-            if proof == Proof::Strong || is_regular || is_alone {
+            let is_isolated = needs_neighbor && !is_outside && !has_neighbor(total.index);
+            if proof == Proof::Strong || is_regular && !is_isolated || is_alone {
                 rows.push(total);
             } else {
                 self.add_doubt(total);

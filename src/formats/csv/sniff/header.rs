@@ -128,7 +128,7 @@ fn is_blank_or_has_address(records: &[Record<'_>]) -> bool {
 
 /// `country,2023,2024`.
 fn has_series_of_years(records: &[Record<'_>]) -> bool {
-    are_consecutive_years(&records[0]) && has_years_above_other_values(records)
+    is_series_of_integers(&records[0]) && has_years_above_other_values(records)
 }
 
 /// `country,2024` above `Italy,3`.
@@ -315,7 +315,7 @@ pub fn may_be_value(name: &str) -> bool {
 
 /// Whether a record has several integers, each of which differs from the last by one, or
 /// many in order, of which at least every other does.
-pub(super) fn are_consecutive_years(record: &Record<'_>) -> bool {
+pub(super) fn is_series_of_integers(record: &Record<'_>) -> bool {
     let years: Vec<u32> = record.filled().filter_map(|(_, cell)| cell.parse().ok()).collect();
     let step_count = years.windows(2).filter(|pair| pair[0].abs_diff(pair[1]) == 1).count();
     step_count > 0 && step_count + 1 == years.len()
@@ -334,18 +334,15 @@ pub(super) fn judge_years(records: &[Record<'_>]) -> Option<bool> {
     if years.is_empty() || distinct.len() < years.len() {
         return None;
     }
-    let are_consecutive = are_consecutive_years(first);
+    let is_series = is_series_of_integers(first);
     let are_recent = distinct.iter().all(|year| RECENT_YEARS.contains(year));
     // Some values look like years by chance.
     let differs = |&(idx, _): &(usize, u32)| {
         let count = below.iter().filter_map(|row| parse_year(row.cell(idx))).count();
-        count * if are_consecutive { 2 } else { 5 } <= below.len()
+        count * if is_series { 2 } else { 5 } <= below.len()
     };
     let has_words = years.len() < first.values.len();
-    Some(
-        years.iter().all(differs)
-            && (are_consecutive || has_words && (are_recent || years.len() > 1)),
-    )
+    Some(years.iter().all(differs) && (is_series || has_words && (are_recent || years.len() > 1)))
 }
 
 /// Whether the first record has its numbers, dates and addresses in quotes, unlike the rows below.

@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use swath_common::table_words::{is_description, is_sentence};
 
-use super::header::{are_consecutive_years, has_header};
+use super::header::{has_header, is_series_of_integers};
 use super::header_rows::{has_names_over_values, is_name, merge_header_rows};
 use super::sample::Record;
 use super::votes::{Votes, has_typed_value};
@@ -110,7 +110,7 @@ fn weigh_line(records: &[Record<'_>], idx: usize) -> Option<Votes> {
     // Between rows, numbers look like years by chance.
     let has_numeric_names = || {
         let is_first = above.iter().all(|row| is_sparse(row, table));
-        (is_first || are_consecutive_years(&table[0]))
+        (is_first || is_series_of_integers(&table[0]))
             && has_header(&table[..table.len().min(LONG_RUN_LEN)])
             || is_first && idx > 0 && merge_header_rows(&records[idx - 1..]).is_some()
     };

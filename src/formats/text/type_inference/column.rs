@@ -8,7 +8,7 @@
 
 use std::ops::Range;
 
-use swath_common::values::parse::Notation;
+use swath_common::values::parse::{Notation, is_null_word};
 use wide::u8x16;
 
 use super::numbers::COUNTER_COUNT;
@@ -94,7 +94,9 @@ impl<'a> ColumnObserver<'a> {
         match value.as_bytes() {
             [] => return,
             _ if form != 0 => return self.observe_form(value, form, quoting),
-            word if is_word(word) && evidence.is_mostly_strings() => evidence.force_text(),
+            [b'A'..=u8::MAX, ..] if evidence.is_mostly_strings() && !is_null_word(value) => {
+                evidence.force_text()
+            }
             [b'1'..=b'9', _, _, _, b'-', _, _, b'-', .., b'0'..=b'9' | b'Z']
                 if evidence.string_count == 0 && self.is_plain =>
             {
@@ -148,15 +150,6 @@ impl<'a> ColumnObserver<'a> {
             }
         }
         self.evidence
-    }
-}
-
-/// Whether a field starts with a letter, and is clearly neither a NULL word nor an error cell.
-#[inline(always)]
-fn is_word(field: &[u8]) -> bool {
-    match field {
-        [b'N' | b'n', b'A' | b'U' | b'u' | b'/', ..] | [b'E', b'r', ..] | [b'\\', ..] => false,
-        _ => field.first().is_some_and(|first| *first >= b'A'),
     }
 }
 

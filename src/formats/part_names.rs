@@ -1,0 +1,50 @@
+//! The names of the files that swath writes to a directory. They are a stored format, and the only
+//! sign of the writer in a directory that was written once, which has no journal.
+
+/// These infixes follow the stem of a replaced file. They sort next to its extension, so files keep
+/// their order.
+pub const PATCH: &str = ".patch-";
+pub const COMPACTED: &str = ".compacted-";
+/// The digits to which the number of a file is padded.
+const NUMBER_LEN: usize = 5;
+
+/// Whether swath has named the file at a path or URL.
+pub(crate) fn has_own_name(path: &str) -> bool {
+    let name = path.rsplit(['/', '\\']).next().unwrap_or(path);
+    name.contains(COMPACTED) || is_own_stem(original_stem(name))
+}
+
+/// A file name without its extension, and without what UPDATE and DELETE have added to it.
+pub fn original_stem(name: &str) -> &str {
+    let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
+    plain.split_once(PATCH).or_else(|| plain.rsplit_once('.')).map_or(plain, |(stem, _)| stem)
+}
+
+/// Whether a stem is `part-N`, or `part-ID-N` with the ID of a local commit or of an upload.
+pub fn is_own_stem(stem: &str) -> bool {
+    let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let parts: Vec<&str> = stem.split('-').collect();
+    match parts[..] {
+        ["part", number] => number.len() == NUMBER_LEN && is_number(number),
+        ["part", uuid, number] => {
+            uuid.len() == 32 && is_hex(uuid) && number.len() >= NUMBER_LEN && is_number(number)
+        }
+        ["part", nanos, process, count, number] => {
+            nanos.len() == 16
+                && [nanos, process, count].into_iter().all(is_hex)
+                && is_number(number)
+        }
+        _ => false,
+    }
+}
+
+/// Whether a stem is DuckDB's `data_N`, or has a number that is either ours or a month, such as
+/// `part-202401`.
+pub fn may_be_earlier_output(stem: &str) -> bool {
+    let long_number = stem.strip_prefix("part-").filter(|number| number.len() == NUMBER_LEN + 1);
+    stem.strip_prefix("data_").or(long_number).is_some_and(is_number)
+}
+
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
