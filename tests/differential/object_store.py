@@ -7,7 +7,7 @@ import pathlib
 import threading
 import time
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
@@ -49,8 +49,8 @@ def delete_objects(bucket: pathlib.Path, request: bytes) -> Response:
 
 
 @contextlib.contextmanager
-def serve(root: pathlib.Path, port: int) -> Iterator[str]:
-    """Yields the URL of the endpoint."""
+def serve(root: pathlib.Path, port: int, refuses: Callable[..., bool] = lambda request: False) -> Iterator[str]:
+    """Yields the URL of the endpoint. `refuses` is asked before each request is served."""
     # Makes each request atomic, which conditional writes depend on.
     lock = threading.Lock()
 
@@ -68,6 +68,8 @@ def serve(root: pathlib.Path, port: int) -> Iterator[str]:
             body = self.rfile.read(length)
             if len(body) < length:
                 raise ConnectionError("the client was killed")
+            if refuses(self):
+                return self.respond(403, b"", {})
             with lock:
                 response = self.answer(body)
             self.respond(*response)
