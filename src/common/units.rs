@@ -15,8 +15,11 @@ pub const BOM: char = '\u{feff}';
 /// Whether a word means NULL in a numeric, date or boolean column of a text file.
 #[inline]
 pub fn is_usual_null_word(word: &str) -> bool {
-    matches!(word, "NA" | "N/A" | "n/a" | "NULL" | "null" | "Null" | "-" | "." | "\\N" | "#N/A")
+    USUAL_NULL_WORDS.contains(&word)
 }
+
+pub(crate) const USUAL_NULL_WORDS: [&str; 10] =
+    ["NA", "N/A", "n/a", "NULL", "null", "Null", "-", ".", "\\N", "#N/A"];
 
 /// Makes names unique, ignoring case, by appending `_1`, `_2` and so on to duplicates.
 pub fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<String> {

@@ -32,7 +32,7 @@ use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
 pub use self::formatted_number::{Features, FormattedNumber, NumberFormat};
 pub use self::interval::parse_interval;
 pub use self::month_names::NamedDate;
-pub use self::null_words::{DUMP_NULL, is_null_word};
+pub use self::null_words::{DUMP_NULL, is_null_word, is_ordinary_word};
 use self::number::ungroup;
 pub use self::number::{
     DecimalShape, decimal_within, double_within, has_leading_zero, loses_digits, number_shape,

@@ -17,6 +17,15 @@ pub fn is_null_word(text: &str) -> bool {
     text.is_empty() || is_usual_null_word(text) || is_error_cell(text)
 }
 
+/// Whether a field starts with a letter, and is clearly neither a NULL word nor an error cell.
+#[inline(always)]
+pub fn is_ordinary_word(field: &[u8]) -> bool {
+    match field {
+        [b'N' | b'n', b'A' | b'U' | b'u' | b'/', ..] | [b'E', b'r', ..] | [b'\\', ..] => false,
+        _ => field.first().is_some_and(|first| *first >= b'A'),
+    }
+}
+
 /// Recognizes `#DIV/0!` and `#NAME?` in any language, and `Err:502` of LibreOffice.
 #[inline]
 fn is_error_cell(text: &str) -> bool {
@@ -37,6 +46,14 @@ fn is_error_cell(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::units::USUAL_NULL_WORDS;
+
+    #[test]
+    fn no_null_word_is_ordinary() {
+        for text in USUAL_NULL_WORDS.iter().chain(&OTHER_ERROR_CELLS).chain(&["Err:502"]) {
+            assert!(is_null_word(text) && !is_ordinary_word(text.as_bytes()), "{text}");
+        }
+    }
 
     #[test]
     fn error_cells() {

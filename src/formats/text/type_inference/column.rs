@@ -8,7 +8,7 @@
 
 use std::ops::Range;
 
-use swath_common::values::parse::{Notation, is_null_word};
+use swath_common::values::parse::{Notation, is_ordinary_word};
 use wide::u8x16;
 
 use super::numbers::COUNTER_COUNT;
@@ -65,7 +65,8 @@ impl<'a> ColumnObserver<'a> {
                 return false;
             }
             evidence.dates.repeat_iso(count);
-        } else if evidence.has_prose && evidence.is_mostly_strings() && fields.all(is_word) {
+        } else if evidence.has_prose && evidence.is_mostly_strings() && fields.all(is_ordinary_word)
+        {
             evidence.string_count += count;
         } else {
             return false;
@@ -94,9 +95,7 @@ impl<'a> ColumnObserver<'a> {
         match value.as_bytes() {
             [] => return,
             _ if form != 0 => return self.observe_form(value, form, quoting),
-            [b'A'..=u8::MAX, ..] if evidence.is_mostly_strings() && !is_null_word(value) => {
-                evidence.force_text()
-            }
+            word if is_ordinary_word(word) && evidence.is_mostly_strings() => evidence.force_text(),
             [b'1'..=b'9', _, _, _, b'-', _, _, b'-', .., b'0'..=b'9' | b'Z']
                 if evidence.string_count == 0 && self.is_plain =>
             {
