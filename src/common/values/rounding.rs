@@ -9,6 +9,8 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use super::parse::{self, Moment};
 
 const SECONDS_PER_DAY: i64 = 86_400;
+/// DOUBLE rounds larger powers of ten.
+const EXACT_POWER_OF_TEN_MAX: f64 = 1e22;
 
 /// Whether a cast between these types can round a value.
 pub fn may_round(from: &DataType, to: &DataType) -> bool {
@@ -71,10 +73,27 @@ pub fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bo
     Some((if is_negative { -number } else { number }, first_lost != 0 || has_more))
 }
 
-/// Whether REAL changes an integer, or turns a number into zero. Other fractions are rounded by any
-/// floating-point type.
+/// Whether REAL changes a digit of a number, up to its last decimal place. It keeps those of 0.1,
+/// but not those of 1234567.89.
 pub fn is_rounded_as_real(number: f64) -> bool {
-    (number.fract() == 0.0 || number as f32 == 0.0) && f64::from(number as f32) != number
+    let real = f64::from(number as f32);
+    if real == number || number.is_nan() {
+        return false;
+    }
+    // The first decimal place at which the two differ must come after the last one of `number`.
+    let mut scale = 1.0;
+    while (real - number).abs() * scale <= 0.5 {
+        if (number * scale).round() / scale == number {
+            return false;
+        }
+        if scale == EXACT_POWER_OF_TEN_MAX {
+            let written = format!("{number:e}");
+            let places = written.trim_start_matches('-').find('e').unwrap_or(0).saturating_sub(2);
+            return format!("{real:.places$e}") != written;
+        }
+        scale *= 10.0;
+    }
+    true
 }
 
 /// Whether a cast to a numeric type changes a number.
@@ -98,6 +117,18 @@ pub fn rounds_moment(moment: Moment, to: &DataType) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn real_rounds_a_number_if_it_changes_a_digit() {
+        let single = f64::from(0.1_f32);
+        for kept in [0.0, 0.1, -19.99, 123_456.78, 0.100_000_001, single, 1.5e-30, f64::NAN] {
+            assert!(!is_rounded_as_real(kept), "{kept}");
+        }
+        let tiny = 1.234_567_891_2e-30;
+        for rounded in [16_777_217.0, 16_777_217.5, -1_234_567.89, 52.520_006_6, tiny, 1e-60] {
+            assert!(is_rounded_as_real(rounded), "{rounded}");
+        }
+    }
 
     #[test]
     fn numbers_are_rounded_as_by_a_cast() {
