@@ -282,6 +282,12 @@ impl Notes {
         }
     }
 
+    /// Removes the notes of a kind that are about just this column of this handle's dataset.
+    #[doc(hidden)]
+    pub fn withdraw(&self, kind: NoteKind, column: &str) {
+        self.shared.notes.lock().withdraw(kind, self.dataset, column);
+    }
+
     /// Whether some note is about particular columns.
     #[doc(hidden)]
     pub fn has_column_notes(&self) -> bool {

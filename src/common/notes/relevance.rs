@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::file_note::split_file_name;
-use super::{DatasetFiles, FileNote, Note, NoteTag, similar};
+use super::{DatasetFiles, FileNote, Note, NoteKind, NoteTag, similar};
 
 /// What a note is about.
 #[derive(Debug, Clone)]
@@ -103,6 +103,16 @@ impl NoteList {
     pub(super) fn is_empty(&self) -> bool {
         let mut used = self.iter().filter(|(note, subject)| self.is_used(note, subject));
         used.all(|(note, _)| note.chance_bits.is_some()) && self.relevant(true, None).is_empty()
+    }
+
+    pub(super) fn withdraw(&mut self, kind: NoteKind, dataset: Option<u64>, column: &str) {
+        let column = column.to_lowercase();
+        self.entries.retain(|note, subjects| {
+            if note.kind == kind && note.columns.iter().eq([&column]) {
+                subjects.retain(|it| it.dataset != dataset);
+            }
+            !subjects.is_empty()
+        });
     }
 
     pub(super) fn has_column_notes(&self) -> bool {
