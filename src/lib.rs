@@ -21,9 +21,10 @@ pub mod allocator;
 pub use swath_cli as cli;
 pub use swath_engine::{
     Answer, AnswerKind, AnswerReader, AnswerStream, ColumnIndex, CompactOptions, CompactReport,
-    Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle, Note,
-    NoteKind, Notes, Param, Parameter, Params, Place, Result, Row, Session, SessionOptions,
-    Statement, TransactionStatus, ValueRef, Watch, WriteReport, params, positional_params,
+    Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle,
+    IsolationLevel, Note, NoteKind, Notes, Param, Parameter, Params, Place, Result, Row, Session,
+    SessionOptions, Statement, TransactionStatus, ValueRef, Watch, WriteReport, params,
+    positional_params,
 };
 pub use swath_exec::progress::Progress;
 pub use swath_exec::stage_graph::StageGraph;

@@ -12,6 +12,7 @@ use swath_common::error::{Error, Result};
 use swath_dataset::file_selection::FileSelection;
 use swath_sql::complexity_limits;
 use swath_sql::params::Params;
+use swath_sql::statement::transaction::IsolationLevel;
 use swath_storage::object_store::Objects;
 
 use super::catalog::session_catalog::SessionCatalog;
@@ -359,6 +360,21 @@ impl Session {
     /// rolled back when the last of them is dropped.
     pub fn transaction_status(&self) -> TransactionStatus {
         self.catalog.transaction_status()
+    }
+
+    /// The level of the open transaction, if there is one.
+    pub fn isolation_level(&self) -> Option<IsolationLevel> {
+        self.catalog.isolation_level()
+    }
+
+    /// The level of a `BEGIN` that names none.
+    pub fn default_isolation_level(&self) -> IsolationLevel {
+        *self.catalog.default_level.lock()
+    }
+
+    /// Sets the level of later transactions, as `SET default_transaction_isolation` does.
+    pub fn set_default_isolation_level(&self, level: IsolationLevel) {
+        *self.catalog.default_level.lock() = level;
     }
 
     /// A read-only session with the settings and objects of this one, but without the changes of

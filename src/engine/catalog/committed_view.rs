@@ -51,6 +51,7 @@ impl SessionCatalog {
             self.add_macro(key, definition);
         }
         self.set_search_path(from.search_path());
+        *self.default_level.lock() = *from.default_level.lock();
         if from.has_udfs() {
             self.record_udf();
             let (state, context) = (from.context().state(), self.context());

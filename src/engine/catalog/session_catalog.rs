@@ -17,6 +17,7 @@ use swath_sql::macros::{Macro, Macros, variable_value};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::create::CreateView;
 use swath_sql::statement::prepare::{Prepared, PreparedAction};
+use swath_sql::statement::transaction::IsolationLevel;
 use swath_storage::sandbox::Sandbox;
 
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA};
@@ -43,6 +44,8 @@ pub(crate) struct SessionCatalog {
     /// Prepared statements by lower-case name.
     prepared: Mutex<HashMap<String, Prepared>>,
     pub(super) transaction: Mutex<Option<Transaction>>,
+    /// The level of a `BEGIN` that names none.
+    pub(crate) default_level: Mutex<IsolationLevel>,
     has_udfs: AtomicBool,
     table_directory: Option<PathBuf>,
     sandbox: Sandbox,
@@ -85,6 +88,7 @@ impl SessionCatalog {
             macros: Mutex::default(),
             prepared: Mutex::default(),
             transaction: Mutex::default(),
+            default_level: Mutex::default(),
             has_udfs: AtomicBool::new(false),
             table_directory: engine.options.table_directory.clone(),
             sandbox: engine.options.storage.sandbox.clone(),

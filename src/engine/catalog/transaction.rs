@@ -10,6 +10,7 @@ use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_counted;
 use swath_dataset::transaction::FileTransaction;
 use swath_output::transaction::SavedWrites;
+use swath_sql::statement::transaction::IsolationLevel;
 
 use super::pending::{Prepared, Version};
 use super::saved_objects::SavedObjects;
@@ -43,13 +44,21 @@ pub(super) struct Transaction {
     writes: Writes,
     is_failed: bool,
     modes: Modes,
+    /// Whether a statement may have read a table, which fixes the isolation level.
+    has_read: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Modes {
-    pub(crate) is_serializable: bool,
+    pub(crate) level: IsolationLevel,
     /// Whether the session is read-only just for this transaction.
     pub(crate) is_read_only: bool,
+}
+
+impl Modes {
+    pub(crate) fn is_serializable(self) -> bool {
+        self.level == IsolationLevel::Serializable
+    }
 }
 
 /// The statements that may have changed something.
@@ -90,6 +99,32 @@ impl SessionCatalog {
             }
             Some(_) => TransactionStatus::Unchanged,
         }
+    }
+
+    pub(crate) fn isolation_level(&self) -> Option<IsolationLevel> {
+        self.transaction.lock().as_ref().map(|open| open.modes.level)
+    }
+
+    pub(crate) fn modes(&self) -> Result<Modes> {
+        self.with_transaction(|open| open.modes)
+    }
+
+    /// After its first query, a transaction can only become read-only.
+    pub(crate) fn set_modes(&self, modes: Modes) -> Result<()> {
+        self.with_transaction(|open| {
+            let allows_writes = open.modes.is_read_only && !modes.is_read_only;
+            if open.has_read && (allows_writes || modes.level != open.modes.level) {
+                let mode = if allows_writes { "READ WRITE" } else { "the isolation level" };
+                return Err(Error::sql(format!("{mode} must be set before the first query"))
+                    .with_code(ErrorCode::ActiveTransaction));
+            }
+            open.modes = modes;
+            Ok(())
+        })?
+    }
+
+    pub(crate) fn record_read(&self) {
+        let _ = self.with_transaction(|open| open.has_read = true);
     }
 
     pub(super) fn objects_at_begin(&self) -> Option<Arc<SavedObjects>> {
@@ -137,6 +172,7 @@ impl SessionCatalog {
             writes,
             is_failed: false,
             modes,
+            has_read: false,
         });
         Ok(())
     }

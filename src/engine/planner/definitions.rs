@@ -58,6 +58,10 @@ pub(crate) fn standard_setting(
     setting: StandardSetting,
 ) -> String {
     match setting {
+        StandardSetting::DefaultTransactionIsolation => catalog.default_level.lock().to_string(),
+        StandardSetting::TransactionIsolation => {
+            catalog.isolation_level().unwrap_or_else(|| *catalog.default_level.lock()).to_string()
+        }
         StandardSetting::MemoryLimit => format_bytes(runtime.memory_limit_bytes() as u64),
         StandardSetting::PreserveInsertionOrder => runtime.preserves_insertion_order().to_string(),
         StandardSetting::SearchPath => {

@@ -85,16 +85,16 @@ fn commit(
     let lock =
         |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
     let _locks = changes.as_ref().map(lock).transpose()?;
-    let unchanged = if modes.is_serializable { files.check_reads() } else { Ok(()) };
+    let unchanged = if modes.is_serializable() { files.check_reads() } else { Ok(()) };
     let writes = files.prepare(&executor.storage.sandbox, &executor.cancellation.commit_point)?;
     if changes.is_some() || !writes.is_empty() {
         unchanged?;
         // What it writes to files may depend on what it has read from the catalog.
-        unwritten.filter(|_| modes.is_serializable).map_or(Ok(()), |it| it.check_unchanged())?;
+        unwritten.filter(|_| modes.is_serializable()).map_or(Ok(()), |it| it.check_unchanged())?;
     }
     match changes {
         Some(changes) => {
-            changes.commit(executor, modes.is_serializable)?;
+            changes.commit(executor, modes.is_serializable())?;
             committed.push("the catalog".to_string());
         }
         None => executor.commit()?,

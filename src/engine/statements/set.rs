@@ -13,9 +13,11 @@ use swath_common::zone::canonical_name;
 use swath_dataset::listing;
 use swath_sql::binder::identifiers::name_parts;
 use swath_sql::statement::setting::{StandardSetting, parse_schema_names};
+use swath_sql::statement::transaction::IsolationLevel;
 
 use crate::catalog::names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::catalog::session_catalog::SessionCatalog;
+use crate::catalog::transaction::Modes;
 use crate::planner::Planned;
 use crate::runtime::executor::Executor;
 use crate::runtime::settings::{TIME_ZONE, check_value, invalid_value, parse_switch};
@@ -29,6 +31,17 @@ pub(super) async fn change_setting(
     value: Option<&str>,
 ) -> Result<Planned> {
     match setting {
+        StandardSetting::DefaultTransactionIsolation => {
+            let level = parse_level("default_transaction_isolation", value)?;
+            executor.commit()?;
+            *catalog.default_level.lock() = level.unwrap_or_default();
+        }
+        StandardSetting::TransactionIsolation => {
+            let level = parse_level("transaction_isolation", value)?;
+            let level = level.unwrap_or_else(|| *catalog.default_level.lock());
+            executor.commit()?;
+            catalog.set_modes(Modes { level, ..catalog.modes()? })?;
+        }
         StandardSetting::MemoryLimit => {
             executor
                 .runtime
@@ -78,6 +91,13 @@ async fn set_option(executor: &Executor, name: &str, value: &str) -> Result<()> 
     executor.commit()?;
     drop(executor.runtime.context().execute_logical_plan(plan).await?);
     Ok(())
+}
+
+fn parse_level(name: &str, value: Option<&str>) -> Result<Option<IsolationLevel>> {
+    let expected = "'read committed', 'repeatable read' or 'serializable'";
+    let parse =
+        |value| IsolationLevel::named(value).ok_or_else(|| invalid_value(name, value, expected));
+    value.map(parse).transpose()
 }
 
 fn parse_search_path(catalog: &SessionCatalog, text: &str) -> Result<Vec<String>> {

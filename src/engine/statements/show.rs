@@ -56,6 +56,10 @@ pub(super) async fn show(
     request: Request<'_>,
 ) -> Result<Planned> {
     let catalog = planner.catalog;
+    let words = parts.iter().map(|word| word.value.to_lowercase());
+    let isolation = [Ident::new("transaction_isolation")];
+    let parts =
+        if words.eq(["transaction", "isolation", "level"]) { &isolation[..] } else { parts };
     if let [name] = parts {
         let mut tables =
             names_in_path(catalog).into_iter().flatten().chain(catalog.known_table_names());

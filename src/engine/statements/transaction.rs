@@ -26,13 +26,24 @@ pub(super) async fn run_control(
         planner.executor.commit()?;
     }
     match control {
-        &TransactionControl::Begin { is_read_only, is_serializable } => {
+        &TransactionControl::Begin { is_read_only, level } => {
+            let level = level.unwrap_or_else(|| *catalog.default_level.lock());
             let is_read_only = is_read_only && !runtime.is_read_only();
             let files = Arc::default();
-            catalog.begin(Modes { is_serializable, is_read_only }, Arc::clone(&files)).await?;
+            catalog.begin(Modes { level, is_read_only }, Arc::clone(&files)).await?;
             *runtime.transaction.lock() = Some(files);
             if is_read_only {
                 runtime.set_read_only(true);
+            }
+        }
+        &TransactionControl::SetModes { is_read_only, level } => {
+            let old = catalog.modes()?;
+            // A transaction never makes a read-only session writable.
+            let may_write = old.is_read_only || !runtime.is_read_only();
+            let is_read_only = may_write && is_read_only.unwrap_or(old.is_read_only);
+            catalog.set_modes(Modes { level: level.unwrap_or(old.level), is_read_only })?;
+            if is_read_only != old.is_read_only {
+                runtime.set_read_only(is_read_only);
             }
         }
         TransactionControl::Commit => end(planner, true).await?,
@@ -59,7 +70,12 @@ pub(crate) fn enter_transaction(catalog: &SessionCatalog, statement: &Statement)
                 .hint("run ROLLBACK, or ROLLBACK TO a savepoint"))
         }
         (_, parsed) => {
-            let is_write = matches!(effect_of(catalog, parsed), Effect::Temporary | Effect::Write);
+            let effect = effect_of(catalog, parsed);
+            let is_setting = effect == Effect::Setting || matches!(parsed, SqlStatement::Show(_));
+            if !is_setting || matches!(parsed, SqlStatement::SetVariable(..)) {
+                catalog.record_read();
+            }
+            let is_write = matches!(effect, Effect::Temporary | Effect::Write);
             if is_write {
                 catalog.record_write();
             }

@@ -10,32 +10,38 @@ use crate::parser::parse_with;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StandardSetting {
+    DefaultTransactionIsolation,
     MemoryLimit,
     PreserveInsertionOrder,
     SearchPath,
     TempDirectory,
     Threads,
     TimeZone,
+    TransactionIsolation,
 }
 
 impl StandardSetting {
-    pub const ALL: [(&'static str, Self); 6] = [
+    pub const ALL: [(&'static str, Self); 8] = [
+        ("default_transaction_isolation", Self::DefaultTransactionIsolation),
         ("memory_limit", Self::MemoryLimit),
         ("preserve_insertion_order", Self::PreserveInsertionOrder),
         ("search_path", Self::SearchPath),
         ("temp_directory", Self::TempDirectory),
         ("threads", Self::Threads),
         ("TimeZone", Self::TimeZone),
+        ("transaction_isolation", Self::TransactionIsolation),
     ];
 
     pub fn named(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
+            "default_transaction_isolation" => Self::DefaultTransactionIsolation,
             "memory_limit" | "max_memory" => Self::MemoryLimit,
             "preserve_insertion_order" => Self::PreserveInsertionOrder,
             "search_path" => Self::SearchPath,
             "temp_directory" => Self::TempDirectory,
             "threads" | "worker_threads" => Self::Threads,
             "timezone" | "time.zone" => Self::TimeZone,
+            "transaction_isolation" => Self::TransactionIsolation,
             _ => return None,
         })
     }

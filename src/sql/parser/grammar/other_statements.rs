@@ -73,7 +73,7 @@ fn convert(statement: ast::Statement) -> Result<Statement> {
         return Err(error);
     }
     if let Some(control) = transaction::convert(&statement)? {
-        return Ok(Statement::Transaction(control));
+        return Ok(control);
     }
     Ok(match statement {
         Node::Analyze(analyze) => convert_analyze(analyze),

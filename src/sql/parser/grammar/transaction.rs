@@ -1,4 +1,4 @@
-//! BEGIN, COMMIT, ROLLBACK and savepoints.
+//! BEGIN, SET TRANSACTION, COMMIT, ROLLBACK and savepoints.
 
 use datafusion::sql::sqlparser::ast::{
     self, TransactionAccessMode, TransactionIsolationLevel, TransactionMode, TransactionModifier,
@@ -6,13 +6,15 @@ use datafusion::sql::sqlparser::ast::{
 use swath_common::error::{Error, Result};
 
 use crate::binder::identifiers::normalize;
-use crate::statement::transaction::TransactionControl;
+use crate::statement::Statement;
+use crate::statement::setting::StandardSetting;
+use crate::statement::transaction::{IsolationLevel, TransactionControl};
 
 /// `None` for any other kind of statement.
-pub(super) fn convert(statement: &ast::Statement) -> Result<Option<TransactionControl>> {
-    use ast::Statement::{Commit, ReleaseSavepoint, Rollback, Savepoint, StartTransaction};
-    Ok(Some(match statement {
-        // No transaction takes locks early, and every isolation level gets at least a snapshot.
+pub(super) fn convert(statement: &ast::Statement) -> Result<Option<Statement>> {
+    use ast::Statement::{Commit, ReleaseSavepoint, Rollback, Savepoint, Set, StartTransaction};
+    let control = match statement {
+        // No transaction takes locks early.
         StartTransaction {
             modes,
             begin: _,
@@ -22,12 +24,21 @@ pub(super) fn convert(statement: &ast::Statement) -> Result<Option<TransactionCo
             exception: None,
             has_end_keyword: false,
         } if statements.is_empty() => TransactionControl::Begin {
-            is_read_only: modes
-                .contains(&TransactionMode::AccessMode(TransactionAccessMode::ReadOnly)),
-            is_serializable: modes.contains(&TransactionMode::IsolationLevel(
-                TransactionIsolationLevel::Serializable,
-            )),
+            is_read_only: find_read_only(modes) == Some(true),
+            level: find_level(modes),
         },
+        Set(ast::Set::SetTransaction { modes, snapshot: None, session: false }) => {
+            TransactionControl::SetModes {
+                is_read_only: find_read_only(modes),
+                level: find_level(modes),
+            }
+        }
+        Set(ast::Set::SetTransaction { modes, snapshot: None, session: true })
+            if find_read_only(modes).is_none() =>
+        {
+            let level = find_level(modes).map(|level| level.to_string());
+            return Ok(Some(Statement::Set(StandardSetting::DefaultTransactionIsolation, level)));
+        }
         Commit { chain: false, end: _, modifier: None } => TransactionControl::Commit,
         Rollback { chain: false, savepoint: None } => TransactionControl::Rollback,
         Rollback { chain: false, savepoint: Some(name) } => {
@@ -40,5 +51,25 @@ pub(super) fn convert(statement: &ast::Statement) -> Result<Option<TransactionCo
                 .hint("use BEGIN, COMMIT or ROLLBACK without further words"));
         }
         _ => return Ok(None),
-    }))
+    };
+    Ok(Some(Statement::Transaction(control)))
+}
+
+fn find_read_only(modes: &[TransactionMode]) -> Option<bool> {
+    modes.iter().rev().find_map(|mode| match mode {
+        TransactionMode::AccessMode(access) => Some(*access == TransactionAccessMode::ReadOnly),
+        TransactionMode::IsolationLevel(_) => None,
+    })
+}
+
+fn find_level(modes: &[TransactionMode]) -> Option<IsolationLevel> {
+    use TransactionIsolationLevel as Written;
+    modes.iter().rev().find_map(|mode| match mode {
+        TransactionMode::AccessMode(_) => None,
+        TransactionMode::IsolationLevel(level) => Some(match level {
+            Written::ReadUncommitted | Written::ReadCommitted => IsolationLevel::ReadCommitted,
+            Written::RepeatableRead | Written::Snapshot => IsolationLevel::RepeatableRead,
+            Written::Serializable => IsolationLevel::Serializable,
+        }),
+    })
 }
