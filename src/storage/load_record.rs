@@ -10,6 +10,7 @@
 
 use std::collections::HashSet;
 use std::fmt::Display;
+use std::hash::Hash;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -19,6 +20,7 @@ use twox_hash::XxHash64;
 
 const FILES_PREFIX: &str = "2~";
 const COLUMNS_PREFIX: &str = "2c~";
+const TRACES_PREFIX: &str = "2t~";
 
 /// The hash from which all fields of an entry are derived. Shorter fields keep its low bits.
 pub fn hash(bytes: impl AsRef<[u8]>) -> u64 {
@@ -36,7 +38,7 @@ pub(crate) fn is_version_1(part: &str) -> bool {
 }
 
 /// One version of a loaded file, or of a sheet of it. All fields are hashes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct FileEntry {
     /// Its absolute path or its URL.
     pub address: u64,
@@ -72,7 +74,7 @@ impl FileEntry {
 }
 
 /// A file in version 1 of the record, which has no fingerprint.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct AddressEntry {
     pub address: u64,
     second_address_hash: u64,
@@ -80,12 +82,23 @@ pub struct AddressEntry {
 }
 
 /// How a load found the values of a column of its source to be written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ColumnEntry {
     /// The hash of its lower-case name.
     pub name: u32,
     pub flags: u32,
     pub currency: u32,
+}
+
+/// The `address` or `origin` of a file from which another statement than a load may have added rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Trace(pub u64);
+
+impl Trace {
+    /// The table had rows before it inherited its first entry, which may be from any file.
+    pub const ANY_FILE: Trace = Trace(0);
+    /// A load has dealt with [`Trace::ANY_FILE`].
+    pub const SETTLED: Trace = Trace(1);
 }
 
 /// A kind of entry, with a fixed length.
@@ -160,6 +173,23 @@ impl Entry for ColumnEntry {
     }
 }
 
+impl Entry for Trace {
+    const LEN_BYTES: usize = 8;
+
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.put_u64_le(self.0);
+    }
+
+    fn read(mut bytes: &[u8]) -> Self {
+        Trace(bytes.get_u64_le())
+    }
+}
+
+fn retain_new<E: Copy + Eq + Hash>(entries: &mut Vec<E>, known: &[E]) {
+    let mut seen: HashSet<E> = known.iter().copied().collect();
+    entries.retain(|entry| seen.insert(*entry));
+}
+
 fn encode<E: Entry>(prefix: &str, entries: &[E], len_max_bytes: usize) -> Vec<String> {
     let part = |entries: &[E]| {
         let mut bytes = Vec::new();
@@ -181,6 +211,7 @@ pub struct LoadRecord {
     pub files: Vec<FileEntry>,
     pub addresses: Vec<AddressEntry>,
     pub columns: Vec<ColumnEntry>,
+    pub traces: Vec<Trace>,
 }
 
 impl LoadRecord {
@@ -193,6 +224,9 @@ impl LoadRecord {
             {
                 (Some(text), _) => decode(text, &mut record.files),
                 (_, Some(text)) => decode(text, &mut record.columns),
+                _ if part.starts_with(TRACES_PREFIX) => {
+                    decode(&part[TRACES_PREFIX.len()..], &mut record.traces)
+                }
                 _ => decode(part, &mut record.addresses),
             };
             decoded.ok_or_else(|| {
@@ -207,17 +241,34 @@ impl LoadRecord {
         self.files.extend(&other.files);
         self.addresses.extend(&other.addresses);
         self.columns.extend(&other.columns);
+        self.traces.extend(&other.traces);
     }
 
-    /// Parts with at most so many bytes before Base64. A record without entries has one empty part,
-    /// which distinguishes it from no record.
+    /// Removes repeated entries, and those that `known` has.
+    pub fn remove_known(&mut self, known: &LoadRecord) {
+        retain_new(&mut self.files, &known.files);
+        retain_new(&mut self.addresses, &known.addresses);
+        retain_new(&mut self.columns, &known.columns);
+        retain_new(&mut self.traces, &known.traces);
+    }
+
+    /// Whether any file counts as loaded.
+    pub fn has_files(&self) -> bool {
+        !self.files.is_empty() || !self.addresses.is_empty()
+    }
+
+    /// Whether rows of its table may come from files of which it has no trace.
+    pub fn is_incomplete(&self) -> bool {
+        !self.has_files()
+            || self.traces.contains(&Trace::ANY_FILE) && !self.traces.contains(&Trace::SETTLED)
+    }
+
+    /// Parts with at most so many bytes before Base64.
     pub fn encode(&self, len_max_bytes: usize) -> Vec<String> {
         let mut parts = encode(FILES_PREFIX, &self.files, len_max_bytes);
         parts.extend(encode("", &self.addresses, len_max_bytes));
         parts.extend(encode(COLUMNS_PREFIX, &self.columns, len_max_bytes));
-        if parts.is_empty() {
-            parts.push(FILES_PREFIX.to_string());
-        }
+        parts.extend(encode(TRACES_PREFIX, &self.traces, len_max_bytes));
         parts
     }
 
@@ -234,6 +285,9 @@ pub struct Load {
     /// The parts of the record when the files were chosen. `None` if `added` replaces the record.
     pub base: Option<HashSet<String>>,
     pub added: LoadRecord,
+    /// Whether the entries come from the tables that a write has read. Its rows do not depend on
+    /// `base`, so no other load conflicts with it.
+    pub is_inherited: bool,
 }
 
 impl Load {
@@ -243,7 +297,7 @@ impl Load {
     /// A transient one if another writer has loaded one of the files in the meantime, or has made
     /// the first load, which may have chosen other column types.
     pub fn new_parts(&self, latest: &HashSet<String>, len_max_bytes: usize) -> Result<Vec<String>> {
-        if let Some(base) = &self.base {
+        if let Some(base) = self.base.as_ref().filter(|_| !self.is_inherited) {
             let meanwhile: HashSet<u64> =
                 LoadRecord::decode(latest.difference(base))?.identities().collect();
             let was_overtaken = base.is_empty() && !latest.is_empty();

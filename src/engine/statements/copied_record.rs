@@ -80,12 +80,12 @@ impl CopiedRecord {
     /// Call it once the query is planned, and so has its rows.
     pub(super) fn into_load(self, planner: &Planner<'_>) -> Result<Load> {
         if !self.is_kept {
-            return Ok(Load { base: None, added: LoadRecord::default() });
+            return Ok(Load { base: None, added: LoadRecord::default(), is_inherited: true });
         }
         if read_record_at(&self.path, &planner.executor.storage)? != self.parts {
             return Err(concurrent_load());
         }
-        Ok(Load { base: None, added: LoadRecord::decode(&self.parts)? })
+        Ok(Load { base: None, added: LoadRecord::decode(&self.parts)?, is_inherited: true })
     }
 }
 

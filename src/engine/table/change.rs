@@ -1,11 +1,13 @@
 //! The interface between UPDATE, DELETE, MERGE and TRUNCATE and each kind of table.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;
 use swath_common::error::{Error, Result};
 use swath_common::row_edits::RowEdits;
+use swath_storage::load_record::Load;
 
 use super::Staged;
 use super::definition::Definition;
@@ -41,6 +43,12 @@ pub(crate) trait ChangeWriter: Send {
     fn check_delete_without_where(&self, _count: u64) -> Result<()> {
         Ok(())
     }
+
+    /// The parts of the record of the files that COPY INTO has loaded.
+    fn load_record(&self) -> Result<HashSet<String>>;
+
+    /// Adds to that record in the same commit.
+    fn set_load(&mut self, load: Load) -> Result<()>;
 
     /// Completes the files of the changes.
     fn stage(self: Box<Self>) -> Result<Staged>;

@@ -96,6 +96,7 @@ pub(super) struct MemoryWriter {
     /// the statement does not depend on them.
     original: Option<Vec<RecordBatch>>,
     rows: EditedBatches,
+    load: Option<Load>,
     commit_point: CommitPoint,
     session: Arc<SessionSchema>,
 }
@@ -119,6 +120,7 @@ impl MemoryWriter {
             table: Arc::clone(table),
             original,
             rows: EditedBatches::default(),
+            load: None,
             commit_point: planner.executor.cancellation.commit_point.clone(),
             session: Arc::clone(planner.catalog.default_schema()),
         })
@@ -231,7 +233,17 @@ impl ChangeWriter for MemoryWriter {
         Ok(self.rows.take()?.iter().map(|batch| batch.num_rows() as u64).sum())
     }
 
-    fn stage(self: Box<Self>) -> Result<Staged> {
-        self.stage_rows(true, None)
+    fn load_record(&self) -> Result<HashSet<String>> {
+        Ok(self.session.details.get(&self.table).load_record)
+    }
+
+    fn set_load(&mut self, load: Load) -> Result<()> {
+        self.load = Some(load);
+        Ok(())
+    }
+
+    fn stage(mut self: Box<Self>) -> Result<Staged> {
+        let load = self.load.take();
+        self.stage_rows(true, load)
     }
 }

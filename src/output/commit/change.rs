@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, Result};
 use swath_common::platform::files::common_permissions;
 use swath_common::platform::paths::{canonicalize, path_text};
+use swath_storage::load_record::Load;
 
 use super::destination::{Destination, join};
 use super::journal::Journal;
@@ -108,6 +109,11 @@ impl DirectoryChange {
         let (destination, format) = (Box::new(self.clone()), OutputFormat::Parquet);
         let writer = PartitionedWriter::new(destination, format, file, options, schema, keys)?;
         Ok(writer.with_existing_partitions(&self.commit.lock().target))
+    }
+
+    /// Adds to the load record in the same commit.
+    pub fn set_load(&self, load: Load) {
+        self.commit.lock().load = Some(Arc::new(load));
     }
 
     /// Adds a file without rows, which records the columns.

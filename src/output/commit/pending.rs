@@ -233,7 +233,12 @@ impl PendingChanges {
         if earlier.is_some() {
             added.extend(&load.added);
         }
-        self.load = Some(Arc::new(Load { base: base.filter(|_| !self.resets_markers), added }));
+        let is_inherited = first.is_inherited && load.is_inherited;
+        self.load = Some(Arc::new(Load {
+            base: base.filter(|_| !self.resets_markers),
+            added,
+            is_inherited,
+        }));
     }
 }
 

@@ -10,6 +10,7 @@ use percent_encoding::percent_decode_str;
 use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
 use swath_storage::delta::write::{DeltaTable, Layout, NewFile, Operation};
+use swath_storage::load_record::Load;
 use swath_storage::object_store::Objects;
 
 use super::footer_statistics::footer_statistics;
@@ -47,6 +48,11 @@ impl DeltaChange {
             prepared.ok_or_else(|| Error::internal("a row change has no batch"))?;
         let destination = Arc::new(destination);
         Ok(DeltaChange { destination, name, file, options, replacements: HashMap::new() })
+    }
+
+    /// Adds to the load record in the same commit.
+    pub fn set_load(&mut self, load: Load) {
+        self.options.load = Some(Arc::new(load));
     }
 
     pub fn layout(&self) -> &Layout {
@@ -133,6 +139,7 @@ impl DeltaChange {
                 statistics: footer_statistics(&footer, schema, indexed_columns, matches_field_ids),
             });
         }
+        table.pending_load = self.options.load;
         transaction.reads_table = reads_table;
         transaction.operation = Operation::Change(self.name, files);
         Box::new(destination).commit(&mut added).map(drop)

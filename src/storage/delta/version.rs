@@ -1,6 +1,6 @@
 //! One version of a Delta Lake table: its columns and its data files, without the kernel's types.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -76,6 +76,14 @@ impl DeltaLog {
 }
 
 impl TableVersion {
+    /// The parts of the load record.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub fn load_record(&self) -> Result<HashSet<String>> {
+        self.log.load_record(&self.snapshot)
+    }
+
     pub(crate) fn new(log: &DeltaLog, snapshot: SnapshotRef, zone: &Arc<str>) -> Result<Self> {
         let (schema, configuration) = (snapshot.schema(), snapshot.table_configuration());
         let mode = configuration.column_mapping_mode();

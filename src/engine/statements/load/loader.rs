@@ -173,7 +173,7 @@ impl Loader {
             dataset.and_then(|it| Some(it.options.earlier_loads.as_ref()?.new_entries(it)));
         let added =
             LoadRecord { files, columns: columns.unwrap_or_default(), ..Default::default() };
-        Load { base: Some(self.parts.clone()), added }
+        Load { base: Some(self.parts.clone()), added, is_inherited: false }
     }
 
     /// The last steps before the commit of staged rows.

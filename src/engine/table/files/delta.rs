@@ -3,6 +3,7 @@
 //! NOT NULL and CHECK are stored as Delta defines them. Keys, defaults and comments are in a table
 //! property, which other tools ignore.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -24,6 +25,7 @@ use swath_sql::statement::alter::AlterOperation;
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::spark_conditions::parse_checks;
 use swath_storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
+use swath_storage::load_record::Load;
 
 use super::writer::{FileTable, FileWriter, Removed};
 use super::{
@@ -207,6 +209,15 @@ impl FileTable for ChangedTable {
 
     fn row_writer(&mut self) -> Result<PartitionedWriter> {
         self.change.row_writer()
+    }
+
+    fn load_record(&self) -> Result<HashSet<String>> {
+        self.reader.version().load_record()
+    }
+
+    fn set_load(&mut self, load: Load) -> Result<()> {
+        self.change.set_load(load);
+        Ok(())
     }
 
     fn commit(self, removed: Vec<Removed>, added: Vec<WrittenFile>) -> Result<()> {

@@ -28,6 +28,7 @@ use swath_sql::locations::sources::Source;
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::table_names::quote_name;
 use swath_storage::catalog::check_no_catalog_below;
+use swath_storage::load_record::Load;
 use swath_storage::object_store;
 use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
@@ -350,6 +351,16 @@ impl FileTable for ChangedDirectory {
             return Err(cannot_modify(&self.shown, &reason));
         }
         self.change()?.row_writer()
+    }
+
+    fn load_record(&self) -> Result<HashSet<String>> {
+        let changes = self.new.options.transaction.as_ref().map(|it| it.directories.changes());
+        let parts = changes.unwrap_or_default().read_load_record(&self.path);
+        parts.map_err(|error| Error::cannot_write(&self.path, &error).transient())
+    }
+
+    fn set_load(&mut self, load: Load) -> Result<()> {
+        self.change().map(|change| change.set_load(load))
     }
 
     fn commit(mut self, removed: Vec<Removed>, added: Vec<WrittenFile>) -> Result<()> {

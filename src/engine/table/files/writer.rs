@@ -3,6 +3,7 @@
 //!
 //! Invariant: a file is removed only if its replacement has as many rows as the edits leave.
 
+use std::collections::HashSet;
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -17,6 +18,7 @@ use swath_dataset::DatasetFile;
 use swath_output::commit::CreateFile;
 use swath_output::patch::{OpenOutput, PatchOptions, Patcher};
 use swath_output::{OutputFile, OutputFormat, PartitionedWriter, WrittenFile};
+use swath_storage::load_record::Load;
 
 use crate::runtime::executor::Executor;
 use crate::table::Staged;
@@ -60,6 +62,10 @@ pub(super) trait FileTable: Send {
 
     fn row_writer(&mut self) -> Result<PartitionedWriter>;
 
+    fn load_record(&self) -> Result<HashSet<String>>;
+
+    fn set_load(&mut self, load: Load) -> Result<()>;
+
     fn commit(self, removed: Vec<Removed>, added: Vec<WrittenFile>) -> Result<()>;
 }
 
@@ -71,6 +77,7 @@ pub(super) struct FileWriter<T> {
     fields: Vec<Option<FieldRef>>,
     patched: Vec<(usize, Arc<Progress>)>,
     truncated: Vec<Removed>,
+    has_load: bool,
     thread_count: usize,
     memory_bytes: usize,
     commit_point: CommitPoint,
@@ -85,6 +92,7 @@ impl<T: FileTable> FileWriter<T> {
             table,
             patched: Vec::new(),
             truncated: Vec::new(),
+            has_load: false,
             thread_count: executor.runtime.thread_count(),
             memory_bytes: executor.runtime.row_group_len_max_bytes(),
             commit_point: executor.cancellation.commit_point.clone(),
@@ -156,6 +164,15 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
         self.table.check_delete_without_where(count)
     }
 
+    fn load_record(&self) -> Result<HashSet<String>> {
+        self.table.load_record()
+    }
+
+    fn set_load(&mut self, load: Load) -> Result<()> {
+        self.has_load = true;
+        self.table.set_load(load)
+    }
+
     fn stage(mut self: Box<Self>) -> Result<Staged> {
         let mut footers = self.patcher.finish()?.into_iter();
         let FileWriter {
@@ -164,6 +181,7 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
             new_rows,
             patched,
             truncated: mut removed,
+            has_load,
             commit_point,
             ..
         } = *self;
@@ -177,7 +195,7 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
             removed.push((idx, replacement));
         }
         let added = new_rows.map(PartitionedWriter::finish).transpose()?.flatten();
-        if removed.is_empty() && added.is_none() {
+        if removed.is_empty() && added.is_none() && !has_load {
             return Ok(Staged::new(move || commit_point.pass()));
         }
         Ok(Staged::new(move || table.commit(removed, added.unwrap_or_default())))

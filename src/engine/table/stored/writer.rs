@@ -1,6 +1,7 @@
 //! Changes to the rows of a catalog table: data files with edits are replaced, and new rows go to
 //! one more file. Small files at the end of the table are merged into that one.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::sync::Arc;
 
@@ -15,10 +16,11 @@ use swath_exec::spool::Spool;
 use swath_output::patch::{PatchOptions, Patcher};
 use swath_output::{OutputFormat, RowWriter};
 use swath_storage::catalog::{Change, StagedFile, with_data_files};
+use swath_storage::load_record::Load;
 
-use super::{data_file_options, kept_file_count, read_data_files};
+use super::{PART_LEN_MAX_BYTES, data_file_options, kept_file_count, read_data_files};
 use crate::catalog::stored::Catalog;
-use crate::catalog::table::StoredTable;
+use crate::catalog::table::{StoredTable, with_load_record};
 use crate::planner::Planner;
 use crate::runtime::executor::Executor;
 use crate::table::Staged;
@@ -41,6 +43,8 @@ struct StoredWriter {
     patched: Vec<usize>,
     appender: Option<Box<dyn RowWriter>>,
     staged: Vec<(StagedFile, Arc<File>)>,
+    /// The new parts of the load record.
+    loaded: Vec<String>,
 }
 
 pub(super) async fn open_stored(
@@ -71,6 +75,7 @@ pub(super) async fn open_stored(
         patched: Vec::new(),
         appender: None,
         staged: Vec::new(),
+        loaded: Vec::new(),
     });
     Ok(ChangeTarget { definition, rows, writer })
 }
@@ -138,6 +143,15 @@ impl ChangeWriter for StoredWriter {
         self.dataset.parquet_row_count()
     }
 
+    fn load_record(&self) -> Result<HashSet<String>> {
+        Ok(self.table.load_record())
+    }
+
+    fn set_load(&mut self, load: Load) -> Result<()> {
+        self.loaded = load.new_parts(&self.table.load_record(), PART_LEN_MAX_BYTES)?;
+        Ok(())
+    }
+
     fn stage(mut self: Box<Self>) -> Result<Staged> {
         self.append(None)?;
         let failed = |error| self.catalog.store.cannot_write(&error);
@@ -152,8 +166,8 @@ impl ChangeWriter for StoredWriter {
         self.staged.iter().try_for_each(|(_, file)| sync_file(file)).map_err(failed)?;
         // This also fails for a file that would not read back with the types of its table.
         self.catalog.scan(&self.dataset.schema, &self.files)?;
-        let StoredWriter { catalog, table, executor, files, staged, .. } = *self;
-        let text = Some(with_data_files(&table.definition, &files));
+        let StoredWriter { catalog, table, executor, files, staged, loaded, .. } = *self;
+        let text = Some(with_data_files(&with_load_record(&table.definition, &loaded), &files));
         Ok(Staged::new(move || {
             let staged = staged.into_iter().map(|(staged, _)| staged);
             catalog.commit(staged, &executor, |now| {

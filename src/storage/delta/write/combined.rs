@@ -10,6 +10,7 @@ use swath_common::error::Result;
 use swath_common::notes::Notes;
 
 use super::DeltaTable;
+use super::loads::is_load_or_batch;
 use super::maintain::Change;
 use crate::delta::paths::file_id;
 use crate::delta::pending::PendingLog;
@@ -90,16 +91,14 @@ impl CombinedCommit {
             Some(file_id(action["remove"]["path"].as_str()?, self.base.url()).into_owned())
         };
         let removed: HashSet<String> = self.actions.iter().filter_map(removed_file).collect();
-        let has_txn = self.actions.iter().any(|action| action.get("txn").is_some());
+        let has_txn = self.actions.iter().any(is_load_or_batch);
         latest.visit_commits(read + 1..=newest, |_, _, action| {
             if removed_file(action).is_some_and(|file| removed.contains(&file)) {
                 return Err(latest.conflict("another writer changed a file that was read"));
             }
-            match action["txn"]["appId"].as_str() {
-                Some(id) if has_txn && id.starts_with("swath-") => {
-                    Err(latest.conflict("another writer loaded files or committed a BATCH"))
-                }
-                _ => Ok(()),
+            match has_txn && is_load_or_batch(action) {
+                true => Err(latest.conflict("another writer loaded files or committed a BATCH")),
+                false => Ok(()),
             }
         })
     }

@@ -17,12 +17,15 @@ use swath_common::error::Result;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Operation, Transaction};
+use crate::delta::DeltaLog;
 use crate::load_record::is_version_1;
 
 const PREFIX: &str = "swath-load:";
 const PART_LEN_MAX_BYTES: usize = 6144;
 /// The start of the year 9999.
 const NEVER_EXPIRES_MS: i64 = 253_370_764_800_000;
+/// The time of the parts that a table inherits from the tables that a write has read.
+const INHERITED_MS: i64 = NEVER_EXPIRES_MS + 1;
 /// The versions of a transaction. An action can be superseded, but not deleted.
 const LOADED: i64 = 1;
 const FORGOTTEN: i64 = 0;
@@ -34,23 +37,7 @@ impl DeltaTable {
     /// When the log cannot be read.
     pub fn load_record(&self) -> Result<HashSet<String>> {
         let Some(snapshot) = &self.snapshot else { return Ok(HashSet::new()) };
-        self.read_parts(snapshot).map_err(|error| self.log.error(error))
-    }
-
-    fn read_parts(&self, snapshot: &Snapshot) -> KernelResult<HashSet<String>> {
-        let txn = DataType::try_struct_type([
-            StructField::nullable("appId", DataType::STRING),
-            StructField::nullable("version", DataType::LONG),
-        ])?;
-        let schema = Arc::new(StructType::try_new([StructField::nullable("txn", txn)])?);
-        let mut versions = HashMap::new();
-        // The newest actions come first.
-        for batch in snapshot.log_segment().read_actions(self.log.engine(), schema)? {
-            add_versions(&batch?.actions.try_into_record_batch()?, &mut versions)
-                .ok_or_else(|| KernelError::generic("the `txn` actions have unexpected types"))?;
-        }
-        versions.retain(|_, version| *version == LOADED);
-        Ok(versions.into_keys().collect())
+        self.log.load_record(snapshot)
     }
 
     /// The lines by which a commit after this version changes the record.
@@ -66,7 +53,8 @@ impl DeltaTable {
                 if latest.iter().all(|part| is_version_1(part)) {
                     parts.extend(latest);
                 }
-                parts.iter().map(|part| action(part, LOADED)).collect()
+                let updated = if load.is_inherited { INHERITED_MS } else { NEVER_EXPIRES_MS };
+                parts.iter().map(|part| action(part, LOADED, updated)).collect()
             }
             // Rows that are computed from the table are still those of their files.
             None if transaction.operation == Operation::Overwrite && !transaction.reads_table => {
@@ -80,8 +68,10 @@ impl DeltaTable {
     /// The actions after which the record has exactly these parts.
     pub(super) fn replace_load_record(&self, parts: &HashSet<String>) -> Result<Vec<Value>> {
         let current = self.load_record()?;
-        let forgotten = current.difference(parts).map(|part| action(part, FORGOTTEN));
-        Ok(forgotten.chain(parts.difference(&current).map(|part| action(part, LOADED))).collect())
+        let forgotten = current.difference(parts).map(|part| action(part, FORGOTTEN, now_ms()));
+        Ok(forgotten
+            .chain(parts.difference(&current).map(|part| action(part, LOADED, NEVER_EXPIRES_MS)))
+            .collect())
     }
 
     /// Makes the next write add columns to the table, in the same commit as its rows.
@@ -101,8 +91,35 @@ impl DeltaTable {
     }
 }
 
-fn action(part: &str, version: i64) -> Value {
-    let updated = if version == LOADED { NEVER_EXPIRES_MS } else { now_ms() };
+impl DeltaLog {
+    pub(crate) fn load_record(&self, snapshot: &Snapshot) -> Result<HashSet<String>> {
+        read_parts(self, snapshot).map_err(|error| self.error(error))
+    }
+}
+
+fn read_parts(log: &DeltaLog, snapshot: &Snapshot) -> KernelResult<HashSet<String>> {
+    let txn = DataType::try_struct_type([
+        StructField::nullable("appId", DataType::STRING),
+        StructField::nullable("version", DataType::LONG),
+    ])?;
+    let schema = Arc::new(StructType::try_new([StructField::nullable("txn", txn)])?);
+    let mut versions = HashMap::new();
+    // The newest actions come first.
+    for batch in snapshot.log_segment().read_actions(log.engine(), schema)? {
+        add_versions(&batch?.actions.try_into_record_batch()?, &mut versions)
+            .ok_or_else(|| KernelError::generic("the `txn` actions have unexpected types"))?;
+    }
+    versions.retain(|_, version| *version == LOADED);
+    Ok(versions.into_keys().collect())
+}
+
+/// Whether an action is a `txn` of a load or a BATCH. Two transactions with such actions conflict.
+pub(super) fn is_load_or_batch(action: &Value) -> bool {
+    action["txn"]["appId"].as_str().is_some_and(|id| id.starts_with("swath-"))
+        && action["txn"]["lastUpdated"] != INHERITED_MS
+}
+
+fn action(part: &str, version: i64, updated: i64) -> Value {
     json!({"txn": {"appId": format!("{PREFIX}{part}"), "version": version, "lastUpdated": updated}})
 }
 
