@@ -66,6 +66,10 @@ pub struct FileEntry {
 }
 
 impl FileEntry {
+    pub fn traces(&self) -> [Trace; 2] {
+        [self.address, self.origin].map(Trace)
+    }
+
     /// Whether the sources are two directories side by side, such as those of two days. Equal names
     /// in those do not suggest the same file.
     pub fn has_sibling_source(&self, other: &FileEntry) -> bool {
@@ -250,6 +254,12 @@ impl LoadRecord {
         retain_new(&mut self.addresses, &known.addresses);
         retain_new(&mut self.columns, &known.columns);
         retain_new(&mut self.traces, &known.traces);
+    }
+
+    /// The traces of the files that count as loaded.
+    pub fn file_traces(&self) -> impl Iterator<Item = Trace> {
+        let old = self.addresses.iter().map(|file| Trace(file.address));
+        self.files.iter().flat_map(FileEntry::traces).chain(old)
     }
 
     /// Whether any file counts as loaded.

@@ -1,5 +1,6 @@
 //! COPY INTO, with each kind of table as the target.
 
+mod inheritance;
 mod notation;
 mod recognition;
 mod selection;

@@ -171,16 +171,16 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
             Gives(load, "0"),
         ),
         ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#, KEEP_LOAD_RECORD)", Gives(load, "0")),
-        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#)", Notes(load, "KEEP_LOAD_RECORD")),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#)", Notes(load, "ON_UNRECORDED")),
         ("COPY (FROM '@/lake') TO '@/new' (#, APPEND)", Gives(load, "0")),
         (
             "COPY (FROM '@/lake') TO '@/new' (#, PARTITION_BY (code), REPLACE_PARTITIONS)",
             Gives(load, "0"),
         ),
-        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Notes(load, "KEEP_LOAD")),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Notes(load, "ON_UNRECORDED")),
         (
             "COPY INTO '@/new' FROM '@/raw/a.csv' (#); COPY (FROM '@/lake') TO '@/new' (APPEND)",
-            Gives(load, "1"),
+            Gives(load, "0"),
         ),
         ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
         ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
@@ -201,7 +201,7 @@ fn a_copy_of_two_loaded_tables_warns_of_the_second_record() {
         Write("other/c.csv", "id,code\n3,z\n"),
         Gives("COPY INTO '@/new' FROM '@/other' (#)", "1"),
         Notes(
-            "COPY (FROM '@/lake' UNION FROM '@/new') TO '@/u/' (KEEP_LOAD_RECORD)",
+            "COPY (FROM '@/lake' UNION FROM '@/new' WHERE id > 0) TO '@/u/' (KEEP_LOAD_RECORD)",
             "first table",
         ),
         Notes("COPY (FROM '@/lake' UNION FROM '@/lake') TO '@/v/' (KEEP_LOAD_RECORD)", ""),

@@ -1,7 +1,7 @@
 //! Which files a query of COPY INTO records.
 
-use super::Step::{Gives, Run, Write};
-use super::{LOAD, check_all_kinds};
+use super::Step::{Gives, Notes, Run, Write};
+use super::{LOAD, check_all_kinds, check_kind};
 
 /// Runs a load of the partitions 1 to 3, and then one of all that it has not recorded.
 fn check_second_load(query: &str, row_count: &'static str) {
@@ -69,4 +69,50 @@ fn a_file_whose_rows_matter_is_recorded() {
     ] {
         check_second_load(query, "0");
     }
+}
+
+#[test]
+fn a_condition_that_paths_do_not_decide_gives_a_warning() {
+    let undecided = [
+        "FROM raw WHERE k = 1 OR id < 0",
+        "FROM raw WHERE CASE WHEN id > 0 THEN filename END LIKE '%=1%'",
+        "FROM raw WHERE k + random() < 2",
+        "FROM raw WHERE id IN (SELECT id FROM raw WHERE k = 1)",
+        "FROM raw WHERE NOT EXISTS (FROM ready WHERE d = r.k AND d <= r.id)",
+        "FROM raw QUALIFY rank() OVER (ORDER BY k) = 1",
+        "FROM (FROM raw QUALIFY row_number() OVER (PARTITION BY id) = 1) WHERE k = 1",
+        "FROM (SELECT DISTINCT ON (id) * FROM raw) WHERE k = 1",
+        "SELECT id, max(k) AS k FROM raw GROUP BY id HAVING max(r.k) = 1",
+        "SELECT r.* FROM raw, LATERAL (FROM ready WHERE d = r.k)",
+        "SELECT r.* FROM raw FULL JOIN ready ON k = d WHERE d IS NOT NULL",
+        "SELECT r.* FROM raw LEFT JOIN ready ON k = d AND id >= d WHERE d = 1",
+        "SELECT r.* FROM ready LEFT JOIN raw ON k = 1",
+        "FROM raw ANTI JOIN ready ON k = d AND id = d",
+    ];
+    let decided = [
+        "FROM raw WHERE id = 1",
+        "FROM raw WHERE k = 1 AND id > 0",
+        "FROM raw WHERE k = (SELECT max(k) FROM raw)",
+        "FROM raw QUALIFY row_number() OVER (PARTITION BY id ORDER BY k DESC) = 1",
+        "SELECT r.* FROM raw JOIN ready ON k = d AND id = d",
+        "SELECT r.* FROM raw LEFT JOIN ready ON k = d AND id = d",
+        "FROM raw WHERE NOT EXISTS (FROM lake l WHERE l.k = r.k AND l.id = r.id)",
+        "FROM raw ANTI JOIN lake USING (id, k)",
+        "FROM raw EXCEPT FROM lake",
+    ];
+    let mut steps = vec![
+        Write("raw/k=1/a.csv", "id\n1\n"),
+        Write("raw/k=2/a.csv", "id\n2\n"),
+        Run("CREATE TABLE ready AS SELECT 1 AS d"),
+    ];
+    for (queries, options, warning) in [
+        (&undecided[..], "FORCE", "paths alone"),
+        (&undecided[..1], "FORCE, RECORD_FILTERED", ""),
+        (&decided[..], "FORCE", ""),
+    ] {
+        for query in queries.iter().map(|it| it.replace("raw", "'@/raw' r")) {
+            steps.push(Notes(format!("COPY INTO lake FROM ({query}) ({options})").leak(), warning));
+        }
+    }
+    check_kind("memory", "id BIGINT, k BIGINT", &steps);
 }

@@ -74,7 +74,7 @@ pub(crate) fn strip_extensions(name: &str) -> &str {
 }
 
 /// It has no inode, so that a file that is restored with its times is unchanged.
-fn find_stamp(file: &SourceFile) -> u64 {
+pub(super) fn find_stamp(file: &SourceFile) -> u64 {
     let len = file.identity.len;
     match (file.archive_entry(), file.as_object().and_then(|object| object.listed_tag())) {
         (Some(entry), _) => hash_stamp(len, entry.crc32),

@@ -172,7 +172,10 @@ pub fn canonical_address(path: &Path) -> Option<PathBuf> {
     Some(format!("{scheme}://{bucket}/{}", key.trim_start_matches('/')).into())
 }
 
-fn find_address(file: &SourceFile, directories: &mut HashMap<PathBuf, PathBuf>) -> Result<PathBuf> {
+pub(super) fn find_address(
+    file: &SourceFile,
+    directories: &mut HashMap<PathBuf, PathBuf>,
+) -> Result<PathBuf> {
     let stored = file.outermost();
     let address = match stored.path().and_then(|path| path.parent().zip(path.file_name())) {
         // Only the file system knows how the names are spelled.

@@ -25,6 +25,7 @@ mod select;
 mod skip;
 mod suggest;
 mod tables;
+mod traces;
 mod uncommitted;
 mod walk;
 

@@ -5,6 +5,7 @@
 //! what the conditions refer to, and not on what the optimizer can prune.
 //!
 //! Invariant: the rows of a file that a reduced plan drops do not affect the result of the query.
+//! A condition on paths that the reduced plan cannot evaluate exactly is undecided, and gives a warning.
 
 use std::sync::Arc;
 
@@ -17,14 +18,17 @@ use datafusion::logical_expr::expr_rewriter::strip_outer_reference;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{
     BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Operator,
-    Projection, binary_expr, exists, ident, in_subquery, lit,
+    Projection, TableScan, binary_expr, exists, ident, in_subquery, lit,
 };
 use swath_common::traverse::Traverse;
 use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
 use swath_plan::cte_marker::is_volatile;
 use swath_plan::expr_properties::{is_volatile_call, may_need_guard};
+use swath_plan::inspect::any_node;
 use swath_plan::outer_refs::{outer_columns, subquery_of};
+
+use super::load_paths::PathColumns;
 
 /// The column of a reduced plan that has the name of the file.
 const FILE: &str = "__swath_file";
@@ -37,45 +41,195 @@ pub(super) fn loaded_dataset(node: &LogicalPlan) -> Option<Arc<Dataset>> {
     dataset.options.earlier_loads.is_some().then(|| Arc::clone(dataset))
 }
 
-/// Queries for the names of the selected files. `None` if all files are selected.
-pub(super) fn plan_selection(plan: &LogicalPlan) -> Result<Option<Vec<LogicalPlan>>> {
-    let reduced = reduce(plan, &[])?;
-    for plan in &reduced {
-        if !plan.exists(|it| Ok(matches!(it, LogicalPlan::Filter(_) | LogicalPlan::Join(_))))? {
-            return Ok(None);
-        }
-    }
-    let names = |plan| LogicalPlanBuilder::from(plan).project([ident(FILE)])?.distinct()?.build();
-    let queries = reduced.into_iter().map(names).collect::<Result<Vec<_>>>()?;
-    Ok(Some(queries).filter(|queries| !queries.is_empty()))
+pub(super) fn reads_source(plan: &LogicalPlan) -> Result<bool> {
+    any_node(plan, |node| Ok(loaded_dataset(node).is_some()))
 }
 
-/// A reduced plan for each scan of the source outside subqueries. `above` has conditions that will
-/// be applied to the rows of this node, which may link the inputs of a join.
-fn reduce(plan: &LogicalPlan, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
-    match plan {
-        LogicalPlan::TableScan(scan) => {
-            let Some(dataset) = loaded_dataset(plan) else { return Ok(Vec::new()) };
-            let paths = DatasetTable::new(dataset).path_columns(FILE)?;
-            let table = Arc::new(MemTable::try_new(paths.schema(), vec![vec![paths]])?);
-            let name = scan.table_name.clone();
-            Ok(vec![LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()?])
-        }
-        LogicalPlan::Filter(filter) => {
-            let above = [above, &split_conjunction(&filter.predicate)].concat();
-            let apply = |input| filter_files(input, std::slice::from_ref(&filter.predicate));
-            reduce(&filter.input, &above)?.into_iter().map(apply).collect()
-        }
-        LogicalPlan::Join(join) => reduce_join(plan, join, above),
-        _ => {
-            let mut all = Vec::new();
-            for input in plan.inputs() {
-                for reduced in reduce(input, &[])? {
-                    all.push(project(reduced, plan, row_values(plan, input))?);
+/// Returns queries for the names of the selected files, or none if all are selected, and whether
+/// a condition on paths is undecided.
+pub(super) fn plan_selection(
+    plan: &LogicalPlan,
+    is_target: &dyn Fn(&TableScan) -> bool,
+) -> Result<(Vec<LogicalPlan>, bool)> {
+    let mut reducer = Reducer { is_target, is_undecided: false };
+    let (mut reduced, _) = reducer.reduce(plan, &[])?;
+    if !reduced.iter().all(has_conditions) {
+        reduced.clear();
+    }
+    let names = |plan| LogicalPlanBuilder::from(plan).project([ident(FILE)])?.distinct()?.build();
+    Ok((reduced.into_iter().map(names).collect::<Result<_>>()?, reducer.is_undecided))
+}
+
+fn has_conditions(plan: &LogicalPlan) -> bool {
+    plan.exists(|it| Ok(matches!(it, LogicalPlan::Filter(_) | LogicalPlan::Join(_))))
+        .unwrap_or(true)
+}
+
+/// A reduced plan for each scan of the source outside subqueries, and the path columns of a node.
+type Reduced = (Vec<LogicalPlan>, PathColumns);
+
+struct Reducer<'a> {
+    is_target: &'a dyn Fn(&TableScan) -> bool,
+    is_undecided: bool,
+}
+
+impl Reducer<'_> {
+    /// `above` has conditions that will be applied to the rows of this node, which may link the
+    /// inputs of a join.
+    fn reduce(&mut self, plan: &LogicalPlan, above: &[&Expr]) -> Result<Reduced> {
+        let (mut all, mut paths) = Reduced::default();
+        match plan {
+            LogicalPlan::TableScan(scan) => {
+                let Some(dataset) = loaded_dataset(plan) else { return Ok((all, paths)) };
+                let rows = DatasetTable::new(dataset).path_columns(FILE)?;
+                let table = Arc::new(MemTable::try_new(rows.schema(), vec![vec![rows]])?);
+                let name = scan.table_name.clone();
+                all.push(LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()?);
+                paths.add_all(all[0].schema());
+            }
+            LogicalPlan::Filter(filter) => {
+                let conditions = split_conjunction(&filter.predicate);
+                (all, paths) = self.reduce(&filter.input, &[above, &conditions].concat())?;
+                for condition in conditions {
+                    if all.is_empty() || !all.iter().all(|it| is_known(condition, &[it.schema()])) {
+                        self.leave_to_rows(condition, &paths)?;
+                    }
+                }
+                let apply = |input| filter_files(input, std::slice::from_ref(&filter.predicate));
+                all = all.into_iter().map(apply).collect::<Result<_>>()?;
+            }
+            LogicalPlan::Join(join) => return self.reduce_join(plan, join, above),
+            _ => {
+                for input in plan.inputs() {
+                    let (reduced, below) = self.reduce(input, &[])?;
+                    paths.extend(&below.after(plan, input));
+                    for files in reduced {
+                        all.push(project(files, plan, row_values(plan, input))?);
+                    }
                 }
             }
-            Ok(all)
         }
+        Ok((all, paths))
+    }
+
+    /// Takes note of a condition that is not evaluated for each file.
+    fn leave_to_rows(&mut self, condition: &Expr, paths: &PathColumns) -> Result<()> {
+        let excluded = match condition {
+            Expr::Not(test) if matches!(**test, Expr::Exists(Exists { negated: false, .. })) => {
+                subquery_of(test)
+            }
+            Expr::Exists(Exists { negated: true, .. })
+            | Expr::InSubquery(InSubquery { negated: true, .. }) => subquery_of(condition),
+            _ => None,
+        };
+        if excluded.is_some_and(|it| self.reads_only_target(&it.subquery)) {
+            return Ok(());
+        }
+        let has_paths_in_subquery = condition.exists(|part| match subquery_of(part) {
+            Some(it) if reads_source(&it.subquery)? => {
+                let (reduced, paths) = self.reduce(&it.subquery, &[])?;
+                Ok(!paths.is_empty() || reduced.iter().any(has_conditions))
+            }
+            _ => Ok(false),
+        })?;
+        self.is_undecided |= has_paths_in_subquery || paths.are_used_by(condition);
+        Ok(())
+    }
+
+    /// Rows that are dropped because the target has them are not lost.
+    fn reads_only_target(&self, plan: &LogicalPlan) -> bool {
+        let is_other = |node: &LogicalPlan| match node {
+            LogicalPlan::TableScan(scan) => Ok(!(self.is_target)(scan)),
+            _ => Ok(node.inputs().is_empty()),
+        };
+        matches!(any_node(plan, is_other), Ok(false))
+    }
+
+    fn reduce_join(&mut self, plan: &LogicalPlan, join: &Join, above: &[&Expr]) -> Result<Reduced> {
+        let operator = match join.null_equality {
+            NullEquality::NullEqualsNull => Operator::IsNotDistinctFrom,
+            NullEquality::NullEqualsNothing => Operator::Eq,
+        };
+        let keys =
+            join.on.iter().map(|(left, right)| binary_expr(left.clone(), operator, right.clone()));
+        let join_conditions: Vec<Expr> = keys.chain(join.filter.clone()).collect();
+        let own: Vec<&Expr> = join_conditions.iter().flat_map(split_conjunction).collect();
+        let mut conditions = own.clone();
+        let is_inner = join.join_type == JoinType::Inner;
+        conditions.extend(above.iter().filter(|_| is_inner));
+        let passed = if is_inner { conditions.as_slice() } else { &[] };
+        let sides = [self.reduce(&join.left, passed)?, self.reduce(&join.right, passed)?];
+        let is_self_join = sides.iter().all(|(side, _)| !side.is_empty());
+        // The files that one input excludes are still selected by the other.
+        let is_restricted = |(side, _): &Reduced| side.iter().all(has_conditions);
+        self.is_undecided |= is_self_join && is_restricted(&sides[0]) != is_restricted(&sides[1]);
+        let (mut all, mut joined) = Reduced::default();
+        for ((side, paths), is_left) in sides.into_iter().zip([true, false]) {
+            let other = if is_left { &join.right } else { &join.left };
+            let can_run_alone =
+                !is_self_join && !is_volatile(other) && other.all_out_ref_exprs().is_empty();
+            // As if the files were the left input.
+            let join_type = if is_left { join.join_type } else { join.join_type.swap() };
+            let may_be_anti = matches!(join_type, JoinType::Left | JoinType::LeftAnti);
+            let skips_loaded = may_be_anti && self.reads_only_target(other);
+            let drops_rows = !skips_loaded
+                && !matches!(join_type, JoinType::Left | JoinType::Full | JoinType::LeftMark);
+            let is_correlated = paths.correlate(other);
+            self.is_undecided |= drops_rows && is_correlated && has_conditions(other);
+            let links = |it: &&Expr| {
+                paths.are_used_by(it)
+                    && it.column_refs().iter().any(|it| other.schema().has_column(it))
+            };
+            if !skips_loaded
+                && (is_correlated
+                    || conditions.iter().any(links)
+                    || !is_inner && own.iter().any(|it| paths.are_used_by(it)))
+            {
+                joined.add_all(other.schema());
+            }
+            joined.extend(&paths);
+            for files in side {
+                let schemas = [files.schema(), other.schema()];
+                let known = conditions.iter().filter_map(|it| path_condition(it, &schemas, false));
+                let known: Vec<Expr> = known.collect();
+                let is_linked = can_run_alone
+                    && known.iter().any(|it| schemas.iter().all(|one| !is_known(it, &[one])));
+                let is_exact = is_linked && conditions.iter().all(|it| is_known(it, &schemas));
+                let is_decided = |condition: &Expr| match join_type {
+                    JoinType::Inner | JoinType::LeftSemi | JoinType::Right if is_linked => {
+                        is_known(condition, &schemas)
+                    }
+                    JoinType::Inner | JoinType::LeftSemi => is_known(condition, &schemas[..1]),
+                    _ => join_type == JoinType::LeftAnti && is_exact,
+                };
+                for condition in own.iter().filter(|it| drops_rows && !is_decided(it)) {
+                    self.leave_to_rows(condition, &paths)?;
+                }
+                let join_other = |files, join_type| {
+                    let other = LogicalPlan::clone(other);
+                    LogicalPlanBuilder::from(files)
+                        .join_on(other, join_type, conjunction(known))?
+                        .build()
+                };
+                all.push(match join_type {
+                    JoinType::Inner | JoinType::LeftSemi if is_linked => {
+                        join_other(files, join_type)?
+                    }
+                    JoinType::Left | JoinType::LeftAnti if is_exact => {
+                        join_other(files, join_type)?
+                    }
+                    JoinType::Inner | JoinType::LeftSemi => filter_files(files, &join_conditions)?,
+                    JoinType::Left | JoinType::LeftAnti => files,
+                    // Without a file, rows of the other input would be padded with NULL, so no later
+                    // condition can be applied.
+                    JoinType::Right if is_linked => {
+                        project(join_other(files, JoinType::LeftSemi)?, plan, Vec::new())?
+                    }
+                    _ => project(files, plan, Vec::new())?,
+                });
+            }
+        }
+        Ok((all, joined))
     }
 }
 
@@ -142,57 +296,6 @@ fn project(
     let file = Expr::from(reduced.schema().qualified_field_with_unqualified_name(FILE)?);
     let columns = columns.chain([file]).collect();
     Projection::try_new(columns, Arc::new(reduced)).map(LogicalPlan::Projection)
-}
-
-fn reduce_join(plan: &LogicalPlan, join: &Join, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
-    let operator = match join.null_equality {
-        NullEquality::NullEqualsNull => Operator::IsNotDistinctFrom,
-        NullEquality::NullEqualsNothing => Operator::Eq,
-    };
-    let keys =
-        join.on.iter().map(|(left, right)| binary_expr(left.clone(), operator, right.clone()));
-    let join_conditions: Vec<Expr> = keys.chain(join.filter.clone()).collect();
-    let mut conditions: Vec<&Expr> = join_conditions.iter().flat_map(split_conjunction).collect();
-    let is_inner = join.join_type == JoinType::Inner;
-    conditions.extend(above.iter().filter(|_| is_inner));
-    let passed = if is_inner { conditions.as_slice() } else { &[] };
-    let sides = [reduce(&join.left, passed)?, reduce(&join.right, passed)?];
-    let is_self_join = sides.iter().all(|side| !side.is_empty());
-    let mut all = Vec::new();
-    for (side, is_left) in sides.into_iter().zip([true, false]) {
-        let other = if is_left { &join.right } else { &join.left };
-        let can_run_alone =
-            !is_self_join && !is_volatile(other) && other.all_out_ref_exprs().is_empty();
-        // As if the files were the left input.
-        let join_type = if is_left { join.join_type } else { join.join_type.swap() };
-        for files in side {
-            let schemas = [files.schema(), other.schema()];
-            let known = conditions.iter().filter_map(|it| path_condition(it, &schemas, false));
-            let known: Vec<Expr> = known.collect();
-            let is_linked = can_run_alone
-                && known.iter().any(|it| schemas.iter().all(|one| !is_known(it, &[one])));
-            let is_exact = is_linked && conditions.iter().all(|it| is_known(it, &schemas));
-            let join_other = |files, join_type| {
-                let other = LogicalPlan::clone(other);
-                LogicalPlanBuilder::from(files)
-                    .join_on(other, join_type, conjunction(known))?
-                    .build()
-            };
-            all.push(match join_type {
-                JoinType::Inner | JoinType::LeftSemi if is_linked => join_other(files, join_type)?,
-                JoinType::Left | JoinType::LeftAnti if is_exact => join_other(files, join_type)?,
-                JoinType::Inner | JoinType::LeftSemi => filter_files(files, &join_conditions)?,
-                JoinType::Left | JoinType::LeftAnti => files,
-                // Without a file, rows of the other input would be padded with NULL, so no later
-                // condition can be applied.
-                JoinType::Right if is_linked => {
-                    project(join_other(files, JoinType::LeftSemi)?, plan, Vec::new())?
-                }
-                _ => project(files, plan, Vec::new())?,
-            });
-        }
-    }
-    Ok(all)
 }
 
 /// A condition on the columns of `schemas` that holds for every row for which `condition` does, or

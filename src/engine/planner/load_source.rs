@@ -21,8 +21,9 @@ use swath_sql::locations::sources::{Purpose, Source};
 
 use super::Planner;
 use super::load_columns::Widening;
-use super::load_selection::{loaded_dataset, plan_selection};
+use super::load_selection::{loaded_dataset, plan_selection, reads_source};
 use super::rebind::{Planning, Unplanned};
+use crate::catalog::names::relation_key;
 use crate::runtime::remote::Remote;
 
 #[derive(Clone)]
@@ -33,6 +34,10 @@ pub(crate) struct LoadSource {
     pub(crate) on_error: Option<OnError>,
     /// The name of the target in hints.
     pub(crate) target: String,
+    /// Its key, if it is a table in memory or in the catalog.
+    pub(crate) target_key: Option<String>,
+    /// The locations by which the query reads it.
+    pub(crate) target_locations: Vec<Vec<String>>,
     pub(crate) widening: Widening,
     /// That of the last plan.
     pub(crate) selection: Arc<Mutex<Selection>>,
@@ -45,6 +50,8 @@ pub(crate) struct Selection {
     pub(crate) dataset: Option<Arc<Dataset>>,
     /// `None` if it has no condition on paths.
     names: Option<HashSet<String>>,
+    /// Whether a condition on paths may drop rows of those files, too.
+    pub(crate) is_undecided: bool,
     /// The queries that found `names`, if they depend on the current time.
     timed_queries: Vec<LogicalPlan>,
     /// The old and new name of each column that the query renames, outermost first.
@@ -94,8 +101,6 @@ impl LoadSource {
         planner: &Planner<'_>,
         plan: &LogicalPlan,
     ) -> Planning<()> {
-        let reads_source =
-            |plan: &LogicalPlan| any_node(plan, |it| Ok(loaded_dataset(it).is_some()));
         if any_node(plan, |it| Ok(matches!(it, LogicalPlan::Limit(_)) && reads_source(it)?))? {
             let hint =
                 "the other rows would never be loaded; to load some files, filter on `filename`";
@@ -117,13 +122,42 @@ impl LoadSource {
             selection.dataset = loaded_dataset(node);
             Ok(selection.dataset.is_some())
         })?;
-        if let Some(queries) = plan_selection(plan)? {
+        self.check_lookups(planner, plan)?;
+        let (queries, is_undecided) = plan_selection(plan, &|scan| self.is_target(planner, scan))?;
+        selection.is_undecided = is_undecided;
+        if !queries.is_empty() {
             selection.names = Some(run_selection(planner, &queries).await?);
             if queries.iter().any(depends_on_time) {
                 selection.timed_queries = queries;
             }
         }
         *self.selection.lock() = selection;
+        Ok(())
+    }
+
+    fn is_target(&self, planner: &Planner<'_>, scan: &TableScan) -> bool {
+        match planner.find_scanned_source(&scan.table_name) {
+            Some(source) => self.target_locations.contains(&source.locations),
+            None => self.target_key == Some(relation_key(&scan.table_name)),
+        }
+    }
+
+    /// Fails if the query takes its rows from another location, which every load would add again.
+    fn check_lookups(&self, planner: &Planner<'_>, plan: &LogicalPlan) -> Result<()> {
+        let mut pending = vec![plan];
+        while let Some(node) = pending.pop() {
+            match node {
+                LogicalPlan::TableScan(scan)
+                    if loaded_dataset(node).is_none()
+                        && planner.find_scanned_source(&scan.table_name).is_some()
+                        && !self.is_target(planner, scan) =>
+                {
+                    return Err(ambiguous_source());
+                }
+                LogicalPlan::Union(_) => pending.extend(node.inputs()),
+                _ => pending.extend(node.inputs().first().copied()),
+            }
+        }
         Ok(())
     }
 
@@ -141,6 +175,12 @@ impl LoadSource {
         });
         Ok(restricted?.data)
     }
+}
+
+pub(crate) fn ambiguous_source() -> Error {
+    Error::sql("COPY INTO loads exactly one location, which must be the first in FROM")
+        .hint("it can be joined with single files and with tables; to make a directory a table: CREATE TEMP TABLE t AS FROM 'directory'")
+        .hint("to add the rows of any query: COPY (SELECT ...) TO 'target' (APPEND)")
 }
 
 async fn run_selection(

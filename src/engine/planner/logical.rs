@@ -130,7 +130,10 @@ impl Planner<'_> {
                 {
                     return Err(Unplanned::Needs(Need::AllFiles));
                 }
-                Binding::Plan(bound) => return Ok(bound),
+                Binding::Plan(bound) => {
+                    self.add_read_tables(&bound.plan)?;
+                    return Ok(bound);
+                }
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
                     let answer =

@@ -20,6 +20,7 @@ pub(super) mod expected_schema;
 mod information_schema;
 pub(crate) mod lineage;
 pub(super) mod load_columns;
+mod load_paths;
 mod load_selection;
 pub(super) mod load_source;
 mod location_values;
@@ -32,6 +33,7 @@ pub(super) mod opener;
 pub(super) mod parameter_types;
 pub(super) mod physical;
 mod preserve_order;
+pub(super) mod read_tables;
 pub(super) mod rebind;
 pub(super) mod resolve;
 pub(super) mod scope;
@@ -224,6 +226,7 @@ impl<'a> Planner<'a> {
         let mut quiet = self.detached();
         quiet.executor.timer = self.executor.timer.clone();
         quiet.inherited.read_set = None;
+        quiet.inherited.read_tables = None;
         quiet
     }
 

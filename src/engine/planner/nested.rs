@@ -9,6 +9,7 @@ use swath_sql::ast::Query;
 use swath_sql::params::Params;
 
 use super::Planner;
+use super::read_tables::ReadTables;
 use super::statement::Statement;
 use crate::results::answer::{Answer, AnswerStream};
 use crate::runtime::handle::Handle;
@@ -21,6 +22,8 @@ pub(crate) struct Inherited {
     pub(crate) reuses_aggregates: bool,
     /// Set for the query of a write.
     pub(crate) read_set: Option<ReadSet>,
+    /// Set if its target can have a load record.
+    pub(crate) read_tables: Option<ReadTables>,
 }
 
 pub(crate) trait StartNested: Send + Sync {

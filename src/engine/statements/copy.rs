@@ -4,19 +4,20 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::empty::EmptyExec;
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
+use swath_output::commit::IfExists;
 use swath_sql::ast::Query;
 use swath_sql::ast::inspect::passes_columns_on;
 use swath_sql::statement::copy::CopyTo;
+use swath_sql::statement::table_names::location_name;
 
-use super::copied_record::CopiedRecord;
+use super::inherited_record::Inheritance;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
 use crate::runtime::shared::blocking;
-use crate::table::definition::Definition;
+use crate::table::definition::{Definition, TableKind};
 use crate::table::files::copy_constraints::{open_existing, stage_checked};
 use crate::write::Target;
 use crate::write::options::OptionValue;
@@ -77,16 +78,52 @@ impl PlannedWrite {
         keeps_record: Option<bool>,
         request: Request<'_>,
     ) -> Result<Self> {
-        let record = CopiedRecord::find(planner, query, &target, keeps_record)?;
+        if target.can_inherit_record() && keeps_record != Some(false) {
+            Inheritance::watch(planner);
+        }
+        if keeps_record == Some(true) {
+            planner.executor.files.select_all();
+        }
         let mut write = PlannedWrite::new(planner, query, target, request).await?;
         if passes_columns_on(query) {
             write.target.take_schema_of(planner.inherited.read_set.as_ref());
         }
-        // A copy of only the columns is a new table, into which all files are to be loaded.
-        if let Some(record) = record.filter(|it| it.is_kept() || !write.plan.is::<EmptyExec>()) {
-            write.target.set_load(record.into_load(planner)?);
-        }
+        write.inherit_record(planner, keeps_record).await?;
         Ok(write)
+    }
+
+    /// `keeps_record` is the option KEEP_LOAD_RECORD.
+    async fn inherit_record(
+        &mut self,
+        planner: &mut Planner<'_>,
+        keeps_record: Option<bool>,
+    ) -> Result<()> {
+        let (target, reads) = (&mut self.target, planner.inherited.read_set.clone());
+        let storage = planner.executor.storage.clone();
+        let rewrites_target = || {
+            target.if_exists() == IfExists::Overwrite
+                && reads.as_ref().is_some_and(|it| it.includes(target.path(), &storage))
+        };
+        match keeps_record {
+            Some(true) => Inheritance::keep_first(planner)?,
+            Some(false) if rewrites_target() => {
+                return Err(Error::sql(
+                    "a table that is overwritten from itself keeps its load record",
+                )
+                .hint("to load all files again, use the option FORCE of COPY INTO"));
+            }
+            _ => {}
+        }
+        let Some(inputs) = Inheritance::take(planner, Some(&self.plan)) else { return Ok(()) };
+        let rewrites = rewrites_target();
+        let keeps_own = rewrites || target.if_exists().keeps_existing_files();
+        let base = keeps_own.then(|| target.load_record()).transpose()?;
+        let name = location_name(target.path().to_string_lossy());
+        let existing = (rewrites || target.keeps_rows()).then_some(&name);
+        if let Some(load) = inputs.into_load(planner, (existing, TableKind::Files), base).await? {
+            target.set_load(load);
+        }
+        Ok(())
     }
 
     pub(super) async fn stage(self, planner: &Planner<'_>) -> Result<StagedWrite> {

@@ -1,6 +1,5 @@
 //! CREATE TABLE: in memory, in the catalog, or at a location.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::logical_expr::{DdlStatement, LogicalPlan};
@@ -19,6 +18,7 @@ use swath_storage::catalog::Kind;
 
 use super::copy::PlannedWrite;
 use super::identity;
+use super::inherited_record::Inheritance;
 use crate::catalog::ddl::{creates, stored_name};
 use crate::catalog::memory_tables::TableDetails;
 use crate::catalog::names::relation_key;
@@ -95,15 +95,20 @@ async fn create_plain_table(
     if !creates(table.if_exists, Kind::Table, &shown, existing).map_err(as_released)? {
         return Ok(Planned::done());
     }
+    Inheritance::watch(planner);
     let new = plan_table(planner, table, (shown, kind), declared, request).await?;
+    let inputs = Inheritance::take(planner, new.rows.as_ref());
+    let load_record =
+        inputs.map(|it| it.for_new_table(planner, &key)).transpose()?.unwrap_or_default();
     if kind == TableKind::Catalog {
-        create_stored(planner, &name, new, table.if_exists, &HashSet::new())
-            .await?
-            .commit()
-            .await?;
+        create_stored(planner, &name, new, table.if_exists, &load_record).await?.commit().await?;
         catalog.drop_session_relation(&key)?;
     } else {
-        let details = TableDetails { is_temporary: table.is_temporary, ..TableDetails::default() };
+        let details = TableDetails {
+            is_temporary: table.is_temporary,
+            load_record,
+            ..TableDetails::default()
+        };
         create_in_memory(planner, name, new, details).await?.commit().await?;
         if has_view && catalog.remove_view(&key).is_some_and(|view| view.is_materialized) {
             discard_view_store(catalog, &planner.executor.runtime, &key);

@@ -21,6 +21,7 @@ use swath_storage::load_record::Load;
 
 use super::change::run_change;
 use super::changed_table::{ReturnedRows, inserted_count};
+use super::inherited_record::Inheritance;
 use crate::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
 use crate::planner::column_use::decimal_comma_error;
 use crate::planner::rebind::Planning;
@@ -46,13 +47,19 @@ pub(super) async fn run_insert(
         return run_change(planner, statement, request).await;
     }
     let table = find_table(planner, &statement.table).await?;
-    let target = table.append(planner).await?;
+    let mut target = table.append(planner).await?;
     planner.inherited.read_set = Some(ReadSet::default());
     let definition = target.definition.clone();
+    Inheritance::watch(planner);
     let (plan, _) = plan_rows(planner, insert, &definition, request).await?;
+    let mut load = None;
+    if let Some(inputs) = Inheritance::take(planner, Some(&plan)) {
+        let base = Some(target.writer.load_record()?);
+        load = inputs.into_load(planner, (Some(&statement.table), definition.kind), base).await?;
+    }
     let mut returned = ReturnedRows::new(planner, statement, &definition);
     let (staged, count) =
-        append(planner, (table.as_ref(), target), plan, None, returned.as_mut()).await?;
+        append(planner, (table.as_ref(), target), plan, load, returned.as_mut()).await?;
     let result = match returned {
         Some(rows) => rows.evaluate(planner, statement, &definition, request).await?,
         None => inserted_count(count, definition.kind)?,

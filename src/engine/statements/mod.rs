@@ -4,9 +4,8 @@ mod alter;
 #[cfg(feature = "iceberg")]
 mod attach;
 mod change;
-mod commit;
 mod changed_table;
-mod copied_record;
+mod commit;
 mod copy;
 mod create_table;
 pub(super) mod describe;
@@ -14,6 +13,7 @@ mod drop_relations;
 pub(super) mod effect;
 mod explain;
 mod identity;
+mod inherited_record;
 mod insert;
 mod load;
 mod macros;

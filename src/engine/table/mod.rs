@@ -22,6 +22,9 @@ use async_trait::async_trait;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
+use datafusion::datasource::provider_as_source;
+use datafusion::logical_expr::{LogicalPlanBuilder, lit};
+use futures::TryStreamExt;
 use futures::stream::LocalBoxStream;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::ObjectName;
@@ -109,6 +112,21 @@ pub(super) async fn find_table(planner: &Planner<'_>, name: &ObjectName) -> Resu
         Some(table) => Box::new(stored::CatalogTable { name: name.clone(), table }),
         None => Box::new(memory::MemoryTable::find(planner, name).await?),
     })
+}
+
+/// Whether the table with a resolved name has a row. A location without files has none.
+pub(super) async fn has_rows(planner: &Planner<'_>, name: &ObjectName) -> Result<bool> {
+    let quiet = planner.quiet();
+    let table = match find_table(&quiet, name).await?.scan(&quiet).await {
+        Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => {
+            return Ok(false);
+        }
+        table => provider_as_source(table?),
+    };
+    let first =
+        LogicalPlanBuilder::scan("rows", table, None)?.project([lit(1)])?.limit(0, Some(1))?;
+    let rows = quiet.executor.stream_rows(quiet.plan_declared(&first.build()?).await?).await?;
+    rows.try_any(|batch| std::future::ready(batch.num_rows() > 0)).await
 }
 
 pub(super) fn not_a_table(name: &str) -> Error {

@@ -162,11 +162,11 @@ impl Target {
         // The directory may have been replaced in the meantime.
         let fail = |error: std::io::Error| Error::cannot_write(path, &error).transient();
         match &mut self.directory {
-            Some(Directory { kind: DirectoryKind::Local(changes), options, .. }) => {
+            Some(Directory { kind: DirectoryKind::Local(_), options, .. }) => {
                 if reads_target && path.is_dir() {
                     options.read_version = Some(DirectoryVersion::read(path).map_err(fail)?);
                 }
-                changes.read_load_record(path).map_err(fail)
+                self.load_record()
             }
             #[cfg(feature = "delta")]
             Some(Directory { kind: DirectoryKind::Delta(write), .. }) => write.table.load_record(),
@@ -234,12 +234,28 @@ impl Target {
         false
     }
 
-    /// Whether the write creates or replaces a table that can have a load record.
-    pub(crate) fn can_replace_record(&self) -> bool {
-        let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
-        self.format == OutputFormat::Parquet
-            && self.directory.as_ref().is_some_and(has_record)
-            && (!self.if_exists().keeps_existing_files() || self.is_new())
+    /// Whether it can inherit a load record. An export to new text files gets none.
+    pub(crate) fn can_inherit_record(&self) -> bool {
+        self.directory.as_ref().is_some_and(|it| !matches!(it.kind, DirectoryKind::Store(_)))
+            && (self.format == OutputFormat::Parquet || self.keeps_rows())
+    }
+
+    /// Whether the write adds to an existing table.
+    pub(crate) fn keeps_rows(&self) -> bool {
+        self.if_exists().keeps_existing_files() && !self.is_new()
+    }
+
+    /// The parts of its record.
+    pub(crate) fn load_record(&self) -> Result<HashSet<String>> {
+        match self.directory.as_ref().map(|directory| &directory.kind) {
+            // The directory may have been replaced in the meantime.
+            Some(DirectoryKind::Local(changes)) => changes
+                .read_load_record(&self.path)
+                .map_err(|error| Error::cannot_write(&self.path, &error).transient()),
+            #[cfg(feature = "delta")]
+            Some(DirectoryKind::Delta(write)) => write.table.load_record(),
+            _ => Ok(HashSet::new()),
+        }
     }
 
     /// Whether a write that keeps existing files finds neither data files nor a Delta table.

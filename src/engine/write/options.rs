@@ -27,7 +27,7 @@ pub const OPTION_DOCS: [(&str, &str, &str); 25] = [
     (
         "KEEP_LOAD_RECORD",
         "boolean",
-        "Give the target the load record of the table that the query reads. Default: only for `FROM table`",
+        "Give the target the load record of the first loaded table that the query reads. Default: those of the tables that it copies whole",
     ),
     ("FILE_SIZE_BYTES", "'size'", "Start a new file at about this size"),
     ("WRITE_PARTITION_COLUMNS", "boolean", "Also store the partition keys in the files"),

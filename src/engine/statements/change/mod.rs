@@ -25,6 +25,7 @@ use swath_sql::statement::merge::Side;
 
 use self::collect::Changes;
 use super::changed_table::{register, target_side};
+use super::inherited_record::Inheritance;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::remote::Remote;
@@ -52,13 +53,14 @@ pub(super) async fn run_change(
     planner.executor.remote = Remote::default();
     planner.inherited.read_set = Some(ReadSet::default());
     let table = find_table(planner, &statement.table).await?;
-    let ChangeTarget { definition: table, rows, writer } =
+    let ChangeTarget { definition: table, rows, mut writer } =
         table.change(planner, statement.verb()).await?;
     if matches!(&statement.kind, ChangeKind::Filtered(it) if it.restarts_identity) {
         super::identity::check_no_identity(planner.catalog, &table.declared)?;
     }
     let side = target_side(planner, statement, &table);
     let change = BoundChange { statement, request, table, rows, side };
+    Inheritance::watch(planner);
     let changes = match &statement.kind {
         ChangeKind::Filtered(filtered) if filtered.deletes_all_rows() && !change.returns_rows() => {
             return apply::truncate(writer).await;
@@ -80,6 +82,13 @@ pub(super) async fn run_change(
             Box::pin(on_conflict::collect_insert(planner, &change, insert)).await?
         }
     };
+    if let Some(inputs) = Inheritance::take(planner, None)
+        && changes.inserts.to_table(&change.table.nullable_schema()).batch_lens().any(|len| len > 0)
+    {
+        let (table, base) = ((Some(&statement.table), change.table.kind), writer.load_record()?);
+        let load = inputs.into_load(planner, table, Some(base)).await?;
+        load.map_or(Ok(()), |load| writer.set_load(load))?;
+    }
     Box::pin(apply::apply(&planner.with_independent_types(), change, changes, writer)).await
 }
 

@@ -6,26 +6,30 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
 use futures::{StreamExt, stream};
-use swath_common::error::{Error, ErrorKind, Place, Result};
-use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_common::units::format_counted;
 use swath_dataset::earlier_loads::EarlierLoads;
 use swath_dataset::listing::{LoadableFile, list_loadable};
 use swath_sql::ast::ObjectName;
+use swath_sql::binder::identifiers::table_reference;
 use swath_sql::locations::sources::Source;
-use swath_storage::load_record::{Load, LoadRecord};
+use swath_storage::load_record::{Load, LoadRecord, Trace, concurrent_load};
 
 use super::new_files::NewFiles;
-use super::options::LoadOptions;
+use super::options::{LoadOptions, OnUnrecorded};
 use super::rejects::{remove_stale_rejects, save_rejects};
+use super::source::{is_target, report_choice};
+use super::unrecorded::UnrecordedRows;
+use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::load_columns::Widening;
 use crate::planner::load_source::{LoadSource, Selection};
 use crate::runtime::shared::blocking;
-use crate::table::find_table;
-use crate::write::load::path_of;
+use crate::table::{find_table, has_rows, names_files};
+use crate::write::load::{path_of, read_record_at};
 
-/// The most files that a hint names when an error does not identify its file.
+/// The most files that a message names.
 const NAMED_FILES_MAX: usize = 3;
 
 /// What a load needs to know of its target.
@@ -51,6 +55,11 @@ pub(super) struct Loader {
     rejects: PathBuf,
     files: NewFiles,
     selection: Selection,
+    /// The location of a directory or Delta table.
+    location: Option<PathBuf>,
+    unrecorded: UnrecordedRows,
+    /// The names of the new files that are recorded without their rows.
+    only_recorded: HashSet<String>,
 }
 
 impl Loader {
@@ -87,11 +96,53 @@ impl Loader {
         };
         let (files, record) = blocking(compare).await?;
         let (table, options, selection) = (table.clone(), options.clone(), Selection::default());
-        Ok(Loader { table, shown, source, options, parts, record, rejects, files, selection })
+        let location = directory.filter(|_| names_files(planner, &table)).map(Path::to_path_buf);
+        let (unrecorded, only_recorded) = Default::default();
+        Ok(Loader {
+            table,
+            shown,
+            source,
+            options,
+            parts,
+            record,
+            rejects,
+            files,
+            selection,
+            location,
+            unrecorded,
+            only_recorded,
+        })
     }
 
     pub(super) fn has_candidates(&self) -> bool {
-        self.files.candidates().next().is_some()
+        self.candidates().next().is_some()
+    }
+
+    fn candidates(&self) -> impl Iterator<Item = &LoadableFile> {
+        self.files.candidates().filter(|it| !self.only_recorded.contains(&it.file.name))
+    }
+
+    /// Reads a row of the target, if the record leaves open whether it has those of a new file.
+    async fn find_unrecorded(&self, planner: &Planner<'_>) -> Result<UnrecordedRows> {
+        let is_decided = match self.options.on_unrecorded {
+            OnUnrecorded::Warn => self.options.is_forced,
+            OnUnrecorded::Load => true,
+            OnUnrecorded::Record => false,
+        };
+        let rows = UnrecordedRows::new(&self.record);
+        if is_decided
+            || !self.candidates().any(|it| rows.may_be_from(&it.entry))
+            || !has_rows(planner, &self.table).await?
+        {
+            return Ok(UnrecordedRows::default());
+        }
+        // The rows may be those of another load.
+        match &self.location {
+            Some(path) if read_record_at(path, &planner.executor.storage)? != self.parts => {
+                Err(concurrent_load())
+            }
+            _ => Ok(rows),
+        }
     }
 
     /// Plans the query over the new files, for a target with these columns. It is planned again if
@@ -102,6 +153,12 @@ impl Loader {
         (columns, widening): (Vec<Field>, Widening),
         make_plan: impl AsyncFn(&mut Planner<'a>) -> Result<T>,
     ) -> Result<(Self, Option<T>)> {
+        if !columns.is_empty() {
+            self.unrecorded = self.find_unrecorded(planner).await?;
+        }
+        let (location, storage) = (self.location.as_deref(), &planner.executor.storage);
+        let of_target = planner.inputs.sources.iter().filter(|it| is_target(it, location, storage));
+        let target_locations: Vec<_> = of_target.map(|it| it.locations.clone()).collect();
         (planner.expected_columns, planner.has_target) = (columns, true);
         planner.executor.files.forbid_provisional_layouts();
         let checkpoint = planner.executor.notes.checkpoint();
@@ -110,10 +167,12 @@ impl Loader {
             let selection = Arc::default();
             planner.load = Some(LoadSource {
                 locations: self.source.locations.clone(),
-                files: self.files.candidate_files(),
+                files: self.candidates().map(|it| Arc::clone(&it.file)).collect(),
                 earlier: Arc::clone(&earlier),
                 on_error: self.options.on_error,
                 target: self.shown.clone(),
+                target_key: table_reference(&self.table).ok().as_ref().map(relation_key),
+                target_locations: target_locations.clone(),
                 widening: widening.clone(),
                 selection: Arc::clone(&selection),
             });
@@ -124,8 +183,11 @@ impl Loader {
             (self, are_new) = self.read_selected().await?;
             if are_new {
                 self.selection.check_current(planner).await?;
-                let plan = self.loaded().next().map(|_| plan);
-                return Ok((self, plan));
+                let is_plan_outdated = self.exclude_only_recorded();
+                let has_files = self.loaded().next().is_some();
+                if !has_files || !is_plan_outdated {
+                    return Ok((self, has_files.then_some(plan)));
+                }
             }
             planner.executor.notes.restore(&checkpoint);
         }
@@ -142,7 +204,32 @@ impl Loader {
     }
 
     fn loaded(&self) -> impl Iterator<Item = &LoadableFile> {
-        self.files.candidates().filter(|it| self.selection.contains(&it.file.name))
+        self.candidates().filter(|it| self.selection.contains(&it.file.name))
+    }
+
+    /// The selected files whose rows the target may have.
+    fn doubtful(&self) -> impl Iterator<Item = &LoadableFile> {
+        self.loaded().filter(|it| self.unrecorded.may_be_from(&it.entry))
+    }
+
+    /// Applies ON_UNRECORDED 'record' to the selected files, and returns whether it affects any.
+    fn exclude_only_recorded(&mut self) -> bool {
+        let count = self.only_recorded.len();
+        if self.options.on_unrecorded == OnUnrecorded::Record {
+            let names: Vec<String> = self.doubtful().map(|it| it.file.name.clone()).collect();
+            self.only_recorded.extend(names);
+        }
+        self.only_recorded.len() > count
+    }
+
+    fn describe_doubtful(&self) -> Option<String> {
+        let files: Vec<&LoadableFile> = self.doubtful().collect();
+        (!files.is_empty()).then(|| {
+            let (target, files) = (&self.shown, list_names(&files));
+            format!(
+                "{target} has rows that no load has recorded, which may be those of {files}; add the option ON_UNRECORDED 'load' to load such files, or 'record' to record them without their rows"
+            )
+        })
     }
 
     /// Adds the new files to an error that does not say which of them it is about.
@@ -157,22 +244,32 @@ impl Loader {
         if files.is_empty() {
             files.extend(self.files.candidates());
         }
-        let mut names: Vec<String> =
-            files.iter().take(NAMED_FILES_MAX).map(|it| it.file.name.clone()).collect();
-        let other_count = (files.len() - names.len()) as u64;
-        names.extend((other_count > 0).then(|| format_counted(other_count, "other file")));
-        error.hint(format!("the statement was loading {}", names.join(", ")))
+        let error = error.hint(format!("the statement was loading {}", list_names(&files)));
+        match self.describe_doubtful().filter(|_| error.code() == ErrorCode::UniqueViolation) {
+            Some(hint) => error.hint(hint),
+            None => error,
+        }
     }
 
     /// What the commit of the planned rows adds to the record.
     pub(super) fn to_load(&self) -> Load {
         let mut files = self.files.recognized_entries();
         files.extend(self.loaded().map(|it| it.entry));
-        let dataset = self.selection.dataset.as_deref().filter(|_| self.loaded().next().is_some());
+        let recorded =
+            self.files.candidates().filter(|it| self.only_recorded.contains(&it.file.name));
+        files.extend(recorded.map(|it| it.entry));
+        let has_new = self.loaded().next().is_some() || !self.only_recorded.is_empty();
+        let settles = has_new && self.record.has_files() && self.record.is_incomplete();
+        let traces = Vec::from_iter(settles.then_some(Trace::SETTLED));
+        let dataset = self.selection.dataset.as_deref().filter(|_| has_new);
         let columns =
             dataset.and_then(|it| Some(it.options.earlier_loads.as_ref()?.new_entries(it)));
-        let added =
-            LoadRecord { files, columns: columns.unwrap_or_default(), ..Default::default() };
+        let added = LoadRecord {
+            files,
+            traces,
+            columns: columns.unwrap_or_default(),
+            ..Default::default()
+        };
         Load { base: Some(self.parts.clone()), added, is_inherited: false }
     }
 
@@ -180,9 +277,12 @@ impl Loader {
     pub(super) async fn prepare_commit(&self, planner: &Planner<'_>) -> Result<()> {
         let notes = &planner.executor.notes;
         self.files.report_skipped(notes);
-        if !self.parts.is_empty() {
+        if let Some(message) = self.describe_doubtful() {
+            notes.add(NoteKind::Duplicate, message);
+        } else if self.record.has_files() && self.options.on_unrecorded == OnUnrecorded::Warn {
             self.files.report_unknown_source(&self.shown, notes);
         }
+        self.report_undecided(notes, self.loaded());
         // A load that fails must leave no rejects.
         notes.check_fatal()?;
         let loaded: Vec<&LoadableFile> = self.loaded().collect();
@@ -191,12 +291,31 @@ impl Loader {
         save_rejects(planner, (&self.source.locations, dataset), &loaded, &self.rejects).await
     }
 
-    /// Ends a load without rows. It records the files that were recognized by their content.
+    fn report_undecided<'a>(&self, notes: &Notes, files: impl Iterator<Item = &'a LoadableFile>) {
+        if self.selection.is_undecided && !self.options.records_filtered {
+            let files = list_names(&Vec::from_iter(files));
+            let message = format!(
+                "a condition on partition keys or `filename` cannot be decided from the paths alone, so no later load takes the rows that it drops from {files}; filter on the paths first, in a condition of their own, or add the option RECORD_FILTERED"
+            );
+            notes.add(NoteKind::Skipped, message);
+        }
+    }
+
+    /// Ends a load without rows. It records the files whose rows the target has.
     pub(super) async fn finish_empty(&self, planner: &mut Planner<'_>) -> Result<()> {
         self.files.report_skipped(&planner.executor.notes);
+        if self.files.loaded_before_count() > 0 {
+            report_choice(planner, &self.source);
+        }
+        let must_record = !self.only_recorded.is_empty();
+        if must_record {
+            let files =
+                self.files.candidates().filter(|it| self.only_recorded.contains(&it.file.name));
+            self.report_undecided(&planner.executor.notes, files);
+        }
         planner.executor.notes.check_fatal()?;
         self.report_outcome(planner, 0);
-        if self.parts.is_empty() || self.files.recognized_entries().is_empty() {
+        if !must_record && (self.parts.is_empty() || self.files.recognized_entries().is_empty()) {
             return Ok(());
         }
         let mut quiet = planner.quiet();
@@ -206,6 +325,9 @@ impl Loader {
             let (schema, rows) = (target.definition.schema, stream::empty().boxed_local());
             target.writer.stage(&quiet, schema, rows, Some(self.to_load())).await?.commit().await
         };
+        if must_record {
+            return record.await;
+        }
         // The next load recognizes the files again.
         if let Err(error) = record.await {
             planner.executor.cancellation.commit_point.check()?;
@@ -223,6 +345,17 @@ impl Loader {
         if let before @ 1.. = self.files.loaded_before_count() {
             outcome += &format!("; skipped {} from earlier loads", count(before, "file"));
         }
+        if let recorded @ 1.. = self.only_recorded.len() {
+            outcome += &format!("; recorded {} without loading", count(recorded, "file"));
+        }
         planner.executor.notes.set_outcome(outcome);
     }
+}
+
+fn list_names(files: &[&LoadableFile]) -> String {
+    let mut names: Vec<String> =
+        files.iter().take(NAMED_FILES_MAX).map(|it| it.file.name.clone()).collect();
+    let other_count = (files.len() - names.len()) as u64;
+    names.extend((other_count > 0).then(|| format_counted(other_count, "other file")));
+    names.join(", ")
 }

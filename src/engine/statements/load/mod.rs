@@ -7,12 +7,11 @@ mod loader;
 mod new_files;
 mod options;
 mod rejects;
-
-use std::path::Path;
+mod source;
+mod unrecorded;
 
 use datafusion::arrow::datatypes::Field;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_dataset::listing::{StorageContext, canonical_address};
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::locations::sources::{Purpose, Source};
@@ -22,6 +21,7 @@ use swath_sql::statement::table_names::as_location;
 
 use self::loader::{LoadTarget, Loader};
 use self::options::LoadOptions;
+use self::source::find_source;
 use super::copy::PlannedWrite;
 use super::insert::{append, assign};
 use super::outcome::shown_table;
@@ -35,7 +35,7 @@ use crate::table::create::plan_new_rows;
 use crate::table::definition::Definition;
 use crate::table::{find_table, names_files};
 use crate::write::Target;
-use crate::write::load::{LoadedColumns, path_of};
+use crate::write::load::LoadedColumns;
 use crate::write::writer::counted;
 
 pub(super) async fn run_load(
@@ -207,28 +207,4 @@ fn resolve_target(planner: &Planner<'_>, name: &ObjectName) -> Result<Source> {
     .with_code(ErrorCode::FeatureNotSupported)
     .hint("name a directory or a Delta table in quotes: COPY INTO 'lake' FROM ...")
     .hint(format!("to add all rows to a table: INSERT INTO {name} BY NAME FROM ...")))
-}
-
-/// The one location that is loaded, and whether the query also reads the target.
-fn find_source(
-    sources: &[Source],
-    target: Option<&Path>,
-    storage: &StorageContext,
-) -> Result<(Source, bool)> {
-    let address = |path: &Path| canonical_address(path).unwrap_or_else(|| path.to_path_buf());
-    let is_target =
-        |location: &String| Some(address(&path_of(location, storage))) == target.map(address);
-    let read = sources.iter().filter(|source| source.purpose == Purpose::Read);
-    let (of_target, others): (Vec<&Source>, Vec<&Source>) =
-        read.partition(|source| source.locations.iter().all(is_target));
-    match others.first() {
-        Some(&first) if others.iter().all(|source| source.locations == first.locations) => {
-            Ok((first.clone(), !of_target.is_empty()))
-        }
-        _ => Err(Error::sql("COPY INTO must read exactly one location besides its target")
-            .hint(
-                "to join other files, make them a table first: CREATE TEMP TABLE t AS FROM 'file'",
-            )
-            .hint("to add the rows of any query: COPY (SELECT ...) TO 'target' (APPEND)")),
-    }
 }

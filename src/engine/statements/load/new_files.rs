@@ -13,7 +13,6 @@
 //! one partition does not read the others.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 
 use swath_common::error::{Error, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
@@ -23,7 +22,6 @@ use swath_dataset::REQUESTS_MAX;
 use swath_dataset::fingerprint::{Fingerprint, has_no_values};
 use swath_dataset::listing::LoadableFile;
 use swath_formats::FormatOptions;
-use swath_formats::source_file::SourceFile;
 use swath_output::commit::{Origin, OriginFinder};
 use swath_storage::load_record::{FileEntry, LoadRecord};
 
@@ -325,10 +323,6 @@ impl NewFiles {
 
     pub(super) fn candidates(&self) -> impl Iterator<Item = &LoadableFile> {
         self.files.iter().enumerate().filter(|(idx, _)| self.is_candidate(*idx)).map(|(_, it)| it)
-    }
-
-    pub(super) fn candidate_files(&self) -> Arc<[Arc<SourceFile>]> {
-        self.candidates().map(|it| Arc::clone(&it.file)).collect()
     }
 
     pub(super) fn loaded_before_count(&self) -> usize {

@@ -22,10 +22,22 @@ pub(super) enum OnDuplicate {
     Load,
 }
 
+/// What to do with a new file whose rows the target may have from another statement.
+#[derive(Default, Clone, Copy, PartialEq)]
+pub(super) enum OnUnrecorded {
+    #[default]
+    Warn,
+    Load,
+    Record,
+}
+
 #[derive(Default, Clone)]
 pub(super) struct LoadOptions {
     pub(super) on_changed: OnChanged,
     pub(super) on_duplicate: OnDuplicate,
+    pub(super) on_unrecorded: OnUnrecorded,
+    /// Whether a file is recorded without a warning although a condition on its path drops rows.
+    pub(super) records_filtered: bool,
     pub(super) on_error: Option<OnError>,
     pub(super) rejects: Option<String>,
     pub(super) allows_new_columns: bool,
@@ -47,6 +59,11 @@ impl LoadOptions {
                 ("on_duplicate", "skip") => options.on_duplicate = OnDuplicate::Skip,
                 ("on_duplicate", "load") => options.on_duplicate = OnDuplicate::Load,
                 ("on_duplicate", _) => return Err(value.wrong("'warn', 'skip' or 'load'")),
+                ("on_unrecorded", "warn") => options.on_unrecorded = OnUnrecorded::Warn,
+                ("on_unrecorded", "load") => options.on_unrecorded = OnUnrecorded::Load,
+                ("on_unrecorded", "record") => options.on_unrecorded = OnUnrecorded::Record,
+                ("on_unrecorded", _) => return Err(value.wrong("'warn', 'load' or 'record'")),
+                ("record_filtered", _) => options.records_filtered = value.flag()?,
                 ("on_error", "error") => options.on_error = Some(OnError::Error),
                 ("on_error", "reject") => options.on_error = Some(OnError::Reject),
                 ("on_error", _) => return Err(value.wrong("'error' or 'reject'")),

@@ -164,7 +164,7 @@ impl FileAppender {
 #[async_trait(?Send)]
 impl Appender for FileAppender {
     fn load_record(&mut self) -> Result<HashSet<String>> {
-        self.target.begin_load(false)
+        self.target.load_record()
     }
 
     async fn stage(
