@@ -10,8 +10,10 @@ use swath_formats::csv::reject::OnError;
 use swath_formats::text::type_inference::{Evidence, NotationConflict, SeenNotation};
 use swath_storage::load_record::{ColumnEntry, hash};
 
-use super::Dataset;
+use super::hive_partitions::has_key;
 use super::options::ReadOptions;
+use super::provider::table_schema;
+use super::{Dataset, DatasetFile};
 
 #[derive(Debug)]
 pub struct EarlierLoads {
@@ -94,6 +96,42 @@ impl EarlierLoads {
             (merged != earlier).then(|| ColumnEntry { name: hash_name(name), flags, currency })
         };
         columns.chain(keys).filter_map(entry).collect()
+    }
+}
+
+impl Dataset {
+    /// The position of the virtual column `filename`, under any name.
+    pub fn filename_position(&self) -> Option<usize> {
+        self.options.filename.then_some(self.columns.len() + self.partitions.fields.len())
+    }
+
+    /// The same files with that column.
+    pub fn with_filename(&self) -> Dataset {
+        let mut named = self.clone();
+        if !named.options.filename {
+            named.options.filename = true;
+            named.options.filename_alias = Some("__swath_filename".into());
+            named.schema = table_schema(&named.columns, &named.partitions, &named.options);
+            for file in &mut named.files {
+                file.statistics.take();
+            }
+        }
+        named
+    }
+
+    /// The names of the files that have neither a column nor a partition key for this position.
+    pub fn files_without(&self, idx: usize) -> impl Iterator<Item = &str> {
+        let lacks = move |file: &&DatasetFile| match self.columns.get(idx) {
+            Some(spec) => {
+                file.layout.as_ref().is_ok_and(|it| it.position_of_column(spec).is_none())
+            }
+            None => {
+                let key = file.partition_values.get(idx - self.columns.len());
+                key.is_some_and(|value| value.is_null())
+                    && !has_key(&file.source.name, self.schema.field(idx).name())
+            }
+        };
+        self.files.iter().filter(lacks).map(|file| file.source.name.as_str())
     }
 }
 

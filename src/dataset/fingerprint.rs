@@ -26,13 +26,15 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Reads the whole file, unless it is a large object whose store has a checksum of it.
+    /// Reads the whole file. Version 2 of the record has the ETag of a large object instead of its
+    /// bytes, so such a content is returned if it `is_recorded`.
     ///
     /// # Errors
     /// When the file cannot be read. Invalid content is left for its reader to report.
     pub fn read(
         LoadableFile { file, path_keys, .. }: &LoadableFile,
         options: &FormatOptions,
+        is_recorded: impl Fn(u64) -> bool,
         commit_point: &CommitPoint,
     ) -> Result<Self> {
         let sheet = find_sheet(file, options).unwrap_or_default();
@@ -42,8 +44,10 @@ impl Fingerprint {
             hasher.write(format!("{key}={}/", value.unwrap_or_default()).as_bytes());
         }
         let checksum = file.as_object().filter(|_| !file.is_small()).and_then(|it| it.checksum());
-        let content = match checksum {
-            Some(checksum) => hash(format!("{} {} {checksum}", hasher.finish(), file.identity.len)),
+        let by_tag =
+            checksum.map(|it| hash(format!("{} {} {it}", hasher.finish(), file.identity.len)));
+        let content = match by_tag.filter(|content| is_recorded(*content)) {
+            Some(content) => content,
             None => match Compression::detect(&file.head(SIGNATURE_LEN_BYTES)?) {
                 Compression::None => hash_bytes(file, Compression::None, hasher, commit_point)?,
                 compression => hash_bytes(file, compression, hasher.clone(), commit_point)

@@ -453,7 +453,7 @@ impl ReadOptions {
     }
 
     /// The name of the column that `filename` adds.
-    pub(crate) fn filename_column(&self) -> &str {
+    pub fn filename_column(&self) -> &str {
         self.filename_alias.as_deref().unwrap_or(FILENAME)
     }
 

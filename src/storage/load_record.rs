@@ -18,7 +18,10 @@ use bytes::{Buf, BufMut};
 use swath_common::error::{Error, ErrorCode, Result};
 use twox_hash::XxHash64;
 
-const FILES_PREFIX: &str = "2~";
+const FILES_PREFIX: &str = "3~";
+const VERSION_2_PREFIX: &str = "2~";
+/// An entry of version 2 is the start of one of version 3.
+const VERSION_2_LEN_BYTES: usize = 60;
 const COLUMNS_PREFIX: &str = "2c~";
 const TRACES_PREFIX: &str = "2t~";
 
@@ -37,14 +40,14 @@ pub(crate) fn is_version_1(part: &str) -> bool {
     !part.contains('~')
 }
 
-/// One version of a loaded file, or of a sheet of it. All fields are hashes.
+/// One version of a loaded file, or of a sheet of it. Most fields are hashes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct FileEntry {
     /// Its absolute path or its URL.
     pub address: u64,
     /// Its path relative to the target, which stays the same when both are moved.
     pub relative: u64,
-    /// Its size and time, which prove it unchanged without reading it.
+    /// Its size, and its time, ETag or checksum.
     pub stamp: u64,
     /// Its decompressed bytes, its partition keys and the name of its sheet.
     pub content: u64,
@@ -63,11 +66,42 @@ pub struct FileEntry {
     /// The name of the sheet that was read.
     pub sheet: u16,
     pub range: u16,
+    /// The same for all versions and paths of a file.
+    pub lineage: u64,
+    /// The `filename` under which its rows were loaded; 0 if that is not known.
+    pub name: u64,
+    /// The number of the load that added the entry; 0 in version 2, which ends with `range`.
+    pub generation: u32,
+    /// The inode and the status change time of a local file, which show any change of it.
+    pub state: u32,
+    /// The modification time and the inode of a local file or its archive, which a move keeps.
+    pub time: u16,
+    pub inode: u16,
+    /// Whether the load stored `filename` in a column.
+    pub has_named_rows: bool,
 }
 
 impl FileEntry {
     pub fn traces(&self) -> [Trace; 2] {
         [self.address, self.origin].map(Trace)
+    }
+
+    /// The lineage of a file without an earlier version.
+    pub fn new_lineage(&self) -> u64 {
+        let seed = (u64::from(self.sheet) << 16) | u64::from(self.range);
+        XxHash64::oneshot(seed, &self.relative.to_le_bytes())
+    }
+
+    pub fn has_same_path(&self, other: &FileEntry) -> bool {
+        self.address == other.address || self.relative == other.relative
+    }
+
+    pub fn has_same_sheet(&self, other: &FileEntry) -> bool {
+        self.sheet == other.sheet || self.sheet_options == other.sheet_options
+    }
+
+    pub fn has_same_rows(&self, other: &FileEntry) -> bool {
+        (self.content, self.range) == (other.content, other.range)
     }
 
     /// Whether the sources are two directories side by side, such as those of two days. Equal names
@@ -115,7 +149,7 @@ trait Entry: Sized {
 }
 
 impl Entry for FileEntry {
-    const LEN_BYTES: usize = 60;
+    const LEN_BYTES: usize = 89;
 
     fn write(&self, bytes: &mut Vec<u8>) {
         for word in [self.address, self.relative, self.stamp, self.content, self.origin] {
@@ -127,10 +161,17 @@ impl Entry for FileEntry {
         for word in [self.source_parent, self.directory, self.sheet, self.range] {
             bytes.put_u16_le(word);
         }
+        bytes.put_u64_le(self.lineage);
+        bytes.put_u64_le(self.name);
+        bytes.put_u32_le(self.state);
+        bytes.put_u16_le(self.time);
+        bytes.put_u16_le(self.inode);
+        bytes.put_u32_le(self.generation);
+        bytes.put_u8(self.has_named_rows.into());
     }
 
     fn read(mut bytes: &[u8]) -> Self {
-        FileEntry {
+        let start = FileEntry {
             address: bytes.get_u64_le(),
             relative: bytes.get_u64_le(),
             stamp: bytes.get_u64_le(),
@@ -143,6 +184,20 @@ impl Entry for FileEntry {
             directory: bytes.get_u16_le(),
             sheet: bytes.get_u16_le(),
             range: bytes.get_u16_le(),
+            ..FileEntry::default()
+        };
+        if bytes.is_empty() {
+            return FileEntry { lineage: start.new_lineage(), ..start };
+        }
+        FileEntry {
+            lineage: bytes.get_u64_le(),
+            name: bytes.get_u64_le(),
+            state: bytes.get_u32_le(),
+            time: bytes.get_u16_le(),
+            inode: bytes.get_u16_le(),
+            generation: bytes.get_u32_le(),
+            has_named_rows: bytes.get_u8() != 0,
+            ..start
         }
     }
 }
@@ -204,9 +259,13 @@ fn encode<E: Entry>(prefix: &str, entries: &[E], len_max_bytes: usize) -> Vec<St
 }
 
 fn decode<E: Entry>(text: &str, entries: &mut Vec<E>) -> Option<()> {
+    decode_with_len(text, E::LEN_BYTES, entries)
+}
+
+fn decode_with_len<E: Entry>(text: &str, len_bytes: usize, entries: &mut Vec<E>) -> Option<()> {
     let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
-    entries.extend(bytes.chunks_exact(E::LEN_BYTES).map(E::read));
-    bytes.len().is_multiple_of(E::LEN_BYTES).then_some(())
+    entries.extend(bytes.chunks_exact(len_bytes).map(E::read));
+    bytes.len().is_multiple_of(len_bytes).then_some(())
 }
 
 /// The entries of some parts.
@@ -230,6 +289,10 @@ impl LoadRecord {
                 (_, Some(text)) => decode(text, &mut record.columns),
                 _ if part.starts_with(TRACES_PREFIX) => {
                     decode(&part[TRACES_PREFIX.len()..], &mut record.traces)
+                }
+                _ if part.starts_with(VERSION_2_PREFIX) => {
+                    let text = &part[VERSION_2_PREFIX.len()..];
+                    decode_with_len(text, VERSION_2_LEN_BYTES, &mut record.files)
                 }
                 _ => decode(part, &mut record.addresses),
             };

@@ -1,5 +1,7 @@
 //! COPY INTO, with each kind of table as the target.
 
+mod changed_files;
+mod defaults;
 mod inheritance;
 mod notation;
 mod recognition;

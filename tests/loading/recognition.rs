@@ -8,6 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use swath::Engine;
 
 use super::Step::{self, Do, Fails, Gives, Notes, Run, Write};
+use super::changed_files::{LOAD_NAMED, NAMED_COLUMNS};
 use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds};
 use crate::support::{scratch_copy, with_slashes};
 
@@ -15,17 +16,17 @@ const COLUMNS: &str = "id BIGINT, code VARCHAR";
 const THIRD: Step = Write("raw/c.csv", "id,code\n3,z\n");
 const SKIP_DUPLICATES: &str = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'skip')";
 
-fn rename(dir: &Path, from: &str, to: &str) {
+pub(super) fn rename(dir: &Path, from: &str, to: &str) {
     fs::create_dir_all(dir.join(to).parent().expect("a parent")).expect("creates");
     fs::rename(dir.join(from), dir.join(to)).expect("renames");
 }
 
-fn touch(path: &Path) {
+pub(super) fn touch(path: &Path) {
     let file = fs::File::options().write(true).open(path).expect("a file");
     file.set_modified(UNIX_EPOCH + Duration::from_secs(1_000_000)).expect("a time");
 }
 
-fn compress(dir: &Path) {
+pub(super) fn compress(dir: &Path) {
     let file = fs::File::create(dir.join("raw/a.csv.gz")).expect("creates");
     let mut encoder = flate2::write::GzEncoder::new(file, flate2::Compression::fast());
     encoder.write_all(&fs::read(dir.join("raw/a.csv")).expect("reads")).expect("writes");
@@ -58,7 +59,7 @@ fn a_moved_source_and_its_changes_are_recognized() {
         Do(|dir| touch(&dir.join("mnt/inbox/a.csv"))),
     ];
     check_all_kinds(COLUMNS, &[&moved[..], &[Notes(load, ""), Gives(ROWS, "1 x, 2 y")]].concat());
-    let changed = [Write("mnt/inbox/b.csv", "id,code\n2,y\n3,z\n"), Fails(load, "has changed")];
+    let changed = [Write("mnt/inbox/a.csv", "id,code\n2,y\n3,z\n"), Fails(load, "has changed")];
     check_all_kinds(COLUMNS, &[&moved[..], &changed].concat());
 }
 
@@ -78,6 +79,56 @@ fn a_second_file_with_the_same_content_needs_a_decision() {
             check_all_kinds(COLUMNS, &[start, &end].concat());
         }
     }
+}
+
+#[test]
+fn equal_content_in_another_directory_proves_no_move() {
+    let next = "COPY INTO '@/lake' FROM '@/in/02/01'";
+    let start = [FIRST, SECOND, Write("raw/empty.csv", "id,code\n"), Run(LOAD)];
+    let others =
+        [Write("in/02/01/b.csv", "id,code\n3,z\n"), Write("in/02/01/empty.csv", "id,code\n")];
+    let equal = [
+        Write("in/02/01/a.csv", "id,code\n1,x\n"),
+        Notes(next, "a.csv, which has the same content"),
+        Gives("COPY INTO '@/lake' FROM '@/in/02/01' (ON_DUPLICATE 'load')", "1"),
+        Gives(ROWS, "1 x, 1 x, 2 y, 3 z"),
+    ];
+    check_all_kinds(COLUMNS, &[&start[..], &others, &equal].concat());
+    let moved = [Do(|dir| rename(dir, "raw/empty.csv", "in/02/01/empty.csv")), Gives(next, "1")];
+    check_all_kinds(COLUMNS, &[&start[..], &others, &moved].concat());
+}
+
+#[test]
+fn equal_files_are_no_duplicates_if_their_names_are_loaded() {
+    let [b, c] = ["raw/b.csv", "raw/c.csv"].map(|name| Write(name, "id,code\n1,x\n"));
+    let renamed = Do(|dir| rename(dir, "raw/b.csv", "raw/done/b.csv"));
+    for load in [
+        LOAD_NAMED,
+        "COPY INTO '@/lake' FROM read_csv('@/raw', filename => true) (#)",
+        "COPY INTO '@/lake' FROM (SELECT id, code, right(f, 5) AS filename
+         FROM (SELECT *, filename AS f FROM '@/raw') GROUP BY ALL) (#)",
+    ] {
+        let steps = [FIRST, b, Gives(load, "2"), c, Notes(load, ""), renamed, Gives(load, "0")];
+        check_all_kinds(NAMED_COLUMNS, &steps);
+    }
+    let filtered = "COPY INTO '@/lake' FROM (FROM '@/raw' WHERE filename LIKE '%.csv') (#)";
+    let warns = Notes(filtered, "same content");
+    check_all_kinds(COLUMNS, &[FIRST, b, warns, warns, Gives(ROWS, "1 x")]);
+    check_all_kinds(
+        NAMED_COLUMNS,
+        &[
+            FIRST,
+            SECOND,
+            Run(LOAD_NAMED),
+            Write("copy/a.csv", "id,code\n1,x\n"),
+            Write("copy/b.csv", "id,code\n2,y\n"),
+            Notes(
+                "COPY INTO '@/lake' FROM (SELECT *, filename FROM '@/copy')",
+                "a loaded directory",
+            ),
+            Gives("SELECT count(*) FROM '@/lake'", "2"),
+        ],
+    );
 }
 
 #[test]

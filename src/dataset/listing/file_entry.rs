@@ -52,6 +52,9 @@ impl<'a> EntryBuilder<'a> {
         });
         let name = address.file_name().unwrap_or_default().to_string_lossy();
         let stamp = find_stamp(file);
+        let (identity, changed_ns) = file.outermost().state();
+        // The number of the device can change when a disk is mounted again.
+        let inode = hash(identity.inode.1.to_le_bytes());
         FileEntry {
             address: hash(address.as_os_str().as_encoded_bytes()),
             relative: hash(format!("{below_base}{name}")),
@@ -59,6 +62,10 @@ impl<'a> EntryBuilder<'a> {
             origin: origin_key(address, stamp),
             place: hash(format!("{below_root}{}", strip_extensions(&name))) as u32,
             directory: hash(below_base) as u16,
+            name: hash(&file.name),
+            state: file.path().map_or(0, |_| (inode ^ hash(changed_ns.to_le_bytes())) as u32),
+            time: hash(identity.modified_ns.to_le_bytes()) as u16,
+            inode: inode as u16,
             ..self.shared
         }
     }
@@ -73,7 +80,6 @@ pub(crate) fn strip_extensions(name: &str) -> &str {
     }
 }
 
-/// It has no inode, so that a file that is restored with its times is unchanged.
 pub(super) fn find_stamp(file: &SourceFile) -> u64 {
     let len = file.identity.len;
     match (file.archive_entry(), file.as_object().and_then(|object| object.listed_tag())) {

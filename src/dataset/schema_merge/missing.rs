@@ -11,12 +11,12 @@ use super::names::{Files, MatchedColumn};
 use super::shown_names;
 
 /// Adds one note for each number of files that lack a column. `counts` has the number of files of
-/// each layout.
+/// each layout. A load gets a note for each column, because it withdraws those with defaults.
 pub(super) fn report_missing<'a>(
     columns: impl Iterator<Item = &'a MatchedColumn>,
     files: &Files<'_>,
     counts: &[usize],
-    names_file: bool,
+    is_load: bool,
     notes: &Notes,
 ) {
     // A file without columns has no rows to fill.
@@ -25,20 +25,20 @@ pub(super) fn report_missing<'a>(
     let all = || (0..files.len()).filter(may_lack);
     let total: usize = all().map(|idx| counts[idx]).sum();
     let stating_total = all().filter(|idx| !is_json(idx)).count();
-    let mut groups = BTreeMap::<usize, Vec<&MatchedColumn>>::new();
-    for column in columns {
+    let mut groups = BTreeMap::<(usize, Option<usize>), Vec<&MatchedColumn>>::new();
+    for (position, column) in columns.enumerate() {
         let missing = total - column.layouts().map(|idx| counts[idx]).sum::<usize>();
         let is_sparse_key = column.layouts().any(|idx| is_json(&idx))
             && column.layouts().filter(|idx| !is_json(idx)).count() == stating_total;
         if missing > 0 && !is_sparse_key {
-            groups.entry(missing).or_default().push(column);
+            groups.entry((missing, is_load.then_some(position))).or_default().push(column);
         }
     }
     let file_count: usize = counts.iter().sum();
-    for (missing, columns) in groups {
+    for ((missing, _), columns) in groups {
         let names = || columns.iter().map(|column| column.name.as_str());
         let mut having = columns[0].layouts();
-        let first = all().find(|idx| having.next() != Some(*idx)).filter(|_| names_file);
+        let first = all().find(|idx| having.next() != Some(*idx)).filter(|_| is_load);
         let example = first.map_or_else(String::new, |idx| format!(", such as {}", files[idx].0));
         let message = format!(
             "{} missing in {missing} of {file_count} files{example}; filled with NULL",

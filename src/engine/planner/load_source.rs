@@ -21,6 +21,7 @@ use swath_sql::locations::sources::{Purpose, Source};
 
 use super::Planner;
 use super::load_columns::Widening;
+use super::load_outputs::FileNames;
 use super::load_selection::{loaded_dataset, plan_selection, reads_source};
 use super::rebind::{Planning, Unplanned};
 use crate::catalog::names::relation_key;
@@ -56,6 +57,7 @@ pub(crate) struct Selection {
     timed_queries: Vec<LogicalPlan>,
     /// The old and new name of each column that the query renames, outermost first.
     pub(super) renamed: Vec<(String, String)>,
+    pub(crate) file_names: FileNames,
 }
 
 impl Selection {
@@ -108,7 +110,7 @@ impl LoadSource {
                 .hint(hint)
                 .into());
         }
-        let mut selection = Selection::default();
+        let mut selection = Selection { file_names: FileNames::find(plan), ..Selection::default() };
         any_node(plan, |node| {
             if let LogicalPlan::Projection(projection) = node {
                 for (value, field) in projection.expr.iter().zip(projection.schema.fields()) {

@@ -20,6 +20,7 @@ pub(super) mod expected_schema;
 mod information_schema;
 pub(crate) mod lineage;
 pub(super) mod load_columns;
+pub(super) mod load_outputs;
 mod load_paths;
 mod load_selection;
 pub(super) mod load_source;

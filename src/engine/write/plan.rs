@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::Result;
 use swath_optimizer::logical::tie_break;
@@ -17,6 +17,7 @@ use super::append_check::check_appended_numbers;
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
 use crate::planner::assignment::{self, AssignedQuery, Conversion, Writes};
+use crate::planner::load_outputs::fill_defaults;
 use crate::planner::rebind::Planning;
 use crate::planner::{Bound, Planned, Planner};
 
@@ -53,7 +54,12 @@ impl Target {
         {
             check_appended_numbers(planner, &existing.directory, &logical, &names).await?;
         }
-        let logical = tie_break::break_ties(logical, planner.ties)?;
+        let mut logical = tie_break::break_ties(logical, planner.ties)?;
+        if load.is_some() && !defaults.is_empty() {
+            let schema = Arc::clone(logical.schema());
+            let rows = Projection::new_from_schema(Arc::new(logical), schema);
+            logical = fill_defaults(planner, rows, &names, defaults)?;
+        }
         let mut logical =
             add_defaults(logical, &mut names, defaults, &planner.catalog.context().state())?;
         if let Some((columns, source)) = load {

@@ -14,7 +14,7 @@ use swath_dataset::listing::{LoadableFile, list_loadable};
 use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::table_reference;
 use swath_sql::locations::sources::Source;
-use swath_storage::load_record::{Load, LoadRecord, Trace, concurrent_load};
+use swath_storage::load_record::{FileEntry, Load, LoadRecord, Trace, concurrent_load};
 
 use super::new_files::NewFiles;
 use super::options::{LoadOptions, OnUnrecorded};
@@ -53,8 +53,8 @@ pub(super) struct Loader {
     parts: HashSet<String>,
     record: LoadRecord,
     rejects: PathBuf,
-    files: NewFiles,
-    selection: Selection,
+    pub(super) files: NewFiles,
+    pub(super) selection: Selection,
     /// The location of a directory or Delta table.
     location: Option<PathBuf>,
     unrecorded: UnrecordedRows,
@@ -197,10 +197,15 @@ impl Loader {
     /// Reads the files that the plan has selected, and returns whether all of them are new.
     async fn read_selected(mut self) -> Result<(Self, bool)> {
         blocking(move || {
-            let are_new = self.files.read_selected(|name| self.selection.contains(name))?;
+            let are_new = self.files.read_selected(&self.selection)?;
             Ok((self, are_new))
         })
         .await
+    }
+
+    /// Whether the plan reads the rows of the new file with this name.
+    pub(super) fn takes(&self, name: &str) -> bool {
+        self.selection.contains(name) && !self.only_recorded.contains(name)
     }
 
     fn loaded(&self) -> impl Iterator<Item = &LoadableFile> {
@@ -257,7 +262,7 @@ impl Loader {
         files.extend(self.loaded().map(|it| it.entry));
         let recorded =
             self.files.candidates().filter(|it| self.only_recorded.contains(&it.file.name));
-        files.extend(recorded.map(|it| it.entry));
+        files.extend(recorded.map(|it| FileEntry { has_named_rows: false, ..it.entry }));
         let has_new = self.loaded().next().is_some() || !self.only_recorded.is_empty();
         let settles = has_new && self.record.has_files() && self.record.is_incomplete();
         let traces = Vec::from_iter(settles.then_some(Trace::SETTLED));
@@ -277,6 +282,7 @@ impl Loader {
     pub(super) async fn prepare_commit(&self, planner: &Planner<'_>) -> Result<()> {
         let notes = &planner.executor.notes;
         self.files.report_skipped(notes);
+        self.files.report_repeated(|name| self.takes(name), notes);
         if let Some(message) = self.describe_doubtful() {
             notes.add(NoteKind::Duplicate, message);
         } else if self.record.has_files() && self.options.on_unrecorded == OnUnrecorded::Warn {

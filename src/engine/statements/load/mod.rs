@@ -3,31 +3,42 @@
 //! The source is listed once, and the query sees only the new files, in the versions of that
 //! listing. Invariant: a file is first recorded in the commit that adds its rows.
 
+mod history;
 mod loader;
 mod new_files;
 mod options;
 mod rejects;
+mod replace;
+mod report;
 mod source;
 mod unrecorded;
 
+use std::sync::Arc;
+
 use datafusion::arrow::datatypes::Field;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::provider::FILENAME;
 use swath_sql::ast::{ObjectName, Query};
-use swath_sql::binder::identifiers::view_key;
+use swath_sql::binder::identifiers::{mentioned, table_references, view_key};
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::locations::view_location::only_table;
 use swath_sql::statement::copy::{CopyInto, WrittenOptions};
 use swath_sql::statement::table_names::as_location;
 
 use self::loader::{LoadTarget, Loader};
-use self::options::LoadOptions;
+use self::options::{LoadOptions, OnChanged};
+use self::replace::{reads_target_error, replace_rows};
 use self::source::find_source;
 use super::copy::PlannedWrite;
 use super::insert::{append, assign};
 use super::outcome::shown_table;
+use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
 use crate::planner::assignment::Conversion;
 use crate::planner::load_columns::Widening;
+use crate::planner::load_outputs::fill_defaults;
 use crate::planner::load_source::Selection;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::shared::blocking;
@@ -44,9 +55,16 @@ pub(super) async fn run_load(
     request: Request<'_>,
 ) -> Result<Planned> {
     let mut written = copy.options.clone();
-    let options = LoadOptions::take(&mut written)?;
+    let mut options = LoadOptions::take(&mut written)?;
     let mut query = Query::clone(&copy.query).into();
     planner.resolve(&mut query, request).await?;
+    options.may_use_names = mentioned(&query).contains(FILENAME)
+        || planner.inputs.sources.iter().any(|source| source.options.filename);
+    if options.on_changed == OnChanged::Replace
+        && table_references(&query).iter().any(|it| relation_key(it) == view_key(&copy.table))
+    {
+        return Err(reads_target_error());
+    }
     let has_conditions = query.as_query().and_then(only_table).is_none();
     let load = (copy, &options, has_conditions);
     match names_files(planner, &copy.table) {
@@ -75,6 +93,9 @@ async fn load_files(
     let mut target = Target::for_load(&stored, written, &storage)?;
     let (source, reads_target) =
         find_source(&planner.inputs.sources, Some(target.path()), &storage)?;
+    if reads_target && options.on_changed == OnChanged::Replace {
+        return Err(reads_target_error());
+    }
     let described = LoadTarget {
         table: &copy.table,
         shown: shown_table(&copy.table),
@@ -85,6 +106,10 @@ async fn load_files(
     let loader = Loader::begin(planner, (source, has_conditions), options, described).await?;
     if !loader.has_candidates() {
         return finish_empty(planner, &loader).await;
+    }
+    if loader.files.has_replaced() {
+        let planned = Box::pin(replace_rows(planner, loader, copy, target.widening(), request));
+        return Ok(Planned { is_written: true, ..planned.await? });
     }
     let fields = target.stored_fields(planner, &stored).await?;
     // A view may declare the types of a directory that is still empty.
@@ -135,7 +160,31 @@ async fn load_table(
         directory: catalog.as_deref(),
     };
     let loader = Loader::begin(planner, (source, has_conditions), options, described).await?;
-    let (definition, query) = (&target.definition, Query::clone(&copy.query).into());
+    let widening = Widening::Alter { fixed_keys: Vec::new() };
+    if loader.files.has_replaced() {
+        return Box::pin(replace_rows(planner, loader, copy, widening, request)).await;
+    }
+    let (loader, plan) =
+        plan_assigned(planner, loader, copy, (&target.definition, widening), request).await?;
+    let Some((plan, _)) = plan else { return finish_empty(planner, &loader).await };
+    let staged = append(planner, (table.as_ref(), target), plan, Some(loader.to_load()), None);
+    let (staged, count) = staged.await.map_err(|error| loader.name_files(error))?;
+    loader.prepare_commit(planner).await?;
+    loader.report_outcome(planner, count);
+    staged.commit().await?;
+    counted(count as i64).map(Planned::from_batch)
+}
+
+/// Plans the new rows with all columns of a table. Also returns those that the query assigns.
+async fn plan_assigned(
+    planner: &mut Planner<'_>,
+    loader: Loader,
+    copy: &CopyInto,
+    (definition, widening): (&Definition, Widening),
+    request: Request<'_>,
+) -> Result<(Loader, Option<(Arc<dyn ExecutionPlan>, Vec<usize>)>)> {
+    let query = Query::clone(&copy.query).into();
+    let stored: Vec<String> = definition.columns.iter().map(|it| it.field.name().clone()).collect();
     let columns = definition.columns.iter().map(|it| it.field.clone()).collect();
     let make_plan = async |planner: &mut Planner<'_>| {
         let planned = planner.plan_with(&query, request, async |planner, bound| {
@@ -146,20 +195,17 @@ async fn load_table(
                 (bound.column_names(&query.plan), source.selection.lock().clone());
             let assigned = match_columns(planner, &selection, &names, definition)?;
             let rows = assign(planner, query, definition, &assigned, Conversion::Parse)?;
-            let rows = source.restrict_scans(rows)?;
-            plan_new_rows(planner, &rows, definition.kind, bound.keeps_order).await
+            let rows = match source.restrict_scans(rows)? {
+                LogicalPlan::Projection(rows) => {
+                    fill_defaults(planner, rows, &stored, &definition.columns)?
+                }
+                rows => rows,
+            };
+            Ok((plan_new_rows(planner, &rows, definition.kind, bound.keeps_order).await?, assigned))
         });
         planned.await
     };
-    let widening = Widening::Alter { fixed_keys: Vec::new() };
-    let (loader, plan) = loader.plan(planner, (columns, widening), make_plan).await?;
-    let Some(plan) = plan else { return finish_empty(planner, &loader).await };
-    let staged = append(planner, (table.as_ref(), target), plan, Some(loader.to_load()), None);
-    let (staged, count) = staged.await.map_err(|error| loader.name_files(error))?;
-    loader.prepare_commit(planner).await?;
-    loader.report_outcome(planner, count);
-    staged.commit().await?;
-    counted(count as i64).map(Planned::from_batch)
+    loader.plan(planner, (columns, widening), make_plan).await
 }
 
 /// The positions in a table of the columns of the query.
@@ -171,8 +217,9 @@ fn match_columns(
 ) -> Result<Vec<usize>> {
     selection.check_headers(names, &planner.expected_columns)?;
     let assigned = table.find_assigned(names).map_err(|error| {
-        let error =
-            error.hint("to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)");
+        let error = error
+            .hint(format!("to add a column: ALTER TABLE {} ADD COLUMN ...", table.name))
+            .hint("to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)");
         match names.iter().find(|name| table.find_column(name).is_err()) {
             Some(name) => selection.locate_column(name, error),
             None => error,

@@ -12,6 +12,7 @@ pub(super) enum OnChanged {
     Error,
     Skip,
     Reload,
+    Replace,
 }
 
 #[derive(Default, Clone, Copy, PartialEq)]
@@ -42,6 +43,8 @@ pub(super) struct LoadOptions {
     pub(super) rejects: Option<String>,
     pub(super) allows_new_columns: bool,
     pub(super) is_forced: bool,
+    /// Whether the rows may depend on `filename`. Only the plan of the query shows if they do.
+    pub(super) may_use_names: bool,
 }
 
 impl LoadOptions {
@@ -54,7 +57,10 @@ impl LoadOptions {
                 ("on_changed", "error") => options.on_changed = OnChanged::Error,
                 ("on_changed", "skip") => options.on_changed = OnChanged::Skip,
                 ("on_changed", "reload") => options.on_changed = OnChanged::Reload,
-                ("on_changed", _) => return Err(value.wrong("'error', 'skip' or 'reload'")),
+                ("on_changed", "replace") => options.on_changed = OnChanged::Replace,
+                ("on_changed", _) => {
+                    return Err(value.wrong("'error', 'skip', 'reload' or 'replace'"));
+                }
                 ("on_duplicate", "warn") => options.on_duplicate = OnDuplicate::Warn,
                 ("on_duplicate", "skip") => options.on_duplicate = OnDuplicate::Skip,
                 ("on_duplicate", "load") => options.on_duplicate = OnDuplicate::Load,

@@ -1,0 +1,137 @@
+//! The errors and notes about files that are neither new nor loaded as they are.
+
+use swath_common::error::{Error, Place, Result};
+use swath_common::notes::{NoteKind, NoteTag, Notes};
+use swath_common::units::format_counted;
+
+use super::new_files::{Change, NewFiles, Original, Status};
+use super::options::{OnChanged, OnDuplicate};
+
+impl NewFiles {
+    /// A sentence about the first file that `describe` has one for, with the name of that file.
+    fn describe_first(
+        &self,
+        describe: impl Fn(&str, usize) -> Option<String>,
+    ) -> Option<(&str, String)> {
+        let names = self.files.iter().map(|it| it.file.name.as_str());
+        let mut found =
+            names.enumerate().filter_map(|(idx, name)| Some((name, describe(name, idx)?)));
+        let (name, message) = found.next()?;
+        Some(match found.count() as u64 {
+            0 => (name, message),
+            count => (name, format!("{message}, like {}", format_counted(count, "other file"))),
+        })
+    }
+
+    fn describe_changed(&self, is_selected: impl Fn(&str) -> bool) -> Option<(&str, String)> {
+        self.describe_first(|name, idx| match self.statuses[idx] {
+            _ if self.skipped_original(idx).is_some() || !is_selected(name) => None,
+            Status::Changed(Change::Edited) => {
+                Some(format!("{name} has changed since it was loaded"))
+            }
+            Status::Changed(Change::Converted) => {
+                Some(format!("{name} may be a converted copy of a loaded file with that name"))
+            }
+            Status::Changed(Change::Rewritten) => Some(format!(
+                "{name} was written in place of other files, which may have been loaded"
+            )),
+            _ => None,
+        })
+    }
+
+    pub(super) fn check_unchanged(&self) -> Result<()> {
+        let changed =
+            self.describe_changed(|_| true).filter(|_| self.options.on_changed == OnChanged::Error);
+        let Some((name, message)) = changed else { return Ok(()) };
+        Err(Error::data(message)
+            .at(Place::file(name))
+            .hint("to ignore such files and any new rows in them, add the option ON_CHANGED 'skip'")
+            .hint("to add all their rows to those that were loaded before: ON_CHANGED 'reload'")
+.hint("to replace their earlier rows, if the table keeps `filename`: ON_CHANGED 'replace'"))
+    }
+
+    /// Reports the files that are skipped although they were not loaded as they are.
+    pub(super) fn report_skipped(&self, notes: &Notes) {
+        let changed =
+            self.describe_changed(|_| true).filter(|_| self.options.on_changed == OnChanged::Skip);
+        if let Some((_, message)) = changed {
+            notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, format!("{message}; skipped"));
+        }
+        let duplicates = self.describe_first(|name, idx| {
+            let reason = match self.skipped_original(idx)? {
+                Original::Listed(idx) => {
+                    format!("has the same content as {}", self.files[idx].file.name)
+                }
+                Original::Recorded => "has the same content as a file that was loaded".to_string(),
+                Original::Source => {
+                    "has the same content as a file of a loaded directory".to_string()
+                }
+                Original::OtherRange => "was loaded with another range of cells".to_string(),
+                Original::SameStamp => {
+                    "has the size and time of a file that was loaded".to_string()
+                }
+            };
+            Some(format!("skipped {name}, which {reason}"))
+        });
+        match (duplicates, self.options.on_duplicate) {
+            (Some((_, message)), OnDuplicate::Warn) => {
+                let choice = "add the option ON_DUPLICATE 'load' to load such files, or 'skip' to record them as loaded";
+                notes.add(NoteKind::Duplicate, format!("{message}; {choice}"));
+            }
+            (Some((_, message)), OnDuplicate::Skip) => {
+                notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
+            }
+            _ => {}
+        }
+        let wants_copies =
+            self.options.may_use_names || self.options.on_duplicate == OnDuplicate::Load;
+        let moved = self.describe_first(|name, idx| {
+            (wants_copies && self.statuses[idx] == Status::Moved)
+                .then(|| format!("skipped {name}, which was loaded from another path"))
+        });
+        if let Some((_, message)) = moved {
+            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
+        }
+    }
+
+    /// Reports the selected files whose rows the table may have already.
+    pub(super) fn report_repeated(&self, is_selected: impl Fn(&str) -> bool, notes: &Notes) {
+        let changed = self.describe_changed(&is_selected);
+        if let (Some((_, message)), OnChanged::Reload) = (changed, self.options.on_changed) {
+            let effect = "all rows were added, and earlier ones were kept; ON_CHANGED 'replace' deletes those";
+            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, format!("{message}; {effect}"));
+        }
+        let equal = self.describe_first(|name, idx| {
+            let is_equal = self.originals.get(&idx) == Some(&Original::Recorded);
+            (is_equal && self.is_candidate(idx) && is_selected(name))
+                .then(|| format!("loaded {name}, which has the same content as an earlier file"))
+        });
+        if let (Some((_, message)), OnDuplicate::Warn) = (equal, self.options.on_duplicate) {
+            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
+        }
+    }
+
+    /// Reports that a target with a record knows none of the files. That is usual if loaded files
+    /// are removed from the source, or if each day has a directory of its own.
+    pub(super) fn report_unknown_source(&self, target: &str, notes: &Notes) {
+        let is_known = |(idx, status): (usize, &Status)| {
+            !matches!(status, Status::Unread | Status::New) || self.originals.contains_key(&idx)
+        };
+        if self.options.is_forced || self.statuses.iter().enumerate().any(is_known) {
+            return;
+        }
+        let (listed, entries) = (&self.files[0].entry, &self.history.entries);
+        let is_usual = self.files.len() < self.history.old_entries.len()
+            || entries.iter().any(|it| {
+                it.source_parent == listed.source_parent || it.directory == listed.directory
+            });
+        let message = format!("{target} has a load record, but none of these files is in it");
+        let cause = "the files were converted or exported again";
+        match is_usual {
+            true => notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message),
+            false => {
+                notes.add(NoteKind::Duplicate, format!("{message}; rows are doubled if {cause}"))
+            }
+        }
+    }
+}
