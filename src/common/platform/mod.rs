@@ -3,6 +3,8 @@
 //! Terminals, signals and the environment are in `cli/console/platform`, because the library must
 //! not touch them.
 
+#[cfg(not(any(target_os = "macos", windows)))]
+mod cgroup;
 pub mod files;
 pub mod identity;
 pub mod locks;

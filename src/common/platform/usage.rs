@@ -13,10 +13,10 @@ mod system {
     use std::fs::read_to_string;
     use std::time::Duration;
 
+    use crate::platform::cgroup::find_memory_limit;
+
     pub(super) fn machine_bytes() -> Option<usize> {
-        let group = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
-            .iter()
-            .find_map(|path| read_to_string(path).ok()?.trim().parse::<usize>().ok());
+        let group = find_memory_limit(|path| read_to_string(path).ok());
         read_size("/proc/meminfo", "MemTotal:").into_iter().chain(group).min()
     }
 
