@@ -397,7 +397,8 @@ fn jobs(at: &At) -> Result<()> {
     for JobRecord { id, submission, state, attempt_count, .. } in
         runtime()?.block_on(cluster.jobs())?
     {
-        let sql = submission.sql.split_whitespace().collect::<Vec<_>>().join(" ");
+        let sql = swath_common::secrets::mask_secrets(&submission.sql);
+        let sql = sql.split_whitespace().collect::<Vec<_>>().join(" ");
         let attempts = match attempt_count {
             0 | 1 => String::new(),
             count => format!(" (attempt {count})"),

@@ -1,4 +1,4 @@
-//! Hides the secrets of ATTACH wherever the text of a statement is shown or stored.
+//! Hides the secrets of ATTACH and of URLs wherever a statement or a part of it is shown or logged.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -16,8 +16,37 @@ static SECRET: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!("(?i)({name}{gap})({value})")).expect("a valid pattern")
 });
 
-/// Replaces the values of TOKEN and CLIENT_SECRET by asterisks, preserving lines and columns.
+/// The password of a URL, or a query parameter whose name suggests a credential. The parameter may
+/// be in another string than its URL, as in `base || '?sig=...'`.
+static URL_SECRET: LazyLock<Regex> = LazyLock::new(|| {
+    let password = r#"://[^\s/:@'"]*:([^\s/?'"]+)@"#;
+    let suffix = "sig|signature|credential|token|key|keyid|accessid|secret|password|auth|jwt|hmac";
+    let parameter = format!(r#"[?&][A-Za-z0-9_.-]*(?i-u:{suffix})=([^\s&'"`\\]+)"#);
+    Regex::new(&format!("{password}|{parameter}")).expect("a valid pattern")
+});
+
+/// Replaces all secrets by asterisks, preserving lines and columns.
 pub fn mask_secrets(sql: &str) -> Cow<'_, str> {
+    let masked = mask_attach_secrets(sql);
+    if masked.contains("://") { mask_url_secrets(masked.into_owned()).into() } else { masked }
+}
+
+/// Masks the signatures, tokens and passwords of URLs.
+pub fn mask_url_secrets(text: String) -> String {
+    if !text.contains("://") || !text.contains(['?', '@']) {
+        return text;
+    }
+    let (mut masked, mut end) = (String::new(), 0);
+    for secret in URL_SECRET.captures_iter(&text).filter_map(|it| it.get(1).or(it.get(2))) {
+        masked.push_str(&text[end..secret.start()]);
+        masked.extend(secret.as_str().chars().map(|_| '*'));
+        end = secret.end();
+    }
+    masked + &text[end..]
+}
+
+/// Masks the values of TOKEN and CLIENT_SECRET.
+pub fn mask_attach_secrets(sql: &str) -> Cow<'_, str> {
     let Some((before, rest)) = ATTACH.find(sql).map(|found| sql.split_at(found.start())) else {
         return sql.into();
     };
@@ -34,6 +63,24 @@ pub fn mask_secrets(sql: &str) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_credentials_of_a_url_are_masked() {
+        for template in [
+            "FROM 'https://h/a?X-Amz-Credential=#&X-Amz-Expires=9&X-Amz-Security-Token=#' t",
+            "FROM read_csv(['https://h/a b?X-Goog-Signature=#', 'az://c/a?sv=1&sig=#'])",
+            "FROM http://h/a?AWSAccessKeyId=#&Signature=# WHERE key=1",
+            "table `https://me:#@h:80/a?api_key=#` does not exist",
+            "SELECT 'https://h/a' || '?token=#",
+            "FROM 'https://h:80/a@b?format=csv&design=1', 'abfss://c@account/y=202?/key=1'",
+            "SELECT a&key=1, ?",
+        ] {
+            assert_eq!(
+                mask_secrets(&template.replace('#', "é%2B=")),
+                template.replace('#', "*****")
+            );
+        }
+    }
 
     #[test]
     fn only_the_secrets_of_attach_are_masked() {

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::platform::files::{sync_directory, sync_file};
 use swath_common::platform::rename::persist;
-use swath_common::secrets::mask_secrets;
+use swath_common::secrets::mask_attach_secrets;
 use tokio::sync::Notify;
 
 pub use self::record::{JobRecord, JobState, Submission};
@@ -97,7 +97,7 @@ impl JobQueue {
     }
 
     pub(super) fn submit(&self, submission: Submission) -> Result<u64> {
-        if mask_secrets(&submission.sql) != submission.sql {
+        if mask_attach_secrets(&submission.sql) != submission.sql {
             return Err(Error::usage("the queue would store the secret in this job's ATTACH")
                 .hint("set ICEBERG_ENDPOINT with ICEBERG_TOKEN or ICEBERG_CLIENT_SECRET for the scheduler"));
         }

@@ -19,6 +19,7 @@ use regex::{NoExpand, Regex};
 use serde::{Deserialize, Serialize};
 
 pub use self::code::ErrorCode;
+use super::secrets::mask_url_secrets;
 
 /// The result of every fallible operation in swath.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -240,7 +241,7 @@ impl Error {
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Error(Arc::new(Inner {
             kind,
-            message: message.into(),
+            message: mask_url_secrets(message.into()),
             place: None,
             hints: Vec::new(),
             type_mismatch: None,
@@ -377,7 +378,7 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn reworded(mut self, message: String, hint: impl Fn(&str) -> String) -> Self {
-        self.inner_mut().message = message;
+        self.inner_mut().message = mask_url_secrets(message);
         self.inner_mut().hints.iter_mut().for_each(|text| *text = hint(text));
         self
     }
@@ -400,7 +401,7 @@ impl Error {
     /// Adds a hint: something to type or to try.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.inner_mut().hints.push(hint.into());
+        self.inner_mut().hints.push(mask_url_secrets(hint.into()));
         self
     }
 
@@ -416,7 +417,7 @@ impl Error {
     #[must_use]
     #[doc(hidden)]
     pub fn because(mut self, cause: &str) -> Self {
-        self.inner_mut().message = format!("{}: {cause}", self.0.message);
+        self.inner_mut().message = mask_url_secrets(format!("{}: {cause}", self.0.message));
         self
     }
 

@@ -9,6 +9,7 @@ use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::StreamExt;
 use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
+use swath_common::secrets::mask_url_secrets;
 use swath_exec::explain::stages;
 use swath_exec::progress::RemoteProgress;
 use swath_exec::stage_graph::{Exchange, Run};
@@ -50,7 +51,7 @@ pub(super) async fn plan_explain(
     let text =
         render_plan(&planner.executor, physical, explain.options.analyze, explain.view, written)
             .await?;
-    let mut lines: Vec<String> = text.lines().map(str::to_string).collect();
+    let mut lines: Vec<String> = mask_url_secrets(text).lines().map(str::to_string).collect();
     if explain.view != ExplainView::Json {
         lines.extend(planner.views.take_summaries());
     }
