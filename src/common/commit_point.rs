@@ -73,11 +73,16 @@ impl CommitPoint {
         self.transition(State::Passed, State::Open);
     }
 
+    /// Cancels the statement if the commit point is not passed.
+    pub fn close_if_open(&self) {
+        self.transition(State::Open, State::Closed);
+    }
+
     /// Cancels the statement. If the commit point is passed, waits until it is reopened.
     pub async fn close(&self) {
         let mut changes = self.state.subscribe();
         while self.check().is_ok() {
-            self.transition(State::Open, State::Closed);
+            self.close_if_open();
             // `self` holds the sender, so the channel cannot close.
             let _ = changes.changed().await;
         }

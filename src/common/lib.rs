@@ -13,6 +13,7 @@ pub mod disk_sort;
 pub mod error;
 pub mod forward_scan;
 pub mod hash_index;
+pub mod interruption;
 pub mod logical_type;
 pub mod nested_types;
 pub mod nested_values;

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
+use super::interruption::{current_commit_point, run_interruptibly};
+
 /// Runs `work` for each index below `count` on up to `thread_count` threads, and returns the
 /// results by index. A result is `None` if `work` panicked, so that the caller can name the file.
 pub fn in_parallel<T: Send>(
@@ -20,10 +22,12 @@ pub fn in_parallel<T: Send>(
         let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         Vec::from_iter(indices.take_while(|idx| *idx < count).map(|idx| (idx, run_one(idx))))
     };
+    let commit_point = current_commit_point();
+    let help = || run_interruptibly(commit_point.as_ref(), drain);
     let mut done: Vec<(usize, Option<T>)> = match thread_count.min(count) {
         0 | 1 => drain(),
         thread_count => std::thread::scope(|scope| {
-            let workers: Vec<_> = (0..thread_count).map(|_| scope.spawn(drain)).collect();
+            let workers: Vec<_> = (0..thread_count).map(|_| scope.spawn(help)).collect();
             workers.into_iter().filter_map(|worker| worker.join().ok()).flatten().collect()
         }),
     };
@@ -44,8 +48,10 @@ pub fn map_in_parallel<T: Send, R: Send>(
     let queue = Mutex::new(items.into_iter().enumerate());
     let next = || queue.lock().next();
     let drain = || Vec::from_iter(std::iter::from_fn(next).map(|(idx, item)| (idx, work(item))));
+    let commit_point = current_commit_point();
+    let help = || run_interruptibly(commit_point.as_ref(), drain);
     let mut done = std::thread::scope(|scope| {
-        let others = Vec::from_iter((1..thread_count).map(|_| scope.spawn(drain)));
+        let others = Vec::from_iter((1..thread_count).map(|_| scope.spawn(help)));
         let mut done = drain();
         for other in others {
             done.extend(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::interruption::check_interruption;
 use swath_common::nested_types::map_scalar_types;
 use swath_common::notes::Counts;
 use swath_common::time_zone::{UTC, in_time_zone};
@@ -62,6 +63,7 @@ impl Dataset {
         let names = snapshot.file_names();
         let (sample, seen) = Sample::choose(files, &partitions, limit, request);
         let mut layouts = inspect_files(files, &seen, &sample, &known, request);
+        check_interruption()?;
         restore_rows(&mut layouts, !partitions.fields.is_empty());
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
         request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());
@@ -108,6 +110,8 @@ impl Dataset {
             true => report_duplicates(files, &layouts, &known, &partitions.values, request),
             false => Vec::new(),
         };
+        // A read that was interrupted may have been taken for a finding.
+        check_interruption()?;
         known.store(request.cache, &location_key, files, fingerprints);
         check_unpartitioned_files(&readable, &columns, &partitions)?;
         let stored_keys = take_stored_keys(&mut columns, &partitions.fields);

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
+use swath_common::interruption::check_interruption;
 use swath_formats::csv::Depth;
 use swath_formats::json::shared::{can_share_sample, sample_files};
 use swath_formats::parquet::{FooterCache, SharedLayouts};
@@ -269,6 +270,10 @@ impl<'a> Layouts<'a> {
     }
 
     fn put(&self, file: &SourceFile, key: Key, layout: Option<&Arc<FileLayout>>) {
+        // A read that was interrupted may have been taken for a finding.
+        if check_interruption().is_err() {
+            return;
+        }
         let is_provisional = layout.is_some_and(|layout| layout.confirmation().is_some());
         let mut caches = self.stored.iter().chain([self.session]);
         if !file.has_state()
@@ -314,7 +319,9 @@ impl<'a> Layouts<'a> {
             return known;
         }
         let are_duplicates = same_content(one, other);
-        self.session.lock().insert(key, Value::IsDuplicate(are_duplicates));
+        if check_interruption().is_ok() {
+            self.session.lock().insert(key, Value::IsDuplicate(are_duplicates));
+        }
         are_duplicates
     }
 

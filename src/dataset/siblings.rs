@@ -14,6 +14,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::interruption::check_interruption;
 use swath_formats::compression::Compression;
 use swath_formats::csv::sniff::consensus::{Advice, advise};
 use swath_formats::csv::sniff::template::{Head, Template};
@@ -128,7 +129,10 @@ impl Inspector<'_> {
                 .with_code(ErrorCode::BadFileFormat)
                 .at(Place::file(&self.files[idx].name))
         };
-        let results = in_parallel(positions.len(), thread_count, |at| work(positions[at]));
+        let results = in_parallel(positions.len(), thread_count, |at| {
+            check_interruption()?;
+            work(positions[at])
+        });
         let results = results.into_iter().zip(positions);
         results.map(|(result, idx)| result.unwrap_or_else(|| Err(died(*idx)))).collect()
     }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use swath_common::error::{Error, Result};
+use swath_common::interruption::check_interruption;
 use swath_common::parallel::map_in_parallel;
 use swath_common::platform::identity::DirectoryId;
 use swath_common::platform::paths::{path_text, split_root};
@@ -398,6 +399,7 @@ fn visit_in_parts(
     listing: &mut Listing,
     visit: &PartVisitor<'_>,
 ) -> Result<()> {
+    check_interruption()?;
     if !is_large || listing.is_fork {
         return visit(0..count, listing);
     }

@@ -7,6 +7,7 @@ use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
 use swath_common::error::{Error, Result};
+use swath_common::interruption::run_interruptibly;
 use swath_dataset::Dataset;
 use swath_dataset::file_selection::ScanHints;
 use swath_dataset::listing::is_stdin;
@@ -227,7 +228,10 @@ impl<'a> Planner<'a> {
         };
         let (opener, executor) = (Arc::clone(self.opener), self.executor.clone());
         let paused = self.executor.timer.pause();
-        let opened = spawn_blocking(move || opener.open_table(&source, &usage, &executor));
+        let opened = spawn_blocking(move || {
+            let commit_point = Some(&executor.cancellation.commit_point);
+            run_interruptibly(commit_point, || opener.open_table(&source, &usage, &executor))
+        });
         let (provider, stored) = opened
             .await
             .map_err(|error| Error::internal(format!("a reader task failed: {error}")))??;

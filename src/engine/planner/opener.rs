@@ -237,9 +237,10 @@ impl DatasetOpener {
                 return Ok((memory_table(history)?, Vec::new()));
             }
             let timer = executor.timer.clone();
+            let commit_point = executor.cancellation.commit_point.clone();
             let run_untimed = Arc::new(move |work: &mut dyn FnMut()| {
                 let _paused = timer.pause();
-                work();
+                swath_common::interruption::run_interruptibly(Some(&commit_point), work);
             });
             if !executor.files.was_listed(&request)
                 && let Some(log) =

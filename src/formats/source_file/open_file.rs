@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use parquet::file::reader::{ChunkReader, Length};
 use swath_common::error::{Error, Place, Result};
+use swath_common::interruption::check_interruption;
 use swath_common::platform::files::{read_ahead, read_exact_at};
 use swath_common::platform::identity::Inode;
 use swath_storage::object_store::{Object, ObjectReader};
@@ -78,6 +79,7 @@ impl SourceFile {
 
     /// Opens the file without checking its version. The caller must call [`OpenFile::verify`].
     pub(crate) fn open_unchecked(self: &Arc<Self>) -> Result<OpenFile> {
+        check_interruption()?;
         let bytes = match &self.bytes {
             Backing::Local(path, sandbox) => Handle::Local(
                 sandbox.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,
@@ -107,6 +109,7 @@ impl OpenFile {
     /// # Errors
     /// When the file is too short or the read fails.
     pub fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> Result<()> {
+        check_interruption()?;
         let file = match &self.bytes {
             Handle::Local(file) => file,
             Handle::Object(object, window) => {

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::interruption::check_interruption;
 
 use super::private_copy::PrivateCopy;
 use super::spool::{Retention, Spool};
@@ -69,6 +70,7 @@ impl StreamSource {
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64, name: &str) -> io::Result<usize> {
+        check_interruption()?;
         let read_spooled = |buffer: &mut [u8]| {
             let spool = self.spool.lock();
             if offset < spool.len {

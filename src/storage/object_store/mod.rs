@@ -34,8 +34,9 @@ use std::future::Future;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, LazyLock, OnceLock};
+use std::time::Duration;
 
 pub use blocks::Lease;
 pub use budget::Charge;
@@ -50,6 +51,7 @@ use parking_lot::Mutex;
 pub use read::{Object, is_same_version};
 pub use sequential::ObjectReader;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::interruption::check_interruption;
 use swath_common::platform::paths::has_drive;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use trace::{Trace, Traced};
@@ -61,6 +63,9 @@ use super::sandbox::Sandbox;
 static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_multi_thread().worker_threads(2).thread_name("swath-requests").enable_all().build()
 });
+
+/// How often a thread that waits for a request checks whether its statement is canceled.
+const INTERRUPTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A registry of object stores, each connected on first use. Cheap to clone.
 #[derive(Clone, Default)]
@@ -313,7 +318,8 @@ fn lowercase_names(settings: impl IntoIterator<Item = (String, String)>) -> Sett
 
 /// Runs a request and waits for it.
 fn wait<T: Send + 'static>(request: impl Future<Output = T> + Send + 'static) -> Result<T> {
-    PendingRequest::begin(request)?.wait()
+    check_interruption()?;
+    PendingRequest::begin(request)?.wait_while(check_interruption)
 }
 
 /// A request in flight. Dropping it cancels the request.
@@ -343,11 +349,21 @@ impl<T: Send + 'static> PendingRequest<T> {
 
     /// Blocks until the request completes. Other tasks of this worker thread move to another one.
     fn wait(self) -> Result<T> {
+        self.wait_while(|| Ok(()))
+    }
+
+    /// Cancels the request when `check` fails.
+    fn wait_while(self, check: fn() -> Result<()>) -> Result<T> {
         if let Ok(done) = self.receiver.try_recv() {
             return Ok(done);
         }
-        let receive = || {
-            self.receiver.recv().map_err(|_| Error::internal("an object store request was aborted"))
+        let receive = || loop {
+            match self.receiver.recv_timeout(INTERRUPTION_POLL_INTERVAL) {
+                Err(RecvTimeoutError::Timeout) => check()?,
+                done => {
+                    break done.map_err(|_| Error::internal("an object store request was aborted"));
+                }
+            }
         };
         match Handle::try_current().map(|handle| handle.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(receive),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use swath_common::error::Result;
+use swath_common::interruption::check_interruption;
 
 use super::Object;
 use super::blocks::{Block, Need};
@@ -135,6 +136,7 @@ impl Read for ObjectReader {
     /// Stops at the end of a block, because the caller may not need the next one.
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if !buffer.is_empty() {
+            check_interruption()?;
             self.fill()?;
         }
         let mut filled = 0;
