@@ -23,8 +23,8 @@ pub use swath_engine::{
     Answer, AnswerKind, AnswerReader, AnswerStream, ColumnIndex, CompactOptions, CompactReport,
     Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle,
     IsolationLevel, Note, NoteKind, Notes, Param, Parameter, Params, Place, Result, Row, Session,
-    SessionOptions, Statement, TransactionStatus, ValueRef, Watch, WriteReport, params,
-    positional_params,
+    SessionOptions, Statement, Transaction, TransactionStatus, ValueRef, Watch, WriteReport,
+    params, positional_params,
 };
 pub use swath_exec::progress::Progress;
 pub use swath_exec::stage_graph::StageGraph;
@@ -52,6 +52,7 @@ pub mod cluster {
 /// for what the fields of `cluster::ExecutorOptions` need.
 #[doc(hidden)]
 pub mod parts {
+    pub use swath_common::secrets::mask_secrets;
     pub use swath_common::values::canonical_nan::one_nan;
     pub use swath_common::zone::{Zone, array_formatter};
     pub use swath_engine::granted;

@@ -5,10 +5,12 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::thread::ThreadId;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::FieldRef;
 use swath_common::error::{Error, Result};
+use swath_common::notes::NoteKind;
 use swath_dataset::file_selection::FileSelection;
 use swath_sql::complexity_limits;
 use swath_sql::params::Params;
@@ -31,7 +33,7 @@ use super::runtime::handle::Handle;
 use super::runtime::remote::Remote;
 use super::runtime::session_options::SessionOptions;
 use super::runtime::session_runtime::SessionRuntime;
-use super::runtime::shared::Inner;
+use super::runtime::shared::{Inner, block_on};
 use super::statements::dispatch;
 use super::statements::effect::{Effect, effect_of};
 use super::watch::Watch;
@@ -44,6 +46,8 @@ pub struct Session {
     pub(super) opener: Arc<DatasetOpener>,
     pub(super) runtime: Arc<SessionRuntime>,
     pub(super) scope: Scope,
+    /// Whether this clone belongs to a [`crate::Transaction`], which any thread may use.
+    pub(super) is_guarded: bool,
 }
 
 impl std::fmt::Debug for Session {
@@ -62,11 +66,11 @@ impl Session {
         let catalog =
             Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine(), persistent));
         let opener = Arc::new(DatasetOpener::new(runtime.engine()));
-        Session { catalog, opener, runtime, scope: Scope::new() }
+        Session { catalog, opener, runtime, scope: Scope::new(), is_guarded: false }
     }
 
     pub(super) fn runner(&self) -> Runner {
-        let Session { catalog, opener, runtime, scope } = self.clone();
+        let Session { catalog, opener, runtime, scope, .. } = self.clone();
         Runner::new(SessionParts { catalog, opener, runtime, scope })
     }
 
@@ -139,10 +143,10 @@ impl Session {
         params: &Params,
         cancel: &Handle,
     ) -> Result<AnswerStream> {
-        pollster::block_on(self.query_stream_async(sql, params, cancel))
+        block_on(self.start_script(sql, params, cancel, self.calling_thread()))
     }
 
-    /// [`Session::query_with`] for async code.
+    /// [`Session::query_with`] for async code. Dropping the future cancels the statement.
     ///
     /// # Errors
     /// As [`Session::query_with`].
@@ -160,14 +164,36 @@ impl Session {
         params: &Params,
         cancel: &Handle,
     ) -> Result<AnswerStream> {
+        self.start_script(sql, params, cancel, None).await
+    }
+
+    async fn start_script(
+        &self,
+        sql: &str,
+        params: &Params,
+        cancel: &Handle,
+        thread: Option<ThreadId>,
+    ) -> Result<AnswerStream> {
         let mut statements = self.parse(sql)?;
         let Some(last) = statements.pop() else {
             return Err(Error::sql("no statement given").hint("try: SELECT 42"));
         };
+        let mut notes = Vec::new();
         for statement in statements {
-            self.start(statement, params.clone(), cancel.clone()).await?.collect_async().await?;
+            let stream = self.start_on(thread, statement, params.clone(), cancel.clone()).await?;
+            let answer = stream.collect_async().await?;
+            let shared = answer.notes().iter().find(|it| it.kind == NoteKind::SharedTransaction);
+            notes.extend(shared.cloned());
         }
-        self.start(last, params.clone(), cancel.clone()).await
+        let stream = self.start_on(thread, last, params.clone(), cancel.clone()).await?;
+        notes.into_iter().for_each(|note| stream.notes().add(note.kind, note.message));
+        Ok(stream)
+    }
+
+    /// The thread that identifies the caller of a blocking method. A task has none, because it
+    /// moves between threads.
+    fn calling_thread(&self) -> Option<ThreadId> {
+        (!self.is_guarded && tokio::task::try_id().is_none()).then(|| std::thread::current().id())
     }
 
     /// The blocking form of [`Session::start`].
@@ -180,7 +206,8 @@ impl Session {
         params: &Params,
         cancel: &Handle,
     ) -> Result<AnswerStream> {
-        pollster::block_on(self.start(statement.clone(), params.clone(), cancel.clone()))
+        let thread = self.calling_thread();
+        block_on(self.start_on(thread, statement.clone(), params.clone(), cancel.clone()))
     }
 
     /// Runs a statement now, and again whenever its files are added, changed or removed, or a
@@ -329,7 +356,8 @@ impl Session {
         self.runtime.storage().home.clone()
     }
 
-    /// Starts one statement, and returns when its first batch is ready.
+    /// Starts one statement, and returns when its first batch is ready. Dropping the future
+    /// cancels the statement and its handle.
     ///
     /// # Errors
     /// When it cannot be planned, or fails before its first row.
@@ -339,8 +367,21 @@ impl Session {
         params: Params,
         cancel: Handle,
     ) -> Result<AnswerStream> {
+        self.start_on(None, statement, params, cancel).await
+    }
+
+    /// [`Session::start`] for a caller that stays on one thread. Its writes get a note if another
+    /// thread began their transaction.
+    #[doc(hidden)]
+    pub async fn start_on(
+        &self,
+        thread: Option<ThreadId>,
+        statement: Statement,
+        params: Params,
+        cancel: Handle,
+    ) -> Result<AnswerStream> {
         let statement = self.scoped(statement);
-        self.runner().start(statement, params, cancel).await
+        self.runner().on_thread(thread).start(statement, params, cancel).await
     }
 }
 

@@ -76,6 +76,8 @@ pub enum NoteKind {
     NoEffect,
     /// A part of a transaction was committed by itself.
     Committed,
+    /// A write ran in a transaction that another thread began.
+    SharedTransaction,
 }
 
 impl NoteKind {
@@ -105,6 +107,7 @@ impl NoteKind {
             NoteKind::Cast => "cast",
             NoteKind::NoEffect => "no_effect",
             NoteKind::Committed => "committed",
+            NoteKind::SharedTransaction => "shared_transaction",
         }
     }
 

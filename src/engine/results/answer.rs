@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use crate::runtime::batches::Message;
 use crate::runtime::executor::Executor;
 use crate::runtime::handle::Handle;
+use crate::runtime::shared::block_on;
 
 /// What a result consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -230,7 +231,7 @@ impl Iterator for AnswerStream {
         if self.done {
             return None;
         }
-        let message = pollster::block_on(self.receiver.recv());
+        let message = block_on(self.receiver.recv());
         self.take(message)
     }
 }

@@ -1,9 +1,11 @@
 //! Execution of a statement: starts it under its limits, and streams or writes its batches.
 
+mod admission;
 pub(crate) mod forward;
 mod retry;
 
 use std::sync::Arc;
+use std::thread::ThreadId;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -34,10 +36,10 @@ use super::runtime::planning_timeout::PlanningTimer;
 use super::runtime::sampling::prepare_delivery;
 use super::runtime::session_runtime::SessionRuntime;
 use super::runtime::shared::done;
+use super::runtime::statement_order::Role;
 use super::runtime::watchdog::{memory_exceeded, run_watchdog};
 use super::runtime::workers::Lease;
 use super::statements::dispatch;
-use super::statements::transaction::enter_transaction;
 use crate::results::answer::Origin;
 
 /// How many batches may wait for a slow consumer.
@@ -55,6 +57,8 @@ pub(super) struct Runner {
     /// The thread pool of the statement that it runs, which nested statements share.
     lease: Option<Arc<Lease>>,
     inherited: Inherited,
+    /// See [`Runner::on_thread`].
+    thread: Option<ThreadId>,
 }
 
 /// The parts of a session that its statements use.
@@ -95,7 +99,7 @@ impl StartNested for Runner {
 
 impl Runner {
     pub(super) fn new(session: SessionParts) -> Self {
-        Runner { session, depth: 0, lease: None, inherited: Inherited::default() }
+        Runner { session, depth: 0, lease: None, inherited: Inherited::default(), thread: None }
     }
 
     pub(super) fn with_aggregate_reuse(mut self) -> Self {
@@ -117,49 +121,53 @@ impl Runner {
     ) -> Result<AnswerStream> {
         let (text, index) = (Arc::clone(&statement.text), statement.index);
         let origin = self.describe_origin(&statement.parsed);
-        let is_transaction_write =
-            self.depth == 0 && enter_transaction(&self.session.catalog, &statement)?;
+        let SessionParts { catalog, runtime, .. } = &self.session;
+        let role = self.find_role(&statement);
+        let mut cancellation = Cancellation::new(cancel, runtime.engine().options.timeout);
+        cancellation.commit_point.lock_timeout = *runtime.lock_timeout.lock();
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
-            self.session.runtime.settings().planning_limit,
-            cancel.clone(),
+            runtime.settings().planning_limit,
+            cancellation.handle.clone(),
+            cancellation.commit_point.clone(),
         );
-        let mut cancellation =
-            Cancellation::new(cancel, self.session.runtime.engine().options.timeout);
-        cancellation.commit_point.lock_timeout = *self.session.runtime.lock_timeout.lock();
         let lease = self.lease()?;
         cancellation.handle.add_account(&lease.account);
+        let (turn, predecessors, stop_on_drop) = self.enqueue(role, &cancellation);
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
         let bounds = (cancellation.clone(), timer.clone());
         // The future is large, and would be copied into each one that wraps it.
-        let work = Box::pin(async move {
-            runner.until_first_rows(statement, &params, &bounds.0, &bounds.1).await
-        });
-        let engine = Arc::clone(self.session.runtime.engine());
+        let work = Box::pin(runner.run_in_turn((role, predecessors), statement, params, bounds));
+        let engine = Arc::clone(runtime.engine());
+        let written = (role == Role::Write).then(|| Arc::downgrade(catalog));
         // The statement may not notice a cancellation for a while; its caller does not wait for
         // that.
         let work = async move {
-            let error = tokio::select! {
+            let started = tokio::select! {
                 biased;
                 started = done(Some(lease.spawn(catch_panic(work)))) => {
-                    return Ok(started??.map_err(|error| lease.explain(error)));
+                    started.and_then(|started| started?).map_err(|error| lease.explain(error))
                 }
-                error = cancellation.after(timer.wait_for_timeout()) => error,
-                error = cancellation.ignored() => error,
+                error = cancellation.after(timer.wait_for_timeout()) => Err(lease.fail(error)),
+                error = cancellation.ignored() => Err(lease.fail(error)),
                 error = cancellation.after(memory_exceeded(&engine, &lease)) => {
                     cancellation.request_stop().await;
-                    error
+                    Err(lease.fail(error))
                 }
             };
-            Err(lease.fail(error))
-        };
-        let started = done(self.session.runtime.engine().workers.wait(work)).await?;
-        started.and_then(|started| Ok(started?.with_origin(origin))).map_err(|error| {
-            if is_transaction_write {
-                self.session.catalog.record_failed_write();
+            // Within the turn, so that a COMMIT that waits for it sees the failure.
+            if let Some(catalog) = written.filter(|_| started.is_err()).and_then(|it| it.upgrade())
+            {
+                catalog.record_failed_write();
             }
-            error_span::locate(with_name_hints(&self.session.catalog, error), &text, index)
-        })
+            drop(turn);
+            started
+        };
+        let started = done(runtime.engine().workers.wait(work)).await;
+        stop_on_drop.disarm();
+        started?
+            .map(|stream| stream.with_origin(origin))
+            .map_err(|error| error_span::locate(with_name_hints(catalog, error), &text, index))
     }
 
     fn describe_origin(&self, statement: &SqlStatement) -> Origin {

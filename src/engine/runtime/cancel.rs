@@ -8,6 +8,7 @@ use std::time::Duration;
 use swath_common::commit_point::{CommitPoint, interrupted};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_functions::bounds::Bounds;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::handle::Handle;
@@ -22,20 +23,39 @@ pub(crate) struct Cancellation {
     pub(crate) handle: Handle,
     pub(crate) commit_point: CommitPoint,
     deadline: Option<Instant>,
+    stop_reason: watch::Sender<Option<Error>>,
     /// Dropped when the statement ends, although some of its tasks may still be in a kernel.
     alive: Arc<()>,
+}
+
+/// Stops one statement. A [`Handle`] would also stop the others that share it.
+#[derive(Clone)]
+pub(crate) struct Stop {
+    reason: watch::Sender<Option<Error>>,
+    commit_point: CommitPoint,
+}
+
+impl Stop {
+    /// When this returns, the statement can no longer start to commit.
+    pub(crate) fn request(&self, reason: Error) {
+        self.reason.send_replace(Some(reason));
+        self.commit_point.close_if_open();
+    }
+
+    pub(crate) fn is_requested(&self) -> bool {
+        self.reason.borrow().is_some()
+    }
 }
 
 impl Cancellation {
     /// For a statement that starts now.
     pub(crate) fn new(handle: Handle, timeout: Option<Duration>) -> Self {
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-        Cancellation {
-            handle,
-            commit_point: CommitPoint::default(),
-            deadline,
-            alive: Arc::default(),
-        }
+        Cancellation { handle, deadline, ..Cancellation::default() }
+    }
+
+    pub(crate) fn stop(&self) -> Stop {
+        Stop { reason: self.stop_reason.clone(), commit_point: self.commit_point.clone() }
     }
 
     /// Makes kernels stop with the statement. Every kind of cancellation closes the commit point.
@@ -82,18 +102,27 @@ impl Cancellation {
                 None => std::future::pending().await,
             }
         };
+        let mut reasons = self.stop_reason.subscribe();
+        let stopped = async {
+            reasons.wait_for(Option::is_some).await.ok().and_then(|reason| (*reason).clone())
+        };
         tokio::select! {
             biased;
+            Some(reason) = stopped => reason,
             () = self.handle.cancelled() => interrupted(),
             () = time_is_up => timeout_error(),
         }
     }
 
-    /// Reports an interruption after the deadline as a timeout. Code that finds the commit point
-    /// closed does not know the reason.
+    /// Replaces an interruption by its reason, which code that finds the commit point closed does
+    /// not know.
     fn explain_interruption(&self, error: Error) -> Error {
+        if error.kind() != ErrorKind::Interrupted {
+            return error;
+        }
         let is_late = self.deadline.is_some_and(|deadline| deadline <= Instant::now());
-        if is_late && error.kind() == ErrorKind::Interrupted { timeout_error() } else { error }
+        let reason = (*self.stop_reason.borrow()).clone();
+        reason.or_else(|| is_late.then(timeout_error)).unwrap_or(error)
     }
 }
 

@@ -26,7 +26,7 @@ use swath_optimizer::trace;
 use super::batches::{Batches, relabel};
 use super::borrowed_state::BorrowedState;
 use super::cancel::Cancellation;
-use super::handle::{Handle, Running};
+use super::handle::{Handle, PlanRelease, Running, WatchedPlan};
 use super::planning_timeout::PlanningTimer;
 use super::remote::Remote;
 use super::sampling::announce_scans;
@@ -108,9 +108,17 @@ impl Executor {
         plan: Arc<dyn ExecutionPlan>,
         schema: SchemaRef,
     ) -> Result<Batches> {
-        let plan = self.prepare_to_run(plan).await?;
+        Ok(self.start_plan(plan).await?.map(move |batch| relabel(&batch?, &schema)).boxed())
+    }
+
+    async fn start_plan(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
+        let (plan, release) = self.prepare_to_run(plan).await?;
         let batches = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;
-        Ok(batches.map(move |batch| relabel(&batch?, &schema)).boxed())
+        let batches = batches.map(move |batch| {
+            let _held = &release;
+            batch.map_err(Error::from)
+        });
+        Ok(batches.boxed())
     }
 
     /// The rows of a plan that a statement writes. It starts when the first of them is needed.
@@ -142,21 +150,21 @@ impl Executor {
     async fn prepare_to_run(
         &self,
         physical: Arc<dyn ExecutionPlan>,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
+    ) -> Result<(Arc<dyn ExecutionPlan>, PlanRelease)> {
         self.check_scan(&physical)?;
         announce_scans(&physical, self);
         let progress = RemoteProgress::default();
         let context = self.runtime.task_context();
         self.cancellation.handle.watch(Some(Running {
-            plan: Arc::clone(&physical),
+            plan: WatchedPlan::Live(Arc::clone(&physical)),
             notes: self.notes.clone(),
             memory: Arc::clone(context.memory_pool()),
             started: self.started,
             remote: progress.clone(),
         }));
-        self.remote
-            .submit(physical, context.session_config().options(), &self.notes, &progress)
-            .await
+        let release = PlanRelease::new(&self.cancellation.handle, &physical, self.runtime.engine());
+        let options = context.session_config().options();
+        Ok((self.remote.submit(physical, options, &self.notes, &progress).await?, release))
     }
 
     /// Runs a plan while its statement is being planned. Returns the batches of each partition.
@@ -166,7 +174,7 @@ impl Executor {
     ) -> Result<Vec<Vec<RecordBatch>>> {
         // This is execution, so it does not count as planning time.
         let _paused = self.timer.pause();
-        let plan = self.prepare_to_run(physical).await?;
+        let (plan, _release) = self.prepare_to_run(physical).await?;
         let batches = collect_partitioned(Arc::clone(&plan), self.task_context(&plan));
         self.cancellation.bounded(async { Ok(batches.await?) }).await
     }
@@ -174,8 +182,6 @@ impl Executor {
     /// Starts a plan whose rows the statement itself consumes.
     pub(crate) async fn stream_rows(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
         let _paused = self.timer.pause();
-        let plan = self.prepare_to_run(plan).await?;
-        let rows = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;
-        Ok(rows.map(|batch| batch.map_err(Error::from)).boxed())
+        self.start_plan(plan).await
     }
 }

@@ -1,9 +1,9 @@
 //! The handle that cancels a statement and reports its progress.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::physical_plan::ExecutionPlan;
@@ -14,6 +14,11 @@ use swath_exec::stage_graph::StageGraph;
 use tokio::sync::watch;
 
 use super::allocations::Account;
+use super::shared::Inner;
+
+/// How long a handle keeps a plan that has ended. Most handles are dropped sooner, and then their
+/// metrics need not be collected.
+const RELEASE_DELAY: Duration = Duration::from_millis(20);
 
 /// Cancels a statement and reports its progress, from any thread. Cheap to clone.
 #[derive(Clone)]
@@ -28,12 +33,69 @@ struct HandleState {
 
 /// The source of a statement's progress.
 pub(crate) struct Running {
-    pub(crate) plan: Arc<dyn ExecutionPlan>,
+    pub(crate) plan: WatchedPlan,
     pub(crate) notes: Notes,
     pub(crate) memory: Arc<dyn MemoryPool>,
     pub(crate) started: Instant,
     /// Its progress, if it runs on a cluster.
     pub(crate) remote: RemoteProgress,
+}
+
+pub(crate) enum WatchedPlan {
+    Live(Arc<dyn ExecutionPlan>),
+    Ended(StageGraph),
+}
+
+impl WatchedPlan {
+    fn stages(&self) -> StageGraph {
+        match self {
+            WatchedPlan::Live(plan) => swath_exec::explain::stages::split(plan, true),
+            WatchedPlan::Ended(stages) => stages.clone(),
+        }
+    }
+}
+
+/// Dropping it makes a handle replace a plan by its last metrics. Operators such as joins own the
+/// tasks that compute their shared input, so those run for as long as the plan exists.
+pub(crate) struct PlanRelease {
+    handle: Weak<HandleState>,
+    plan: Weak<dyn ExecutionPlan>,
+    pool: tokio::runtime::Handle,
+    engine: Arc<Inner>,
+}
+
+impl PlanRelease {
+    pub(crate) fn new(handle: &Handle, plan: &Arc<dyn ExecutionPlan>, engine: &Arc<Inner>) -> Self {
+        PlanRelease {
+            handle: Arc::downgrade(&handle.0),
+            plan: Arc::downgrade(plan),
+            pool: tokio::runtime::Handle::current(),
+            engine: Arc::clone(engine),
+        }
+    }
+}
+
+impl Drop for PlanRelease {
+    fn drop(&mut self) {
+        let (handle, plan, pool) = (self.handle.clone(), self.plan.clone(), self.pool.clone());
+        drop(self.engine.workers.wait(async move {
+            tokio::time::sleep(RELEASE_DELAY).await;
+            if let Some(handle) = handle.upgrade() {
+                drop(pool.spawn_blocking(move || release_plan(&handle, &plan)));
+            }
+        }));
+    }
+}
+
+fn release_plan(handle: &HandleState, ended: &Weak<dyn ExecutionPlan>) {
+    // This keeps the plan until the lock is released, because freeing it may take long.
+    let Some(ended) = ended.upgrade() else { return };
+    let mut running = handle.running.lock();
+    if let Some(running) = running.as_mut()
+        && matches!(&running.plan, WatchedPlan::Live(plan) if Arc::ptr_eq(plan, &ended))
+    {
+        running.plan = WatchedPlan::Ended(running.plan.stages());
+    }
 }
 
 impl Default for Handle {
@@ -85,14 +147,14 @@ impl Handle {
     /// planned.
     pub fn stages(&self) -> Option<StageGraph> {
         let running = self.0.running.lock();
-        running.as_ref().map(|running| swath_exec::explain::stages::split(&running.plan, true))
+        running.as_ref().map(|running| running.plan.stages())
     }
 
     /// The progress of the statement, or `None` before it is planned or if it has no plan.
     pub fn progress(&self) -> Option<Progress> {
         let running = self.0.running.lock();
         let running = running.as_ref()?;
-        let graph = swath_exec::explain::stages::split(&running.plan, true);
+        let graph = running.plan.stages();
         let measured = || graph.stages.iter().filter_map(|stage| stage.measured.as_ref());
         let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
         let counts = running.notes.counts();

@@ -18,5 +18,6 @@ pub(super) mod session_options;
 pub(super) mod session_runtime;
 pub(super) mod settings;
 pub(super) mod shared;
+pub(super) mod statement_order;
 pub(super) mod watchdog;
 pub(super) mod workers;

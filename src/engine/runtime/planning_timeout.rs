@@ -22,7 +22,7 @@ use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
-use swath_common::commit_point::interrupted;
+use swath_common::commit_point::{CommitPoint, interrupted};
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::platform::usage::cpu_time;
 use swath_common::units::format_seconds;
@@ -47,6 +47,7 @@ struct State {
     /// The part of `limit` that remains after parsing.
     for_planning: Option<Duration>,
     cancel: Handle,
+    commit_point: CommitPoint,
 }
 
 /// Whether the timer is running.
@@ -112,7 +113,7 @@ impl fmt::Debug for PlanningTimer {
 
 impl PlanningTimer {
     pub(crate) fn new(limit: Option<Duration>, cancel: Handle) -> Self {
-        PlanningTimer::after_parsing(Duration::ZERO, limit, cancel)
+        PlanningTimer::after_parsing(Duration::ZERO, limit, cancel, CommitPoint::default())
     }
 
     /// For a statement that took `parsed_in` to parse. At least half the limit remains, because the
@@ -121,6 +122,7 @@ impl PlanningTimer {
         parsed_in: Duration,
         limit: Option<Duration>,
         cancel: Handle,
+        commit_point: CommitPoint,
     ) -> Self {
         let for_planning = limit.map(|limit| limit - parsed_in.min(limit / 2));
         PlanningTimer(Arc::new(State {
@@ -128,6 +130,7 @@ impl PlanningTimer {
             limit,
             for_planning,
             cancel,
+            commit_point,
         }))
     }
 
@@ -171,7 +174,7 @@ impl PlanningTimer {
             TimerState::Since(start) if self.remaining(start).is_zero() => {
                 Err(self.timeout_error())
             }
-            _ => Ok(()),
+            _ => self.0.commit_point.check(),
         }
     }
 

@@ -24,6 +24,7 @@ use super::remote::Remote;
 use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::shared::Inner;
+use super::statement_order::StatementOrder;
 use super::watchdog::held_max_bytes;
 
 pub(crate) struct SessionRuntime {
@@ -44,6 +45,7 @@ pub(crate) struct SessionRuntime {
     /// See `Session::set_read_only`.
     refuses_writes: AtomicBool,
     pub(crate) lock_timeout: Mutex<Option<std::time::Duration>>,
+    pub(crate) order: Mutex<StatementOrder>,
     remote: Mutex<Remote>,
     pub(crate) transaction: Mutex<Option<Arc<FileTransaction>>>,
 }
@@ -68,6 +70,7 @@ impl SessionRuntime {
             lowered_memory: Mutex::default(),
             spill_directories: Mutex::default(),
             lock_timeout: Mutex::default(),
+            order: Mutex::default(),
             refuses_writes: AtomicBool::new(false),
             preserves_insertion_order: AtomicBool::new(true),
             remote,

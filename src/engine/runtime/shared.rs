@@ -72,6 +72,12 @@ pub(crate) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
     }
 }
 
+/// Waits on the caller's thread. Inside a Tokio task that has spent its cooperative budget, a
+/// constrained wait would never be woken.
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
+    pollster::block_on(tokio::task::unconstrained(work))
+}
+
 /// Runs work that blocks, without stalling other tasks.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
