@@ -1,5 +1,6 @@
 //! Catalogs, Delta tables, changes of rows and transactions.
 
+mod assignments;
 mod catalog;
 mod change_files;
 mod copy_from;

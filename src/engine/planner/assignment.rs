@@ -4,8 +4,12 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{DdlStatement, LogicalPlan};
+use swath_common::values::rounding::may_round;
 use swath_formats::parquet::viewed;
+use swath_functions::cast::rounding_check::may_round_part;
 use swath_functions::cast::table::decoded;
+
+use super::lineage::TextSource;
 
 /// The column of a table that a value is assigned to.
 #[derive(Debug, Clone)]
@@ -49,9 +53,30 @@ pub(crate) struct Writes {
 }
 
 impl AssignedQuery {
+    /// The columns with values of text files or paths that their cast may round, unknown to the
+    /// reader. Their assignment must report that.
+    pub(crate) fn find_unreported_rounding(&self) -> Vec<usize> {
+        let (mut sources, mut found) = (None, Vec::new());
+        for (idx, (field, target)) in
+            self.plan.schema().fields().iter().zip(&self.targets).enumerate()
+        {
+            let Some(Target { data_type: to, conversion: Conversion::Cast }) = target else {
+                continue;
+            };
+            let is_unreported = may_round_part(field.data_type(), to)
+                && match sources.get_or_insert_with(|| TextSource::trace(&self.plan))[idx] {
+                    TextSource::None => false,
+                    TextSource::Field => !may_round(field.data_type(), to),
+                    TextSource::Part => true,
+                };
+            found.extend(is_unreported.then_some(idx));
+        }
+        found
+    }
+
     /// The query of a CREATE TABLE that declares its columns. The binder has put a
     /// projection on it that converts each of its columns.
-    pub(super) fn from_statement(plan: &LogicalPlan) -> Option<Self> {
+    pub(crate) fn from_statement(plan: &LogicalPlan) -> Option<Self> {
         let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else { return None };
         let LogicalPlan::Projection(projection) = create.input.as_ref() else { return None };
         let given = projection.input.schema();

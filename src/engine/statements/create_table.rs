@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use datafusion::logical_expr::{DdlStatement, LogicalPlan};
+use datafusion::logical_expr::{DdlStatement, Expr, LogicalPlan, Projection};
 use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_common::units::quote_literal;
+use swath_functions::cast::rounding_check;
 use swath_optimizer::logical::tie_break;
 use swath_sql::ast::build;
 use swath_sql::binder::identifiers::{table_reference, view_key};
@@ -23,6 +24,7 @@ use crate::catalog::ddl::{creates, stored_name};
 use crate::catalog::memory_tables::TableDetails;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
+use crate::planner::assignment::AssignedQuery;
 use crate::planner::materialized_view::discard_view_store;
 use crate::planner::{Planned, Planner, Request};
 use crate::table::create::{NewTable, plan_new_rows};
@@ -172,13 +174,17 @@ async fn plan_table(
             request,
             async |planner, bound| {
                 let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+                let assigned =
+                    AssignedQuery::from_statement(&plan).filter(|_| !table.columns.is_empty());
+                let unreported =
+                    assigned.map(|it| it.find_unreported_rounding()).unwrap_or_default();
                 let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else {
                     return Err(Error::internal("expected CREATE TABLE").into());
                 };
                 let (mut schema, mut rows) = (Arc::clone(create.input.schema().inner()), None);
                 if table.query.is_some() {
-                    let query =
-                        tie_break::break_ties(Arc::unwrap_or_clone(create.input), planner.ties)?;
+                    let query = report_rounding(Arc::unwrap_or_clone(create.input), &unreported)?;
+                    let query = tie_break::break_ties(query, planner.ties)?;
                     schema = rows
                         .insert(plan_new_rows(planner, &query, kind, bound.keeps_order).await?)
                         .schema();
@@ -194,6 +200,24 @@ async fn plan_table(
         new.definition = new.definition.bind_defaults(planner).await?;
     }
     Ok(new)
+}
+
+/// Checks some `columns` below the projection that casts a query to the declared types.
+fn report_rounding(rows: LogicalPlan, columns: &[usize]) -> Result<LogicalPlan> {
+    let mut casts = match rows {
+        LogicalPlan::Projection(casts) if !columns.is_empty() => casts,
+        rows => return Ok(rows),
+    };
+    let given = casts.input.schema();
+    let mut values: Vec<Expr> = given.columns().into_iter().map(Expr::Column).collect();
+    for &idx in columns {
+        let (table, field) = given.qualified_field(idx);
+        values[idx] =
+            rounding_check::call(values[idx].clone(), field.data_type(), casts.schema.field(idx))?
+                .alias_qualified(table.cloned(), field.name());
+    }
+    casts.input = Arc::new(LogicalPlan::Projection(Projection::try_new(values, casts.input)?));
+    Ok(LogicalPlan::Projection(casts))
 }
 
 async fn create_files(

@@ -11,10 +11,11 @@ use swath_common::error::Result;
 use swath_common::notes::NoteKind;
 use swath_optimizer::logical::tie_break;
 use swath_sql::ast::build;
+use swath_sql::ast::inspect::inherits_column_order;
 use swath_sql::binder::BoundPlan;
 use swath_sql::binder::identifiers::table_reference;
 use swath_sql::locations::copy_from::CopiedColumns;
-use swath_sql::statement::change::{Change, Insert, InsertColumns};
+use swath_sql::statement::change::{Change, Insert, InsertColumns, find_misplaced};
 use swath_sql::statement::on_conflict::{OnConflict, Resolution};
 use swath_sql::types::assignment::{TargetColumn, check_width};
 use swath_storage::load_record::Load;
@@ -157,7 +158,11 @@ async fn with_bound_rows<T>(
                     planner.executor.notes.add(NoteKind::Layout, message);
                     table.find_assigned(&names)?
                 }
-                _ => check_width(names.len(), listed.len()).map(|()| listed.clone())?,
+                _ => {
+                    check_width(names.len(), listed.len())?;
+                    report_misplaced(planner, insert, &targets, &names);
+                    listed.clone()
+                }
             };
             let rows = assign(planner, query, table, &assigned, Conversion::Cast)?;
             plan(planner, rows, bound.keeps_order, assigned).await
@@ -184,7 +189,9 @@ pub(super) fn assign(
     let mut targets: Vec<_> = assigned.iter().map(target).collect();
     targets.resize(query.plan.schema().fields().len(), None);
     let queries = vec![AssignedQuery { plan: query.plan.clone(), targets }];
-    let (rows, given_types) = planner.review(query, &Writes { queries, changes_rows: false })?;
+    let writes = Writes { queries, changes_rows: false };
+    let (rows, given_types) = planner.review(query, &writes)?;
+    let unreported = writes.queries[0].find_unreported_rounding();
     let (rows, state) =
         (tie_break::break_ties(rows, planner.ties)?, planner.executor.borrow_state());
     let value = |(idx, column): (usize, &TargetColumn)| {
@@ -205,6 +212,8 @@ pub(super) fn assign(
         }
         let value = Expr::from(rows.schema().qualified_field(given));
         let given_type = given_types.get(given).and_then(Option::as_ref);
+        let mut column = column.clone();
+        column.reports_rounding |= unreported.contains(&given);
         match conversion {
             Conversion::Parse => column.assign_exactly(value, given_type, rows.schema(), &state),
             _ => column.assign(value, given_type, rows.schema(), &state),
@@ -212,6 +221,30 @@ pub(super) fn assign(
     };
     let values = table.columns.iter().enumerate().map(value).collect::<Result<_>>()?;
     Ok(LogicalPlan::Projection(Projection::try_new(values, Arc::new(rows))?))
+}
+
+/// Warns if the names of the source contradict an order that the statement does not spell out.
+fn report_misplaced(
+    planner: &Planner<'_>,
+    insert: &Insert,
+    targets: &[TargetColumn],
+    names: &[String],
+) {
+    if !insert.source.as_ref().is_some_and(|query| inherits_column_order(&query.body)) {
+        return;
+    }
+    // VALUES and files without a header have names such as `column1`.
+    let is_invented =
+        |name: &str| name.strip_prefix("column").is_some_and(|it| it.parse::<usize>().is_ok());
+    let targets: Vec<&String> = targets.iter().map(|it| it.field.name()).collect();
+    if let Some((target, source)) = find_misplaced(&targets, names).find(|(_, it)| !is_invented(it))
+    {
+        let message = format!(
+            "assigned `{source}` to `{target}`, because columns are matched by position; use \
+             INSERT INTO ... BY NAME, or list the columns in a SELECT"
+        );
+        planner.executor.notes.add(NoteKind::Layout, message);
+    }
 }
 
 /// Whether names are those of the columns of some files, in another order. Partition keys come last

@@ -151,6 +151,21 @@ pub fn has_wildcard(query: &Query) -> bool {
     select.projection.is_empty() || select.projection.iter().any(is_wildcard)
 }
 
+/// Whether a query takes the order of some columns from a table, through `*` or `t.*`.
+pub fn inherits_column_order(body: &SetExpr) -> bool {
+    let is_wildcard = |item: &SelectItem| {
+        matches!(item, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..))
+    };
+    match body {
+        SetExpr::Select(select) => {
+            select.projection.is_empty() || select.projection.iter().any(is_wildcard)
+        }
+        SetExpr::Query(query) => inherits_column_order(&query.body),
+        SetExpr::SetOperation { left, .. } => inherits_column_order(left),
+        _ => false,
+    }
+}
+
 /// Whether each column of a query is the column of that name in a table that it names.
 pub fn passes_columns_on(query: &Query) -> bool {
     let SetExpr::Select(select) = query.body.as_ref() else { return false };

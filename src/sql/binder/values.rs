@@ -14,7 +14,7 @@ use super::select::check_scalar;
 use super::set_operation::cast_and_rename;
 use super::{Binder, Result};
 use crate::statement::change::is_default;
-use crate::types::assignment::{TargetColumn, assignment_cast, check_width};
+use crate::types::assignment::{TargetColumn, check_width};
 use crate::types::propagation;
 
 impl Binder<'_> {
@@ -60,7 +60,7 @@ impl Binder<'_> {
             let Some(target) = target else { continue };
             for cell in cells {
                 let value = std::mem::take(cell);
-                *cell = assignment_cast(value, &target.field, scope.schema(), self.state.config())?;
+                *cell = target.cast(value, scope.schema(), self.state.config())?;
             }
         }
         let plan = match rows.iter().flatten().any(|value| contains(value, is_subquery)) {

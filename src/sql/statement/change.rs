@@ -227,3 +227,15 @@ pub fn value_items(values: Vec<Expr>) -> Vec<SelectItem> {
     let name = |(idx, value)| build::item(value, Ident::new(format!("__swath_value{idx}")));
     values.into_iter().enumerate().map(name).collect()
 }
+
+/// The pairs of a target and its source by position, where the source has the name of another
+/// target.
+pub fn find_misplaced<'a>(
+    targets: &'a [&'a String],
+    sources: &'a [String],
+) -> impl Iterator<Item = (&'a String, &'a String)> {
+    targets.iter().copied().zip(sources).filter(move |(target, source)| {
+        !target.eq_ignore_ascii_case(source)
+            && targets.iter().any(|it| it.eq_ignore_ascii_case(source))
+    })
+}

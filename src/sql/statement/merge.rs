@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use swath_common::error::{Error, Result};
 
-use super::change::{Assignment, Clause, value_items};
+use super::change::{Assignment, Clause, find_misplaced, value_items};
 use super::table_names::other_schema;
 use crate::ast::build;
 
@@ -42,7 +42,7 @@ pub enum MergeColumns {
 }
 
 /// The target or the source, as the statement sees it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Side {
     pub alias: Ident,
     /// Set for a table outside the default schema that has no explicit alias.
@@ -185,11 +185,7 @@ fn lower_clause(
 
 /// Rejects assigning a source column to a target column of another name.
 fn check_positions(targets: &[&String], sources: &[String]) -> Result<()> {
-    let is_misplaced = |(target, source): &(&&String, &String)| {
-        !target.eq_ignore_ascii_case(source)
-            && targets.iter().any(|it| it.eq_ignore_ascii_case(source))
-    };
-    let Some((target, source)) = targets.iter().zip(sources).find(is_misplaced) else {
+    let Some((target, source)) = find_misplaced(targets, sources).next() else {
         return Ok(());
     };
     Err(Error::sql(format!(

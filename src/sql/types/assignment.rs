@@ -1,4 +1,8 @@
 //! Assignments: a value is stored in a column of a given type.
+//!
+//! Invariant: a value is never silently rounded to a type that nobody declared. Rows that are
+//! appended are refused if an inferred integer or date would cut them; all other rounding to an
+//! inferred or widened type has a warning.
 
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::common::DFSchema;
@@ -10,9 +14,9 @@ use swath_common::nested_types::{contains_type, element_of, fields_of, list_item
 use swath_common::sql_type::{sql_type_name, wider_type_name};
 use swath_common::units::format_counted;
 use swath_functions::cast::common_type::{Context, common_type};
-use swath_functions::cast::from_string;
 use swath_functions::cast::lossless::{self, Hint};
 use swath_functions::cast::table::{CastLevel, TypeClass, cast_level, field_pairs};
+use swath_functions::cast::{from_string, rounding_check};
 
 use super::json_conversion::{SqlType, convert_json};
 use super::logical::{LogicalType, LogicalTypeExt};
@@ -29,13 +33,23 @@ pub struct TargetColumn {
     pub is_inferred: bool,
     /// Whether its values are part of the names of directories.
     pub is_in_path: bool,
+    /// Whether a rounded value gets a warning, because its own type or that of the column is not
+    /// declared.
+    pub reports_rounding: bool,
 }
 
 impl TargetColumn {
     /// A column without a default, whose type is part of a schema.
     pub fn declared(field: &Field, logical_type: Option<LogicalType>) -> Self {
         let field = field.clone();
-        TargetColumn { field, logical_type, default: None, is_inferred: false, is_in_path: false }
+        TargetColumn {
+            field,
+            logical_type,
+            default: None,
+            is_inferred: false,
+            is_in_path: false,
+            reports_rounding: false,
+        }
     }
 
     pub fn sql_type(&self) -> SqlType<'_> {
@@ -58,8 +72,21 @@ impl TargetColumn {
     fn convert(&self, value: Expr, schema: &DFSchema, config: &SessionConfig) -> Result<Expr> {
         match self.is_inferred {
             true => self.convert_losslessly(value, schema, config),
-            false => assignment_cast(value, &self.field, schema, config),
+            false => self.cast(value, schema, config),
         }
+    }
+
+    /// Casts a value to the Arrow type of the column, which may round it.
+    pub fn cast(&self, value: Expr, schema: &DFSchema, config: &SessionConfig) -> Result<Expr> {
+        assignment_cast(self.report_rounding(value, schema)?, &self.field, schema, config)
+    }
+
+    fn report_rounding(&self, value: Expr, schema: &DFSchema) -> Result<Expr> {
+        if !self.reports_rounding {
+            return Ok(value);
+        }
+        let given = value.get_type(schema)?;
+        Ok(rounding_check::call(value, &given, &self.field)?)
     }
 
     /// Gives a converted value the logical type and the name of the column.
@@ -105,9 +132,9 @@ impl TargetColumn {
             }
             _ => {}
         }
-        let converted = assignment_cast(value.clone(), &self.field, schema, config)?;
+        let converted = self.cast(value.clone(), schema, config)?;
         if wanted.is_nested() {
-            return self.check_elements(value, converted, &given);
+            return self.check_elements(self.report_rounding(value, schema)?, converted, &given);
         }
         let may_cut = wanted.is_integer() && !given.is_integer()
             || *wanted == DataType::Date32
@@ -276,7 +303,7 @@ pub fn check_width(given: usize, wanted: usize) -> Result<()> {
 }
 
 /// Casts a value to the type of a column.
-pub fn assignment_cast(
+pub(crate) fn assignment_cast(
     value: Expr,
     column: &Field,
     schema: &DFSchema,

@@ -19,7 +19,7 @@ use swath_functions::registry::{Property, has_property};
 use swath_sql::binder::inferred_types::item_type;
 
 use super::template::prints_as_string;
-use super::{Flow, Origin, Partner, Scope, StringOperand, Tracer, Use, value_type};
+use super::{Flow, Origin, Partner, Scope, StringOperand, TextSource, Tracer, Use, value_type};
 
 /// How several operands come to need one type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,6 +97,23 @@ impl Node<'_> {
             }
         }
         ordered
+    }
+
+    /// The source of the operands that it returns unchanged, whole or in part.
+    fn find_text_source(&self) -> TextSource {
+        let pass_on = |(child, flow): &(&Expr, Flow)| {
+            let is_nested = || [self.expr, *child].iter().any(|it| self.type_of(it).is_nested());
+            match self.expr {
+                _ if flow.text_source == TextSource::None => None,
+                Expr::Cast(_) | Expr::TryCast(_) | Expr::BinaryExpr(_) => None,
+                _ if is_nested() => Some(flow.text_source.into_part()),
+                Expr::Case(_) => Some(flow.text_source),
+                Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments)
+                    .then_some(flow.text_source),
+                _ => self.returns_argument(child).then_some(flow.text_source),
+            }
+        };
+        self.children.iter().filter_map(pass_on).max().unwrap_or_default()
     }
 
     /// Whether it puts its operands into a string, whatever their notation is.
@@ -216,7 +233,8 @@ impl Tracer<'_> {
             self.usage.record(&(&all.values - &values), &Use::Consumed);
         }
         let literals = all.literals.filter(|_| keeps_literals);
-        Flow { is_chosen: !values.is_empty(), values, ranked, literals, ..all }
+        let text_source = node.find_text_source();
+        Flow { is_chosen: !values.is_empty(), values, ranked, literals, text_source, ..all }
     }
 
     /// Records the uses of traced operands, and returns the columns whose values are passed on.

@@ -6,6 +6,7 @@
 
 mod expr;
 mod template;
+mod text_source;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -23,6 +24,7 @@ use swath_sql::binder::inferred_types::{Context, item_type};
 
 pub(super) use self::expr::Meeting;
 use self::expr::Operand;
+pub(super) use self::text_source::TextSource;
 use super::assignment::{AssignedQuery, Target};
 use super::unseen_columns::ExtendedTable;
 
@@ -236,6 +238,7 @@ pub(super) struct Flow {
     cast_from: Option<DataType>,
     /// See [`Assignment::is_chosen`].
     is_chosen: bool,
+    text_source: TextSource,
 }
 
 impl Flow {
@@ -247,6 +250,7 @@ impl Flow {
             all.values.extend(&flow.values);
             all.ranked.extend(&flow.ranked);
             all.basis = all.basis.max(flow.basis);
+            all.text_source = all.text_source.max(flow.text_source);
             all.is_chosen |= flow.is_chosen;
             match (&mut all.literals, &flow.literals) {
                 (Some(literals), Some(more)) => literals.extend(more.iter().cloned()),
@@ -287,11 +291,18 @@ struct Tracer<'a> {
     /// The recursive CTEs that are being traced, with the flows of their first terms.
     work_tables: Vec<(String, Vec<Flow>)>,
     usage: Usage,
+    finds_text_sources: bool,
 }
 
 impl<'a> Tracer<'a> {
     fn new(tracing: Tracing<'a>) -> Self {
-        Tracer { tracing, outer: Vec::new(), work_tables: Vec::new(), usage: Usage::default() }
+        Tracer {
+            tracing,
+            outer: Vec::new(),
+            work_tables: Vec::new(),
+            usage: Usage::default(),
+            finds_text_sources: false,
+        }
     }
 
     fn trace_assignments(&mut self, query: &AssignedQuery) {
@@ -465,7 +476,11 @@ impl<'a> Tracer<'a> {
             let origin = Origin { dataset: dataset.id, column };
             let values = self.tracing.traced.get(&origin).copied().into_iter().collect();
             let basis = basis_of(dataset, column);
-            Flow { inputs: BTreeSet::from([origin]), values, basis, ..Flow::default() }
+            let text_source = match self.finds_text_sources {
+                true => TextSource::from_column(dataset, column),
+                false => TextSource::None,
+            };
+            Flow { inputs: BTreeSet::from([origin]), values, basis, text_source, ..Flow::default() }
         };
         match &scan.projection {
             Some(projection) => projection.iter().copied().map(flow).collect(),

@@ -23,7 +23,7 @@ use swath_exec::spool::SpoolWriter;
 use swath_sql::ast::{Expr as SqlExpr, Query, build};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::change::{Action, Clause, Rows};
-use swath_sql::types::assignment::{TargetColumn, assignment_cast};
+use swath_sql::types::assignment::TargetColumn;
 use swath_sql::types::json_conversion::convert_json;
 use swath_sql::types::logical::LogicalTypes;
 
@@ -180,8 +180,7 @@ impl SelectList {
                 }
             };
             self.guarded.push((self.values.len(), idx as u32));
-            let logical_type = change.table.columns[column].logical_type.clone();
-            self.assigned.push((self.values.len(), TargetColumn::declared(field, logical_type)));
+            self.assigned.push((self.values.len(), change.table.columns[column].clone()));
             Some(self.push(value, field.data_type()))
         };
         columns.into_iter().enumerate().map(item).collect()
@@ -203,6 +202,7 @@ impl SelectList {
         given_types: &LogicalTypes,
         config: &SessionConfig,
     ) -> Result<LogicalPlan> {
+        let unreported = self.assign(plan.clone()).find_unreported_rounding();
         let (mut values, mut plan) = split_projection(plan);
         if values.len() != self.values.len() {
             return Err(Error::sql("the value of a column must not expand to several columns"));
@@ -214,7 +214,9 @@ impl SelectList {
             let value = std::mem::take(&mut values[*item]);
             let given_type = given_types.get(*item).and_then(Option::as_ref);
             let value = convert_json(value, given_type, column.sql_type(), plan.schema())?;
-            values[*item] = assignment_cast(value, &column.field, plan.schema(), config)?;
+            let mut column = column.clone();
+            column.reports_rounding |= unreported.contains(item);
+            values[*item] = column.cast(value, plan.schema(), config)?;
         }
         if let Some(choice) = self.choice {
             // As a column, the choice is computed once, even if it is volatile.

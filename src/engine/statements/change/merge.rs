@@ -70,7 +70,7 @@ pub(super) async fn collect_merge(
     planner.has_target = true;
     let alias = alias_of(planner, &merge.source);
     let query = SqlStatement::from(build::select_all(merge.source.clone()));
-    let (lowered, plan, side, types) = planner
+    let (change, lowered, plan, side, types) = planner
         .plan_with(&query, change.request, async |planner, bound| {
             let rows = planner.bind_plan(&bound.statement).await?;
             let fields = rows.plan.schema().fields().iter();
@@ -81,20 +81,23 @@ pub(super) async fn collect_merge(
             let is_star_by_name = change.table.kind == TableKind::Files
                 && sorted_names(&side) == sorted_names(&change.side);
             let lowered = LoweredMerge::new(merge, &change.side, &side, is_star_by_name)?;
-            let queries = Box::pin(bind_clauses(planner, change, &lowered, &rows, &side)).await?;
+            let mut change = change.clone();
+            let queries =
+                Box::pin(bind_clauses(planner, &mut change, &lowered, &rows, &side)).await?;
             let (plan, types) = planner.review(rows, &Writes { queries, changes_rows: true })?;
-            Ok((lowered, planner.plan_in_order(&plan).await?, side, types))
+            Ok((change, lowered, planner.plan_in_order(&plan).await?, side, types))
         })
         .await?;
     let (schema, rows) = (plan.schema(), planner.executor.stream_rows(plan).await?);
-    merge_source(planner, change, lowered, MergeSource { schema, rows, side, types }).await
+    merge_source(planner, &change, lowered, MergeSource { schema, rows, side, types }).await
 }
 
 /// The clauses as queries over the plan of the source. They never run: the source is read before
 /// the queries that do, and the types of its text files depend on what the clauses do with them.
+/// For the same reason, this marks the columns of the table that must report rounded values.
 async fn bind_clauses(
     planner: &Planner<'_>,
-    change: &BoundChange<'_>,
+    change: &mut BoundChange<'_>,
     merge: &LoweredMerge,
     source: &BoundPlan,
     side: &Side,
@@ -109,6 +112,7 @@ async fn bind_clauses(
     let mut queries = Vec::new();
     for rows in [Rows::Matched, Rows::SourceOnly] {
         let (mut values, mut targets) = (vec![build::null()], vec![None]);
+        let mut assigned = Vec::new();
         for clause in merge.clauses.iter().filter(|clause| clause.rows == rows) {
             let test = |it: SqlExpr| build::case([(it, build::boolean(true))], None);
             values.extend(clause.condition.clone().map(test));
@@ -116,6 +120,7 @@ async fn bind_clauses(
             for (column, value) in resolve_assignments(planner, change, clause)? {
                 let Some(value) = value else { continue };
                 let data_type = change.table.schema.field(column).data_type();
+                assigned.push((values.len(), column));
                 values.push(value);
                 targets.push(Some(Target::new(data_type, Conversion::Cast)));
             }
@@ -126,7 +131,12 @@ async fn bind_clauses(
         };
         let query = SqlStatement::from(query);
         let plan = enclosing.bind_enclosing_query(query, change.request, planner).await?;
-        queries.push(AssignedQuery { plan, targets });
+        let query = AssignedQuery { plan, targets };
+        let unreported = query.find_unreported_rounding();
+        for (item, column) in assigned {
+            change.table.columns[column].reports_rounding |= unreported.contains(&item);
+        }
+        queries.push(query);
     }
     Ok(queries)
 }

@@ -34,6 +34,7 @@ use crate::table::definition::Definition;
 use crate::table::find_table;
 
 /// A statement and one version of its table.
+#[derive(Clone)]
 struct BoundChange<'a> {
     statement: &'a Change,
     request: Request<'a>,

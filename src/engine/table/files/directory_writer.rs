@@ -32,7 +32,7 @@ use swath_storage::load_record::Load;
 use swath_storage::object_store;
 use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
-use super::directory::define_directory;
+use super::directory::{define_directory, mark_undeclared_types};
 use super::directory_checks::{
     check_one_table, find_lossy_move, find_obstacle, find_unwritable_column, footers, is_parquet,
     stored_fields,
@@ -102,6 +102,7 @@ impl ChangedDirectory {
         let types = planner.catalog.default_schema().logical_types.get(&with_row_ids(&dataset)?);
         let mut definition =
             define_directory(shown, path, text.as_deref(), &dataset.schema, &types)?;
+        mark_undeclared_types(&mut definition, &dataset);
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
         let mut new = plan_new_files(planner, &dataset, path, fields);
