@@ -35,7 +35,7 @@ pub(super) async fn run_copy(
     #[cfg_attr(not(feature = "delta"), expect(unused_mut))]
     let mut target = Target::from_copy(&copy.target, &options, &planner.executor.storage)?;
     #[cfg(feature = "delta")]
-    target.configure_delta(planner.catalog.time_zone(), false);
+    target.configure_delta(planner.catalog.time_zone(), None);
     let keeps_record = keeps_record.transpose()?;
     PlannedWrite::copy(planner, &copy.query, target, keeps_record, request)
         .await?

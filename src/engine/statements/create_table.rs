@@ -30,6 +30,8 @@ use crate::planner::{Planned, Planner, Request};
 use crate::table::create::{NewTable, plan_new_rows};
 use crate::table::definition::{Definition, TableKind};
 use crate::table::files::check_not_generated;
+#[cfg(feature = "delta")]
+use crate::table::files::delta_create::create_empty;
 use crate::table::memory::create_in_memory;
 use crate::table::stored::create_stored;
 use crate::write::Target;
@@ -228,12 +230,30 @@ async fn create_files(
     request: Request<'_>,
 ) -> Result<Planned> {
     check_not_generated(&declared)?;
+    #[cfg(feature = "delta")]
+    let written = |count| Planned { is_written: true, ..Planned::from_batch(count) };
     let replaces = table.if_exists == IfExists::Replace;
     let mut target = Target::from_copy(&copy.target, &copy.options, &planner.executor.storage)?;
-    target.check_free(replaces)?;
     #[cfg(feature = "delta")]
-    target.configure_delta(planner.catalog.time_zone(), replaces);
+    if let Some(write) = target.as_delta().filter(|_| table.delta_keys.is_some()) {
+        let existing = write.table.version().map(|_| Kind::Table);
+        if !creates(table.if_exists, Kind::Table, &target.shown(), existing)? {
+            return crate::write::writer::counted(0).map(written);
+        }
+    }
+    target.check_free(replaces || table.delta_keys.is_some())?;
+    #[cfg(feature = "delta")]
+    target.configure_delta(
+        planner.catalog.time_zone(),
+        replaces.then_some(&copy.options.partition_by[..]),
+    );
     let mut write = PlannedWrite::copy(planner, &copy.query, target, None, request).await?;
+    #[cfg(feature = "delta")]
+    if table.delta_keys.is_some() && table.query.is_none() {
+        let definition =
+            Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);
+        return Box::pin(create_empty(planner, write.target, definition)).await.map(written);
+    }
     if let Some(text) = declared.to_text(&write.schema)? {
         let definition =
             Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);

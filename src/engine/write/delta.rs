@@ -83,21 +83,28 @@ impl Target {
         }
     }
 
+    pub(crate) fn as_delta_mut(&mut self) -> Option<&mut DeltaWrite> {
+        match &mut self.directory.as_mut()?.kind {
+            DirectoryKind::Delta(write) => Some(write),
+            _ => None,
+        }
+    }
+
     fn for_delta(path: PathBuf, directory: Directory, storage: &StorageContext) -> Self {
         Target::new(path, OutputFormat::Parquet, Some(directory), storage)
     }
 
-    /// Adapts a COPY to a Delta table to its session. `CREATE OR REPLACE TABLE`, which `replaces`
-    /// the table, has no PARTITION_BY.
-    pub(crate) fn configure_delta(&mut self, zone: String, replaces: bool) {
+    /// Adapts a COPY to a Delta table to its session. `CREATE OR REPLACE TABLE` replaces the table
+    /// by one with the partition columns `new_keys`.
+    pub(crate) fn configure_delta(&mut self, zone: String, new_keys: Option<&[String]>) {
         let Some(Directory { kind: DirectoryKind::Delta(write), keys, .. }) = &mut self.directory
         else {
             return;
         };
         write.table.set_time_zone(zone);
-        if replaces {
+        if let Some(new_keys) = new_keys {
             write.operation = Operation::Overwrite;
-            keys.clear();
+            *keys = new_keys.to_vec();
         }
     }
 }

@@ -39,6 +39,7 @@ use swath_output::{
     FileOptions, OutputFormat, ParquetTemplate, PartitionedWriteOptions, StoreDirectory,
 };
 use swath_sql::statement::copy::WrittenOptions;
+use swath_sql::statement::create::DELTA_HINT;
 use swath_sql::statement::table_names::quote_name;
 use swath_sql::types::logical::LogicalType;
 use swath_storage::object_store::{self, Objects};
@@ -433,7 +434,7 @@ impl Target {
             self.directory.as_mut().and_then(|directory| directory.options.declarations.as_mut());
         let unsupported = || {
             Error::unsupported("creating this location with constraints or defaults")
-                .hint("create a Delta table without them, and add them with ALTER TABLE")
+                .hint(DELTA_HINT)
         };
         change.ok_or_else(unsupported)?.after = Some(text);
         Ok(())

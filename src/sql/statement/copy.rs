@@ -5,7 +5,7 @@ use std::path::is_separator;
 use datafusion::sql::sqlparser::ast::{ObjectName, Query};
 use swath_common::error::{Error, ErrorCode, Result};
 
-use super::create::{CreateTable, IfExists};
+use super::create::{CreateTable, DELTA_HINT, IfExists};
 use super::table_names::as_location;
 use crate::ast::build;
 use crate::locations::has_file_extension;
@@ -65,10 +65,16 @@ impl CreateTable {
     /// # Errors
     /// When the statement has clauses that a location cannot store.
     pub fn as_copy(&self) -> Result<Option<CopyTo>> {
+        let is_delta = self.delta_keys.is_some();
+        let has_columns = self.query.is_some() || !self.columns.is_empty();
+        if is_delta && (self.is_temporary || !has_columns || as_location(&self.name).is_none()) {
+            let message = "a Delta table needs a location in single quotes and columns, and cannot be temporary";
+            return Err(Error::sql(message).hint(DELTA_HINT));
+        }
         let Some(location) = as_location(&self.name).filter(|_| !self.is_select_into) else {
             return Ok(None);
         };
-        let is_plain = !self.is_temporary && self.if_exists != IfExists::Keep;
+        let is_plain = !self.is_temporary && (is_delta || self.if_exists != IfExists::Keep);
         let query = match &self.query {
             Some(query) if is_plain && self.columns.is_empty() && self.comment.is_none() => {
                 Query::clone(query)
@@ -81,6 +87,7 @@ impl CreateTable {
                 .hint("to name the columns: CREATE TABLE 'file.parquet' AS SELECT a AS x, ...")
                 .hint("to set options: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))"));
             }
+            None if is_delta => self.select_no_rows(),
             // As in SQLite, a name may be in single quotes.
             None if !looks_like_location(location) => return Ok(None),
             None if is_plain && !self.columns.is_empty() && location.ends_with(is_separator) => {
@@ -89,7 +96,12 @@ impl CreateTable {
             None => return Err(empty_location_error(location)),
         };
         let (query, target) = (Box::new(query), location.to_string());
-        Ok(Some(CopyTo { query, target, options: WrittenOptions::default() }))
+        let mut options = WrittenOptions::default();
+        if let Some(keys) = &self.delta_keys {
+            options.partition_by.clone_from(keys);
+            options.values.push(("format".to_string(), CopyValue::Text("delta".to_string())));
+        }
+        Ok(Some(CopyTo { query, target, options }))
     }
 }
 
@@ -103,6 +115,7 @@ fn empty_location_error(location: &str) -> Error {
     ))
     .with_code(ErrorCode::FeatureNotSupported)
     .hint("to create an empty directory for INSERT: CREATE TABLE 'directory/' (a INTEGER, b VARCHAR)")
+    .hint(DELTA_HINT)
     .hint("to create a directory if it is missing: COPY (SELECT ...) TO 'directory/' (APPEND)")
     .hint(format!("to create a table of this name, use double quotes: {}", build::name(location)))
 }

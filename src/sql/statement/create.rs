@@ -12,6 +12,8 @@ use super::table_names::as_location;
 use crate::ast::build;
 use crate::binder::identifiers::normalize;
 
+pub const DELTA_HINT: &str = "to create a Delta table: CREATE TABLE 'path' (id BIGINT, day DATE) USING delta PARTITIONED BY (day)";
+
 /// What CREATE does if the name is taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IfExists {
@@ -48,6 +50,8 @@ pub struct CreateTable {
     pub columns: Vec<ColumnDef>,
     pub constraints: Vec<TableConstraint>,
     pub comment: Option<String>,
+    /// The partition columns, if it has `USING delta`.
+    pub delta_keys: Option<Vec<String>>,
     pub query: Option<Box<Query>>,
     /// Whether it was written as SELECT ... INTO, whose computed columns have other names.
     pub is_select_into: bool,
@@ -62,6 +66,7 @@ impl CreateTable {
             columns: Vec::new(),
             constraints: Vec::new(),
             comment: None,
+            delta_keys: None,
             query,
             is_select_into: false,
         }

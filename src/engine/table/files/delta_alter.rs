@@ -101,7 +101,7 @@ pub(super) async fn alter(
 
 /// Stores the declarations of a table. Its CHECK constraints, which are only the new ones so far,
 /// become those that its rows must be validated against.
-fn declare(
+pub(super) fn declare(
     log: &mut LogAlteration,
     table: &mut Definition,
     old: &DeltaTable,

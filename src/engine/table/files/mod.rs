@@ -8,6 +8,8 @@ pub(crate) mod copy_constraints;
 mod delta;
 #[cfg(feature = "delta")]
 mod delta_alter;
+#[cfg(feature = "delta")]
+pub(crate) mod delta_create;
 mod directory;
 mod directory_alter;
 mod directory_checks;

@@ -169,7 +169,7 @@ fn parse_options(parser: &mut Parser<'_>, options: &mut WrittenOptions) -> Parse
     Ok(())
 }
 
-fn parse_list(parser: &mut Parser<'_>) -> Parse<Vec<String>> {
+pub(super) fn parse_list(parser: &mut Parser<'_>) -> Parse<Vec<String>> {
     parser.in_parens(|parser| parser.parse_comma_separated(parse_word))
 }
 

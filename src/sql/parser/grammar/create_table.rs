@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
 use swath_common::error::{Error, Result};
 
+use super::copy::parse_list;
 use super::create::{Modifiers, parse_sequence_options};
 use super::query::parse_query;
 use super::types::parse_type;
@@ -16,15 +17,17 @@ use super::{Checked, position, refuse};
 use crate::ast::build;
 use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
 use crate::statement::Statement;
-use crate::statement::create::{CreateTable, SequenceOptions, is_generated, is_identity};
+use crate::statement::create::{
+    CreateTable, DELTA_HINT, SequenceOptions, is_generated, is_identity,
+};
 
-/// What follows CREATE TABLE: `[IF NOT EXISTS] name [(definitions)] [COMMENT text]
-/// [AS query [WITH [NO] DATA]]`.
+/// What follows CREATE TABLE: `[IF NOT EXISTS] name [(definitions)] [USING delta ...]
+/// [COMMENT text] [AS query [WITH [NO] DATA]]`.
 pub(super) fn parse_create_table(
     parser: &mut Parser<'_>,
     modifiers: Modifiers,
 ) -> Checked<Statement> {
-    use Keyword::{AS, BY, DATA, EXISTS, IF, NO, NOT, PARTITION, WITH};
+    use Keyword::{AS, DATA, EXISTS, IF, NO, NOT, WITH};
     let if_not_exists = parser.parse_keywords(&[IF, NOT, EXISTS]);
     let name = parser.parse_object_name(false)?;
     // `CREATE TABLE t (a, b) AS ..` only names the columns of its query.
@@ -42,11 +45,13 @@ pub(super) fn parse_create_table(
     } else {
         definitions = parse_columns(parser)?;
     }
+    let delta_keys = parse_delta_clause(parser)?;
     skip_storage_parameters(parser)?;
     let comment = parse_comment(parser)?;
-    if parser.is_ahead(0, PARTITION) && parser.is_ahead(1, BY) {
+    if starts_partitioning(parser) {
         let error = Error::unsupported("CREATE TABLE with PARTITION BY")
-            .hint("to write partitions: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))");
+            .hint("to write partitions: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))")
+            .hint(DELTA_HINT);
         return refuse(error, position(parser));
     }
     let mut query = parser.after(&[AS], parse_query)?;
@@ -68,6 +73,7 @@ pub(super) fn parse_create_table(
         columns,
         constraints,
         comment,
+        delta_keys,
         ..table
     };
     for mut column in table.columns.iter().cloned() {
@@ -82,6 +88,28 @@ pub(super) fn parse_create_table(
     Ok(Statement::CreateTable(Box::new(table)))
 }
 
+/// `[USING delta [PARTITIONED BY (column, ...)]]`, as in Spark. Returns the partition columns.
+fn parse_delta_clause(parser: &mut Parser<'_>) -> Parse<Option<Vec<String>>> {
+    if !parser.parse_keyword(Keyword::USING) {
+        return Ok(None);
+    }
+    if !matches!(parser.ahead(0), Token::Word(word) if word.value.eq_ignore_ascii_case("delta")) {
+        return parser.fail("delta after USING");
+    }
+    parser.advance_token();
+    if !starts_partitioning(parser) {
+        return Ok(Some(Vec::new()));
+    }
+    parser.advance_token();
+    parser.expect_keyword_is(Keyword::BY)?;
+    parse_list(parser).map(Some)
+}
+
+fn starts_partitioning(parser: &Parser<'_>) -> bool {
+    is_any_keyword(parser.ahead(0), &[Keyword::PARTITION, Keyword::PARTITIONED])
+        && parser.is_ahead(1, Keyword::BY)
+}
+
 /// `[WITH (name = value, ...)]`, with those parameters of PostgreSQL that cannot affect a result.
 fn skip_storage_parameters(parser: &mut Parser<'_>) -> Checked<()> {
     let start = position(parser);
@@ -94,7 +122,9 @@ fn skip_storage_parameters(parser: &mut Parser<'_>) -> Checked<()> {
     }
     match parser.parse_options(Keyword::WITH)?.iter().find(|option| !is_harmless(option)) {
         Some(option) => refuse(
-            Error::unsupported(format!("the table option {option}")).hint("remove it"),
+            Error::unsupported(format!("the table option {option}"))
+                .hint("remove it")
+                .hint(DELTA_HINT),
             start,
         ),
         None => Ok(()),

@@ -17,7 +17,7 @@ use swath_common::units::quote_literal;
 use super::Change;
 use super::retention::normalize_duration;
 use crate::delta::write::features::add_feature;
-use crate::delta::write::{DeltaTable, Operation};
+use crate::delta::write::{DeltaTable, Layout, Operation};
 
 pub(super) const MAX_COLUMN_ID: &str = "delta.columnMapping.maxColumnId";
 /// The property that holds the keys, defaults and comments of a table, as SQL.
@@ -43,6 +43,8 @@ const PROPERTIES: [(&str, Option<&str>); 8] = [
 pub struct Alteration {
     table: DeltaTable,
     protocol: Value,
+    /// The `metaData` action before the changes.
+    metadata: Value,
     /// The columns, as the log has them.
     fields: Vec<Value>,
     keys: Vec<String>,
@@ -65,12 +67,28 @@ impl DeltaTable {
 
     pub fn alter(&self) -> Result<Alteration> {
         self.check_writable(&Operation::Append)?;
-        let metadata = self.metadata_json()?;
+        self.begin_alteration(self.metadata_json()?, self.protocol()?)
+    }
+
+    /// The definition of a table that is created or replaced with these columns, before it has
+    /// CHECK constraints. `keys` are the positions of the partition columns.
+    pub fn redefine(&self, schema: &Schema, keys: Vec<usize>) -> Result<Alteration> {
+        let Layout { actions, keys, .. } = self.new_layout(schema, keys, |_| false)?;
+        let action = |name: &str| actions.iter().find_map(|action| action.get(name).cloned());
+        let protocol = action("protocol").map_or_else(|| self.protocol(), Ok)?;
+        let mut new = self.begin_alteration(action("metaData").unwrap_or_default(), protocol)?;
+        new.keys = keys.into_iter().map(|key| schema.field(key).name().clone()).collect();
+        new.properties.retain(|key, _| constraint_name(key).is_none());
+        Ok(new)
+    }
+
+    fn begin_alteration(&self, metadata: Value, protocol: Value) -> Result<Alteration> {
         let schema = serde_json::from_str(metadata["schemaString"].as_str().unwrap_or_default());
         let schema: Value = schema.map_err(|error| self.invalid(error))?;
         Ok(Alteration {
             table: self.clone(),
-            protocol: self.protocol()?,
+            protocol,
+            metadata,
             fields: schema["fields"].as_array().cloned().unwrap_or_default(),
             keys: self.partition_columns().to_vec(),
             properties: self.properties(),
@@ -330,7 +348,7 @@ impl Alteration {
         {
             return Err(table.invalid(format!("the change data feed reserves the name `{name}`")));
         }
-        let mut metadata = table.metadata_json()?;
+        let mut metadata = self.metadata.clone();
         metadata["schemaString"] = self.parse_schema()?.0.into();
         metadata["partitionColumns"] = json!(self.keys);
         metadata["configuration"] = json!(self.properties);
