@@ -59,7 +59,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
 pub use layout_cache::LayoutCache;
-pub use partition_types::infer_key_type;
+pub use partition_types::{infer_key_type, is_string_key};
 use swath_common::error::Result;
 use swath_common::notes::Notes;
 pub use swath_common::parallel::in_parallel;

@@ -124,6 +124,11 @@ pub fn infer_key_type(value: &str) -> Option<DataType> {
     Some(infer_present(&[value])?.values.data_type().clone())
 }
 
+/// Whether a key with these distinct values is read as VARCHAR.
+pub fn is_string_key(values: &[&str]) -> bool {
+    infer(values).is_none()
+}
+
 /// Converts the values of a key to the type that the user gave it, or returns one that does not
 /// fit. Dates and timestamps may be in ISO 8601 or in the format of `notation`.
 pub(super) fn declared<'a>(

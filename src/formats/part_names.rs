@@ -45,6 +45,22 @@ pub fn may_be_earlier_output(stem: &str) -> bool {
     stem.strip_prefix("data_").or(long_number).is_some_and(is_number)
 }
 
+/// Whether a file name has only the counters and IDs of a writer, such as swath, DuckDB, Spark or
+/// pyarrow, and so says nothing about its rows.
+pub fn is_generated_name(name: &str) -> bool {
+    let stem = original_stem(name);
+    let counter = ["part-", "part.", "data_"].iter().find_map(|prefix| stem.strip_prefix(*prefix));
+    // Four digits may be a year.
+    let is_counter = counter.is_some_and(|it| is_number(it) && it.len() < 4);
+    let plain = counter.unwrap_or(stem).split('.').next().unwrap_or_default();
+    let lens: Vec<usize> = plain.split('-').map(str::len).collect();
+    let has_uuid = matches!(
+        lens[..],
+        [32] | [32, 1..=3] | [8, 4, 4, 4, 12] | [NUMBER_LEN, 8, 4, 4, 4, 12, ..]
+    ) && plain.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
+    name.contains(COMPACTED) || is_own_stem(stem) || is_counter || has_uuid
+}
+
 fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -21,7 +21,7 @@ pub use self::commit::store_directory::StoreDirectory;
 pub use self::encode::csv::is_formula;
 pub use self::encode::embedded_json::{EMBEDDED_JSON, is_embedded_json};
 pub use self::encode::html::escape;
-pub use self::encode::json::with_unique_names;
+pub use self::encode::json::{encode_json_values, with_unique_names};
 pub use self::encode::parquet_concat::{ParquetConcat, StoredRowGroup};
 pub use self::encode::parquet_template::ParquetTemplate;
 pub use self::encode::parquet_types::has_nanoseconds;

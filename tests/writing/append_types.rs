@@ -30,6 +30,11 @@ impl Scratch {
         self.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
+    fn warns(&self, sql: &str) -> bool {
+        let answer = self.1.query(&sql.replace('$', &self.0.path().to_string_lossy())).expect(sql);
+        answer.notes().iter().any(|note| note.message.ends_with("into strings"))
+    }
+
     fn refuse(&self, sql: &str) -> Error {
         let error = self.query(sql).expect_err(sql);
         assert!(error.message().ends_with("into strings"), "{sql}: {error}");
@@ -294,4 +299,71 @@ fn the_keys_in_the_path_of_the_target_are_checked() {
     dir.refuse(&append("k=1/m=007/s=a"));
     dir.run(&append("k=2/m=__HIVE_DEFAULT_PARTITION__/s=3"));
     assert_eq!(dir.run("SELECT sum(k), sum(m) FROM '$/d'"), "3 1");
+}
+
+#[test]
+fn other_writes_that_turn_a_column_into_strings_are_reported() {
+    let (long, object) = ("12345678901234567", "{'a': 1}");
+    let (append, embed) = ("' (APPEND)", "' (APPEND, EMBED_JSON)");
+    for (format, stored, target, harmless, harmful) in [
+        ("parquet", "1", "/k=7/'", "2.5", "'5'"),
+        ("parquet", "1", "/k=7/' (OVERWRITE)", "NULL::VARCHAR", "'x'"),
+        ("parquet", "1", "/k=7/more.parquet'", "2", "'x'"),
+        ("csv", "1", "/k=7/' (FORMAT csv)", "'5'", "'x'"),
+        ("csv", "1", "' (APPEND, NULLSTR 'nil')", "2", "NULL"),
+        ("csv", long, append, "1.5", "1e300"),
+        ("jsonl", long, append, "'NaN'::DOUBLE", "1e300"),
+        ("jsonl", "1e300", append, "5", long),
+        ("jsonl", object, embed, r#"'{"a": null, "b": "x"}'::JSON"#, r#"'{"a": "x"}'::JSON"#),
+        ("jsonl", object, embed, "{'a': '2.5'::JSON}", "{'a': '[1]'::JSON}"),
+        ("jsonl", "[1]", embed, "'[]'::JSON", "'5'::JSON"),
+    ] {
+        for value in [harmless, harmful] {
+            let dir = Scratch::new(&[]);
+            dir.run(&format!(
+                "COPY (SELECT 1 k, 1 n, {stored} v) TO '$/d' (FORMAT {format}, PARTITION_BY (k))"
+            ));
+            fs::create_dir(dir.0.path().join("d/k=7")).expect("created");
+            let sql = format!("COPY (SELECT 7 k, 2 n, {value} v) TO '$/d{target}");
+            assert_eq!(dir.warns(&sql), value == harmful, "{sql}");
+            let is_string =
+                dir.run("SELECT typeof(v) FROM '$/d'").replace("b VARCHAR", "").contains("VARCHAR");
+            assert_eq!(is_string, value == harmful, "{sql}");
+        }
+    }
+    for (sql, warns) in [
+        ("COPY (SELECT 'x' AS v) TO '$/d/k=1' (OVERWRITE)", false),
+        ("COPY (SELECT 'x' AS v) TO '$/d/k=1/users.csv'", false),
+        ("COPY (SELECT 2 AS v) TO '$/d/k=x/' (FORMAT csv)", true),
+        ("COPY (SELECT 2 AS v, 2.5 AS k) TO '$/d' (APPEND)", false),
+        ("COPY (SELECT 2 AS v, 2.50 AS k) TO '$/d' (APPEND)", true),
+    ] {
+        assert_eq!(Scratch::new(&[("d/k=1/orders.csv", "v\n1\n")]).warns(sql), warns, "{sql}");
+    }
+}
+
+#[test]
+fn integers_are_padded_like_the_existing_partitions() {
+    for (existing, expected) in [
+        (&["y=1/m=01"][..], "m=01"),
+        (&["y=0/m=12", "y=2/m=02"], "m=01"),
+        (&["y=0/m=01", "y=1/m=1"], "m=1"),
+        (&["y=1/m=12"], "m=1"),
+        (&["y=1/m=01", "y=1/m=x"], "m=1"),
+    ] {
+        for sql in [
+            "INSERT INTO '$/d' FROM '$/new.csv'",
+            "COPY INTO '$/d' FROM '$/new.csv'",
+            "COPY (FROM '$/new.csv') TO '$/d' (APPEND)",
+            "COPY (FROM '$/new.csv') TO '$/d' (PARTITION_BY (y, m), REPLACE_PARTITIONS)",
+            "COPY (SELECT v, m FROM '$/new.csv') TO '$/d/y=1' (FORMAT csv, PARTITION_BY (m), APPEND)",
+        ] {
+            let names: Vec<String> = existing.iter().map(|it| format!("d/{it}/a.csv")).collect();
+            let files = names.iter().map(|name| (name.as_str(), "v\n1\n"));
+            let dir = Scratch::new(&Vec::from_iter(files.chain([("new.csv", "v,y,m\n2,1,1\n")])));
+            dir.run(sql);
+            let found = dir.run("SELECT filename FROM '$/d' WHERE v = 2");
+            assert!(found.contains(&format!("y=1/{expected}/")), "{existing:?}, {sql}: {found}");
+        }
+    }
 }

@@ -37,7 +37,7 @@ pub(super) fn first_data_file(directory: &Path, changes: &DirectoryChanges) -> O
     first_file(directory, changes, &|file| format_of(file).is_some())
 }
 
-fn format_of(file: &Path) -> Option<OutputFormat> {
+pub(super) fn format_of(file: &Path) -> Option<OutputFormat> {
     OutputFormat::from_path(file).ok().filter(|format| {
         format.is_binary()
             || matches!(

@@ -10,7 +10,9 @@ pub(super) mod immediate;
 pub(super) mod load;
 mod null_partitions;
 pub(super) mod options;
+pub(super) mod padded_keys;
 pub(super) mod plan;
+mod read_back;
 mod refused_value;
 mod replaced_rows;
 mod time_formats;
@@ -70,6 +72,8 @@ pub(super) struct Target {
     /// The existing files as an INSERT has opened them, with the options of its view.
     stored: Option<Arc<Dataset>>,
     existing: Option<ExistingFiles>,
+    /// The dataset of which the write creates or replaces a part, without appending.
+    enclosing: Option<ExistingFiles>,
     guard: Option<TypeGuard>,
     /// Whether the rows have exactly the columns of an existing table.
     is_insert: bool,
@@ -210,6 +214,7 @@ impl Target {
             storage: storage.clone(),
             stored: None,
             existing: None,
+            enclosing: None,
             guard: None,
             is_insert: false,
             depends_on_rows: false,
@@ -383,6 +388,7 @@ impl Target {
     /// Finds the plain files and the declarations that the rows must fit.
     fn inspect(mut self) -> Result<Self> {
         self.existing = self.find_existing_files();
+        self.enclosing = self.find_other_partitions();
         if object_store::is_url(&self.path.to_string_lossy()) || self.is_pipe() {
             return Ok(self);
         }

@@ -17,8 +17,8 @@ use swath_output::commit::IfExists;
 use swath_sql::statement::table_names::quote_name;
 use swath_storage::object_store::shown;
 
+use super::Target;
 use super::type_guard::{is_string, widen_without_strings};
-use super::{Directory, Target};
 use crate::planner::column_use::has_options;
 use crate::runtime::read_set::{ReadDataset, ReadSet};
 
@@ -44,14 +44,14 @@ struct Origin {
 }
 
 impl RefusedValues {
-    pub(super) fn new(target: &Target, directory: &Directory, read_set: &ReadSet) -> Self {
-        let is_plain_append = directory.options.if_exists == IfExists::Append
+    pub(super) fn new(target: &Target, read_set: &ReadSet) -> Self {
+        let is_plain_append = target.if_exists() == IfExists::Append
             && !target.is_insert
             && target.existing.as_ref().is_some_and(|it| it.directory == target.path);
         RefusedValues {
             target: shown(&target.path.to_string_lossy()),
             rewrite_options: is_plain_append
-                .then(|| super::format_rewrite_options(&directory.keys)),
+                .then(|| super::format_rewrite_options(target.partition_keys())),
             inputs: read_set.datasets(),
         }
     }

@@ -5,6 +5,8 @@
 //!
 //! Invariant: a column that is read as a number, a date, a time or a BOOLEAN before a write is not
 //! read as VARCHAR after it. Widening within those kinds is allowed.
+//!
+//! A write that creates or replaces a partition is not converted or refused, and gets a warning.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ use datafusion::arrow::util::display::array_value_to_string;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
 use swath_common::nested_types::list_item;
+use swath_common::notes::Notes;
 use swath_common::platform::paths::path_text;
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
@@ -36,7 +39,7 @@ use swath_storage::object_store::shown;
 
 use super::Target;
 use super::append_check::open_stored;
-use super::existing_files::ExistingFiles;
+use super::read_back::report_strings;
 use super::refused_value::{RefusedValues, refusal_error};
 use crate::planner::Planner;
 use crate::runtime::read_set::ReadSet;
@@ -120,13 +123,14 @@ pub(super) async fn plan_type_guard(
     given: &Schema,
     read_set: &ReadSet,
 ) -> Option<TypeGuard> {
-    let (directory, existing) = target.directory.as_ref().zip(target.existing.as_ref())?;
-    let fit = |stored: &Dataset, field: &Field| compare(field, stored, &directory.keys, target);
+    target.joined()?;
+    let fit =
+        |stored: &Dataset, field: &Field| compare(field, stored, target.partition_keys(), target);
     let is_safe =
         |first: &Dataset| given.fields().iter().all(|field| matches!(fit(first, field), Fit::Safe));
     let stored = match &target.stored {
         Some(opened) => Arc::clone(opened),
-        None => open_unless_safe(planner, existing, is_safe).await?,
+        None => open_unless_safe(planner, target, is_safe).await?,
     };
     let mut columns = Vec::new();
     for (position, field) in given.fields().iter().enumerate() {
@@ -137,26 +141,31 @@ pub(super) async fn plan_type_guard(
     if columns.is_empty() {
         return None;
     }
-    let refused = RefusedValues::new(target, directory, read_set);
+    let refused = RefusedValues::new(target, read_set);
     Some(TypeGuard { columns, refused })
 }
 
 /// Rejects a target such as `sales/year=x`, whose path would turn a partition key into strings.
 pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> Result<()> {
     // The partition of an INSERT has files already.
-    let Some(existing) = target.existing.as_ref().filter(|_| !target.is_insert) else {
+    let Some(existing) = target.joined().filter(|_| !target.is_insert) else {
         return Ok(());
     };
     let partition = target.path.strip_prefix(&existing.directory).map(path_text);
-    for (name, value) in keys_in(&format!("{}/", partition.unwrap_or_default())) {
+    let end = if target.directory.is_some() { "/" } else { "" };
+    for (name, value) in keys_in(&format!("{}{end}", partition.unwrap_or_default())) {
         let Some(value) = value.filter(|value| !is_null_partition_word(value)) else { continue };
         let given = Field::new(&name, infer_key_type(&value).unwrap_or(DataType::Utf8View), true);
         let keys = [name];
         let fit = |stored: &Dataset| compare(&given, stored, &keys, target);
         let is_safe = |first: &Dataset| matches!(fit(first), Fit::Safe);
-        if let Some(stored) = open_unless_safe(planner, existing, is_safe).await
+        if let Some(stored) = open_unless_safe(planner, target, is_safe).await
             && let Fit::Guarded(key, _) = fit(&stored)
         {
+            if target.existing.is_none() {
+                report_strings(&planner.executor.notes, &key);
+                continue;
+            }
             let cause = format!("the value {} in its path", quote_literal(&value));
             let hint = format!("name the partition by a {} value", sql_type_name(key.data_type()));
             let error = refusal_error(&shown(&target.path.to_string_lossy()), &cause, &key);
@@ -170,16 +179,16 @@ pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> R
 /// most writes.
 async fn open_unless_safe(
     planner: &Planner<'_>,
-    existing: &ExistingFiles,
+    target: &Target,
     is_safe: impl Fn(&Dataset) -> bool,
 ) -> Option<Arc<Dataset>> {
-    if let Some(first) = &existing.first
+    if let Some(first) = &target.joined()?.first
         && let Some(first) = open_stored(planner, first).await
         && is_safe(first.as_ref())
     {
         return None;
     }
-    open_stored(planner, &existing.directory).await
+    target.open_joined(planner).await
 }
 
 fn compare(given: &Field, stored: &Dataset, keys: &[String], target: &Target) -> Fit {
@@ -223,8 +232,7 @@ fn compare(given: &Field, stored: &Dataset, keys: &[String], target: &Target) ->
         // Other files may settle the reading of `01/02/2024`.
         return if !column.guessed || evidence.is_text() { Fit::Safe } else { Fit::Unknown };
     }
-    // The type of embedded JSON says nothing about its fields, and its values cannot change a
-    // declared type.
+    // `read_back` checks the fields of embedded JSON, and its values cannot change a declared type.
     if is_embedded_json(given) && (stored_type.is_nested() || !column.guessed) {
         return Fit::Safe;
     }
@@ -284,7 +292,7 @@ fn collect_evidence(stored: &Dataset, column: &ColumnSpec) -> Option<Evidence> {
 }
 
 /// Whether `common`, which is a widening of `stored`, has strings where that has another type.
-fn becomes_string(stored: &DataType, common: &DataType) -> bool {
+pub(super) fn becomes_string(stored: &DataType, common: &DataType) -> bool {
     let in_field =
         |stored: &Field, common: &Field| becomes_string(stored.data_type(), common.data_type());
     match (stored, common) {
@@ -320,6 +328,18 @@ impl TypeGuard {
             fields[column.position] = Arc::new(Field::new(name, stored.clone(), true));
         }
         Arc::new(Schema::new_with_metadata(fields, given.metadata().clone()))
+    }
+
+    /// Warns of the columns that these rows turn into strings if they are written as they are.
+    pub(super) fn warn(&mut self, batch: &RecordBatch, notes: &Notes) {
+        let conflicts = |column: &mut GuardedColumn| {
+            let given = batch.column(column.position);
+            match column.check {
+                Check::Convert => given.logical_null_count() < given.len(),
+                _ => matches!(column.check_values(given), Ok(Err(_))),
+            }
+        };
+        self.columns.extract_if(.., conflicts).for_each(|it| report_strings(notes, &it.stored));
     }
 
     /// Returns the rows to write. After a refusal, it blocks to find the value in the input files.

@@ -21,6 +21,8 @@ use tokio::sync::mpsc;
 
 use super::immediate::{check_immediate_write, report_immediate_write};
 use super::null_partitions::find_null_word_keys;
+use super::padded_keys::find_padded_keys;
+use super::read_back::ReadBack;
 use super::replaced_rows::ReplacedRows;
 use super::type_guard::{TypeGuard, check_path_keys, plan_type_guard};
 use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
@@ -76,11 +78,15 @@ impl Target {
         self.record_inputs(&read_set);
         check_path_keys(planner, &self).await?;
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
+        let mut warning_guard = self.guard.take_if(|_| self.existing.is_none());
+        let mut read_back = ReadBack::new(&self, &schema).map(Box::new);
+        let padded_keys = find_padded_keys(planner, &self, &schema).await;
         self = self.with_resources(runtime.thread_count(), runtime.row_group_len_max_bytes());
         let replaced =
             Arc::new(ReplacedRows::new(&self.storage, self.file.thread_count, &commit_point));
         if let Some(directory) = &mut self.directory {
             directory.options.null_word_keys = null_word_keys;
+            directory.options.padded_keys = padded_keys;
             directory.options.observer = Some(Arc::clone(&replaced) as _);
             directory.options.spill = Some(Arc::new(BlockingSortFactory(runtime.task_context())));
         }
@@ -107,6 +113,8 @@ impl Target {
             if let Some(loss) = format.describe_loss(batch) {
                 executor.notes.add(NoteKind::Lost, loss);
             }
+            warning_guard.iter_mut().for_each(|guard| guard.warn(batch, &executor.notes));
+            read_back.iter_mut().for_each(|read_back| read_back.observe(batch));
         });
         let begin = move || {
             if self.overwrites_file {
@@ -116,8 +124,15 @@ impl Target {
         };
         staged.files = match blocking(begin).await? {
             Some(writer) => fill(writer, batches).await?,
-            None => Unpublished::Duplicate,
+            None => return Ok(StagedWrite { files: Unpublished::Duplicate, ..staged }),
         };
+        if let Some(read_back) = read_back {
+            let files = match &staged.files {
+                Unpublished::Directory(files) => files.files(),
+                _ => &[],
+            };
+            Box::pin(read_back.report(planner, files)).await;
+        }
         if is_immediate {
             report_immediate_write(planner);
         }

@@ -15,13 +15,14 @@ use swath_common::platform::files::common_permissions;
 use swath_common::platform::paths::{canonicalize, path_text};
 use swath_storage::load_record::Load;
 
-use super::destination::{Destination, join};
+use super::destination::Destination;
 use super::journal::Journal;
 use super::origins::{FROM, PATCH, origin_key_from_metadata};
 use super::publish::bump_versions;
 use super::replace::STEM_LEN_MAX_BYTES;
 use super::row_change_lock::{RowChangeLock, dataset_root};
 use super::{Commit, DirectoryVersion, JOURNAL};
+use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::record_varchar_keys;
 use crate::{
     FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
@@ -36,8 +37,6 @@ pub struct NewFiles {
     pub schema: SchemaRef,
     /// The positions of the partition keys, which are the last columns.
     pub keys: Vec<usize>,
-    /// For each key, whether its directories have a leading zero, as in `month=01`.
-    pub is_padded: Vec<bool>,
     pub file: FileOptions,
     pub options: PartitionedWriteOptions,
 }
@@ -108,7 +107,8 @@ impl DirectoryChange {
         let NewFiles { schema, keys, file, options, .. } = self.new.clone();
         let (destination, format) = (Box::new(self.clone()), OutputFormat::Parquet);
         let writer = PartitionedWriter::new(destination, format, file, options, schema, keys)?;
-        Ok(writer.with_existing_partitions(&self.commit.lock().target))
+        let existing = ExistingPartitions::in_directory(&self.commit.lock().target, false);
+        Ok(writer.with_existing_partitions(Some(existing)))
     }
 
     /// Adds to the load record in the same commit.
@@ -143,18 +143,7 @@ impl DirectoryChange {
 
 impl Destination for DirectoryChange {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
-        let mut commit = self.commit.lock();
-        let mut directory = String::new();
-        for (depth, name) in partition.split('/').enumerate() {
-            directory = join(&directory, name);
-            if self.new.is_padded.get(depth) == Some(&true)
-                && matches!(name.as_bytes(), [.., b'=', b'0'..=b'9'])
-                && !commit.target.join(&directory).is_dir()
-            {
-                directory.insert(directory.len() - 1, '0');
-            }
-        }
-        commit.create(&directory, extension)
+        self.commit.lock().create(partition, extension)
     }
 
     fn commit(self: Box<Self>, _files: &mut [WrittenFile]) -> Result<bool> {

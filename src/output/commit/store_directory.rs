@@ -27,6 +27,7 @@ use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
 use super::own_files::OwnFiles;
 use crate::format::{FileOptions, OutputFormat};
+use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::partition_id;
 use crate::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile, try_map_parallel,
@@ -94,7 +95,12 @@ impl StoreDirectory {
             stage: stage.map_err(|error| Error::cannot_write(&parent, &error))?,
             urls: Mutex::default(),
         };
-        PartitionedWriter::new(Box::new(upload), format, file, options, schema, keys)
+        let existing = options
+            .if_exists
+            .keeps_existing_files()
+            .then(|| ExistingPartitions::in_store(Arc::clone(&self.names)));
+        let writer = PartitionedWriter::new(Box::new(upload), format, file, options, schema, keys)?;
+        Ok(writer.with_existing_partitions(existing))
     }
 
     fn check(&self, options: &PartitionedWriteOptions) -> Result<()> {

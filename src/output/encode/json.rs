@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, AsArray, RecordBatch, StructArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StructArray};
 use datafusion::arrow::compute::{max, min};
 use datafusion::arrow::datatypes::{Date32Type, Field, Schema, SchemaRef};
 use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
@@ -80,6 +80,18 @@ pub fn with_unique_names(schema: &Schema) -> SchemaRef {
 
 fn can_format_date(days: i32) -> bool {
     Date32Type::to_naive_date_opt(days).is_some()
+}
+
+/// The values of a column as a JSON file has them.
+///
+/// # Errors
+/// When a value cannot be written as JSON.
+pub fn encode_json_values(field: &Field, values: ArrayRef) -> io::Result<Vec<String>> {
+    let rows = RecordBatch::try_from_iter([("v", values)]).map_err(io::Error::other)?;
+    let mut lines = Vec::new();
+    write_rows(&rows, &[embedded_paths(field)], false, &mut lines)?;
+    let value = |line: &str| Some(line.split_once(':')?.1.strip_suffix('}')?.to_string());
+    Ok(String::from_utf8_lossy(&lines).lines().filter_map(value).collect())
 }
 
 /// Writes each row as an object: after a comma in an array, and otherwise as a line.

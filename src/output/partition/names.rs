@@ -5,8 +5,7 @@
 //! strings, and new rows join an existing directory with the same value.
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, HashMap};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chrono::Utc;
@@ -15,8 +14,8 @@ use datafusion::arrow::compute::kernels::cast_utils::{
 };
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use percent_encoding::{CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::platform::paths::escape_name;
+use swath_common::values::parse::{DateOrder, parse_date};
 
 /// The value in the directory name of rows whose key is NULL.
 const NULL_DIRECTORY: &str = "__HIVE_DEFAULT_PARTITION__";
@@ -116,66 +115,11 @@ pub fn is_varchar_key(schema: &Schema, key: &str) -> bool {
     names.is_some_and(|names| names.split('/').any(|name| name.eq_ignore_ascii_case(&key)))
 }
 
-fn value_type(key: &Field) -> &DataType {
+pub(super) fn value_type(key: &Field) -> &DataType {
     match key.data_type() {
         DataType::Dictionary(_, values) => values,
         other => other,
     }
-}
-
-/// Finds the existing directory of a partition, however its value is formatted.
-pub(super) struct ExistingPartitions {
-    target: PathBuf,
-    /// Whether the files of a partition are replaced, which covers only one directory.
-    replaces: bool,
-    /// For each parent that was listed, the names in it by canonical value.
-    listed: HashMap<String, HashMap<String, Vec<String>>>,
-}
-
-impl ExistingPartitions {
-    pub(super) fn new(target: &Path, replaces: bool) -> Self {
-        ExistingPartitions { target: target.to_path_buf(), replaces, listed: HashMap::new() }
-    }
-
-    /// The name of the directory below `parents` that has this value of a key.
-    ///
-    /// # Errors
-    /// When a partition is to be replaced that has several directories.
-    pub(super) fn find(
-        &mut self,
-        parents: &[String],
-        key: &Field,
-        value: &str,
-    ) -> Result<Option<String>> {
-        let Some(wanted) = canonical_value(value, value_type(key)) else { return Ok(None) };
-        let parent = self.target.join(parents.join("/"));
-        let names = self.listed.entry(parents.join("/")).or_insert_with(|| list(&parent, key));
-        match names.get(&wanted).map_or(&[][..], Vec::as_slice) {
-            [first, second, ..] if self.replaces => Err(Error::data(format!(
-                "cannot replace a partition that is stored in both {first} and {second}"
-            ))
-            .with_code(ErrorCode::DuplicateFile)
-            .at(Place::file(parent.display().to_string()))
-            .hint("move the files of one directory into the other, and delete the empty one")),
-            names => Ok(names.first().cloned()),
-        }
-    }
-}
-
-/// The directories of a key in `parent`, by canonical value.
-fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
-    let mut found: HashMap<String, Vec<String>> = HashMap::new();
-    for entry in std::fs::read_dir(parent).into_iter().flatten().flatten() {
-        let Ok(name) = entry.file_name().into_string() else { continue };
-        if let Some((found_key, Some(value))) = key_and_value(&name)
-            && found_key.eq_ignore_ascii_case(key.name())
-            && let Some(value) = canonical_value(&value, value_type(key))
-        {
-            found.entry(value).or_default().push(name);
-        }
-    }
-    found.values_mut().for_each(|names| names.sort());
-    found
 }
 
 /// The canonical values of `keys` in the first directories of a path. `None` if the path does not
@@ -199,9 +143,10 @@ pub(crate) fn partition_id(
 
 /// One string for all representations of a value; `None` if only identical names are known to
 /// match.
-fn canonical_value(value: &str, data_type: &DataType) -> Option<String> {
+pub(super) fn canonical_value(value: &str, data_type: &DataType) -> Option<String> {
     match data_type {
         DataType::Boolean => Some(value.to_ascii_lowercase()),
+        DataType::Date32 => parse_date(value.as_bytes(), DateOrder::Iso).map(|it| it.to_string()),
         DataType::Time32(_) | DataType::Time64(_) => {
             string_to_time_nanoseconds(value).ok().map(|nanos| nanos.to_string())
         }

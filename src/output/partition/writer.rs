@@ -22,7 +22,8 @@ use swath_storage::load_record::Load;
 use swath_storage::sandbox::Sandbox;
 
 use super::buffer::{Partition, PartitionBuffer, retain_partitions, unshared_len_bytes};
-use super::names::{self, ExistingPartitions};
+use super::existing::ExistingPartitions;
+use super::names;
 use crate::commit::atomic_file::OutputFile;
 use crate::commit::destination::Destination;
 use crate::commit::{Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, IfExists};
@@ -61,6 +62,8 @@ pub struct PartitionedWriteOptions {
     pub keeps_other_files: bool,
     /// The lowercase keys whose existing directories `key=NULL` are read as NULL.
     pub null_word_keys: BTreeSet<String>,
+    /// The lowercase keys whose integers have two digits in existing directories: `month=01`.
+    pub padded_keys: BTreeSet<String>,
     /// The BATCH name, which makes the write idempotent.
     pub batch: Option<String>,
     /// The source files that a local directory records as loaded.
@@ -173,18 +176,18 @@ impl PartitionedWriter {
             return Ok(None);
         };
         let existing = match options.if_exists {
-            IfExists::Append => Some(ExistingPartitions::new(target, false)),
-            IfExists::ReplacePartitions => Some(ExistingPartitions::new(target, true)),
+            IfExists::Append => Some(ExistingPartitions::in_directory(target, false)),
+            IfExists::ReplacePartitions => Some(ExistingPartitions::in_directory(target, true)),
             IfExists::Error | IfExists::Overwrite => None,
         };
         let writer = Self::new(Box::new(Mutex::new(commit)), format, file, options, schema, keys)?;
         Ok(Some(PartitionedWriter { existing, ..writer }))
     }
 
-    /// Makes rows go to the existing directories below `target` that format the same partition
-    /// value differently.
-    pub(crate) fn with_existing_partitions(self, target: &Path) -> Self {
-        PartitionedWriter { existing: Some(ExistingPartitions::new(target, false)), ..self }
+    /// Makes rows go to the existing directories that format the same partition value
+    /// differently.
+    pub(crate) fn with_existing_partitions(self, existing: Option<ExistingPartitions>) -> Self {
+        PartitionedWriter { existing, ..self }
     }
 
     /// Starts to write to any destination. `schema` is that of the rows after
@@ -342,11 +345,14 @@ impl PartitionedWriter {
         let mut names: Vec<String> = Vec::with_capacity(self.keys.len());
         for (at, value) in self.keys.iter().zip(&partition.values) {
             let (key, value) = (self.schema.field(*at), value.as_deref());
-            let existing = match (&mut self.existing, value) {
-                (Some(existing), Some(value)) => existing.find(&names, key, value)?,
-                _ => None,
+            let is_padded = self.files.options.padded_keys.contains(&key.name().to_lowercase());
+            let name = match (&mut self.existing, value) {
+                (Some(existing), Some(value)) => {
+                    existing.choose_name(&names, key, value, is_padded)?
+                }
+                _ => names::format(key.name(), value),
             };
-            names.push(existing.unwrap_or_else(|| names::format(key.name(), value)));
+            names.push(name);
         }
         Ok(names.join("/"))
     }
@@ -390,6 +396,10 @@ pub struct StagedFiles {
 impl StagedFiles {
     pub fn row_count(&self) -> u64 {
         self.written.iter().map(|file| file.row_count).sum()
+    }
+
+    pub fn files(&self) -> &[WrittenFile] {
+        &self.written
     }
 
     /// See [`PartitionedWriter::finish`].

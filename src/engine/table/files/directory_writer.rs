@@ -47,6 +47,7 @@ use crate::runtime::shared::blocking;
 use crate::table::change::lossy_move_error;
 use crate::table::definition::Definition;
 use crate::table::validator::cast_exactly;
+use crate::write::padded_keys::list_padded_keys;
 
 impl ChangedDirectory {
     /// Waits for other changes of a directory, and opens it. ALTER TABLE has no `verb`.
@@ -170,7 +171,8 @@ fn plan_new_files(
     file.nanosecond_types = columns.map(|column| column.data_type.clone()).collect();
     file.template = footers(dataset).next().map(|it| Arc::new(ParquetTemplate::for_sibling(it)));
     let key_start = fields.len();
-    let (above, mut is_padded) = (format!("{}/", path.display()), Vec::new());
+    let above = format!("{}/", path.display());
+    options.padded_keys = list_padded_keys(dataset);
     for key in
         dataset.partitions.fields.iter().filter(|it| !hive_partitions::has_key(&above, it.name()))
     {
@@ -186,10 +188,9 @@ fn plan_new_files(
         fields.push(Arc::new(
             key.clone().with_data_type(data_type.unwrap_or(key.data_type()).clone()),
         ));
-        is_padded.push(is_integer && dataset.partitions.is_converted(key.name()));
     }
     let keys = (key_start..fields.len()).collect();
-    NewFiles { schema: Arc::new(Schema::new(fields)), keys, is_padded, file, options }
+    NewFiles { schema: Arc::new(Schema::new(fields)), keys, file, options }
 }
 
 pub(super) struct ChangedDirectory {
@@ -267,7 +268,8 @@ impl ChangedDirectory {
         let directories = keys.map(|key| {
             let zero = ScalarValue::new_default(key.data_type())?.cast_to(&DataType::Utf8)?;
             let value = zero.try_as_str().flatten().filter(|text| !text.is_empty());
-            Ok(names::format(key.name(), value))
+            let is_padded = self.new.options.padded_keys.contains(&key.name().to_lowercase());
+            Ok(names::format(key.name(), if is_padded { Some("00") } else { value }))
         });
         Ok(Some(directories.collect::<Result<Vec<_>>>()?.join("/")))
     }
