@@ -234,7 +234,9 @@ fn a_file_that_is_open_for_writing_is_not_replaced() {
     writer.write_all(b"i,v\n3,3").expect("written");
     let report = check_with(dir.path(), &CompactOptions::default());
     assert_eq!((report.files_removed, report.files_added), (2, 1));
-    assert!(report.notes[0].message.ends_with("c.csv: the file is open for writing"));
+    assert!(
+        report.notes.iter().any(|it| it.message.ends_with("c.csv: the file is open for writing"))
+    );
     let rewrite = swath(&[&format!("COPY (FROM '{path}') TO '{path}' (OVERWRITE)")]);
     assert!(rewrite.stderr.contains("c.csv: it is open for writing"), "{}", rewrite.stderr);
     writer.write_all(b"00\n4,400\n").expect("written");
@@ -333,4 +335,31 @@ fn a_delta_compaction_does_not_restore_rows_that_another_writer_replaces() {
         }
     });
     assert_eq!(contents(&path), contents(&expected));
+}
+
+#[test]
+fn names_that_may_carry_meaning_are_reported_before_they_are_lost() {
+    for (pattern, has_meaning) in [
+        ("2024-01-0#", true),
+        ("data_202#", true),
+        ("part-20240#", true),
+        ("part-00000-0b9e4c1a-7c55-4f0e-9d3b-5a1f2e6c8d70_0000#.c000", true),
+        ("part-0000#-0b9e4c1a-7c55-4f0e-9d3b-5a1f2e6c8d70-c000", false),
+        ("0b9e4c1a7c554f0e9d3b5a1f2e6c8d70-#", false),
+        ("part-0000#", false),
+        ("data_#", false),
+    ] {
+        let [a, b] = ["1", "2"].map(|number| format!("{}.csv", pattern.replace('#', number)));
+        let dir = tree(&[(&a, b"n\n1\n"), (&b, b"n\n2\n")]);
+        let path = with_slashes(dir.path());
+        let run = swath(&["--fatal-notes", &format!("OPTIMIZE '{path}'")]);
+        assert_eq!(
+            (run.code != 0, dir.path().join(&b).exists()),
+            (has_meaning, has_meaning),
+            "{b}"
+        );
+        let run = swath(&["--fatal-notes", "--allow-notes", "lost", "compact", &path]);
+        assert_eq!((run.code, run.stderr.contains(&b)), (0, has_meaning), "{}", run.stderr);
+        assert_eq!(files(dir.path()).len(), 1);
+    }
 }

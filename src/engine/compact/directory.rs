@@ -22,6 +22,7 @@ use swath_common::units::format_count;
 use swath_dataset::listing;
 use swath_formats::compression::Compression;
 use swath_formats::csv::Depth;
+use swath_formats::part_names::is_generated_name;
 use swath_formats::source_file::{Identity, SourceFile};
 use swath_formats::{FileLayout, FormatOptions, InputFormat};
 use swath_output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX};
@@ -75,16 +76,47 @@ impl Kept {
     }
 
     fn report(self, notes: &Notes) {
-        for (reason, mut names) in self.0.into_inner() {
-            names.sort();
-            let more = match names.split_off(names.len().min(NAMES_MAX)).len() {
-                0 => String::new(),
-                count => format!(" and {} more", format_count(count as u64)),
-            };
-            let message = format!("did not merge {}{more}: {reason}", names.join(", "));
-            notes.add(NoteKind::Skipped, message);
+        for (reason, names) in self.0.into_inner() {
+            notes.add(NoteKind::Skipped, format!("did not merge {}: {reason}", list_names(names)));
         }
     }
+}
+
+fn list_names(mut names: Vec<String>) -> String {
+    names.sort();
+    match names.split_off(names.len().min(NAMES_MAX)).len() {
+        0 => names.join(", "),
+        count => format!("{} and {} more", names.join(", "), format_count(count as u64)),
+    }
+}
+
+/// Warns of names that may be the only record of a date or a source, as `2024-01-01.csv` is.
+fn report_lost_names<'a>(
+    files: impl Iterator<Item = &'a Candidate>,
+    job: &Job,
+    notes: &Notes,
+) -> Result<()> {
+    let named = files.filter(|it| {
+        !is_generated_name(&it.path.file_name().unwrap_or_default().to_string_lossy())
+    });
+    let names: Vec<String> = named.map(|file| file.source.name.clone()).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "merging loses the names of {}, so `filename` no longer distinguishes their rows",
+        list_names(names)
+    );
+    notes.add(NoteKind::Lost, message);
+    // The other notes of a compaction come later, and are never fatal.
+    let options = &job.runtime.engine().options;
+    options.allowed_notes.iter().for_each(|kind| notes.allow(*kind));
+    notes.set_fatal(options.has_fatal_notes && !job.options.is_dry_run);
+    notes.check_fatal().map_err(|error| {
+        error.hint(
+            "to keep them in a column: COPY (SELECT *, filename AS source FROM 'old') TO 'new/'",
+        )
+    })
 }
 
 /// Compacts all datasets in a directory, and adds what it commits to `report`.
@@ -123,8 +155,8 @@ pub(super) fn compact(
             .or_default()
             .push((parent, files));
     }
+    let mut planned = Vec::new();
     for (root, mut directories) in datasets {
-        job.commit_point.reopen();
         if !job.options.is_dry_run {
             let parents = directories.iter().flat_map(|(parent, _)| parent.ancestors());
             let parents: BTreeSet<_> = parents.filter(|path| path.starts_with(&root)).collect();
@@ -134,6 +166,11 @@ pub(super) fn compact(
         }
         directories.retain(|(_, files)| files.len() > 1);
         let groups = group_files(&root, &directories, job, &kept)?;
+        planned.push((root, groups));
+    }
+    report_lost_names(planned.iter().flat_map(|(_, groups)| groups).flatten(), job, notes)?;
+    for (root, groups) in planned {
+        job.commit_point.reopen();
         if job.options.is_dry_run {
             groups.iter().for_each(|group| estimate(group, job, report));
         } else if !groups.is_empty() {
