@@ -153,6 +153,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         range::range(),
         round::round(),
         round::trunc(),
+        math::decimal_division::function(),
         math::log::function(),
         math::round_even::break_ties(),
         random::random(),

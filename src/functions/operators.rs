@@ -34,9 +34,12 @@ use super::cast::from_string;
 use super::comparison::keys::KeyFunction;
 use super::errors::wrong_argument_type;
 use super::list::set_ops;
-use super::math::decimal_product;
+use super::math::{decimal_division, decimal_product};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+
+/// The custom operator that divides as `/` does in PostgreSQL. It cannot be written in SQL.
+pub const POSTGRES_DIVIDE: &str = "/";
 
 /// Plans the operators that DataFusion lacks or defines differently.
 #[derive(Debug)]
@@ -78,6 +81,19 @@ impl ExprPlanner for OperatorPlanner {
         {
             let [left, right] = [expr.left, expr.right].map(|side| cast(side, DataType::Int64));
             return Ok(PlannerResult::Original(RawBinaryExpr { left, op: expr.op, right }));
+        }
+        if matches!(&expr.op, BinaryOperator::Custom(op) if op == POSTGRES_DIVIDE) {
+            let sides = [&expr.left, &expr.right];
+            let is_exact = |it: DataType| it.is_integer() || it.is_decimal();
+            if sides.iter().all(|side| decimal_division::is_postgres_integer(side, schema)) {
+                return plan_integer_division(expr, schema).map(PlannerResult::Planned);
+            }
+            if sides.iter().all(|side| side.get_type(schema).is_ok_and(is_exact)) {
+                let quotient = decimal_division::function().call(vec![expr.left, expr.right]);
+                return Ok(PlannerResult::Planned(quotient));
+            }
+            return self
+                .plan_binary_op(RawBinaryExpr { op: BinaryOperator::Divide, ..expr }, schema);
         }
         if expr.op == BinaryOperator::DuckIntegerDivide {
             return plan_integer_division(expr, schema).map(PlannerResult::Planned);

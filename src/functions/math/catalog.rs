@@ -1,6 +1,6 @@
 //! Registry entries for the math functions, in alphabetical order.
 
-use crate::registry::Property::HiddenInExplain;
+use crate::registry::Property::{HiddenInExplain, Replaceable};
 use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
@@ -22,6 +22,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("cos(x)", "Returns the cosine of an angle in radians.", "SELECT cos(0)"),
     function("cosh(x)", "Returns the hyperbolic cosine.", "SELECT cosh(1)"),
     function("cot(x)", "Returns the cotangent of an angle in radians.", "SELECT cot(1)"),
+    function("decimal_div(a, b)",
+        "Divides a by b with 20 decimal places, or as DOUBLE if one is a floating-point number.",
+        "SELECT decimal_div(10.00, 3)")
+        .properties(&[Replaceable]),
     function("degrees(x)", "Converts radians to degrees.", "SELECT degrees(pi())"),
     function("even(x)", "Rounds away from zero to an even number.", "SELECT even(2.1)"),
     function("exp(x)", "Raises e to the power of x.", "SELECT exp(1)"),

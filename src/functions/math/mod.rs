@@ -3,6 +3,7 @@
 pub(crate) mod bit_count;
 pub(crate) mod catalog;
 pub mod checked_arithmetic;
+pub(crate) mod decimal_division;
 pub(crate) mod decimal_product;
 pub(crate) mod finite;
 pub(crate) mod log;

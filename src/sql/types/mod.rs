@@ -6,6 +6,7 @@ pub(crate) mod implicit_casts;
 pub mod json_conversion;
 pub(crate) mod literal_precision;
 pub mod logical;
+pub mod postgres_expressions;
 pub mod postgres_literals;
 pub mod postgres_type_names;
 pub(crate) mod propagation;
