@@ -26,6 +26,8 @@ pub use swath_engine::{
     SessionOptions, Statement, Transaction, TransactionStatus, ValueRef, Watch, WriteReport,
     params, positional_params,
 };
+#[doc(hidden)]
+pub use swath_engine::{TransactionStep, UpdateCheck};
 pub use swath_exec::progress::Progress;
 pub use swath_exec::stage_graph::StageGraph;
 pub use swath_functions::closure::aggregate::{AggregateState, AggregateUpdate};

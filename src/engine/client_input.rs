@@ -3,9 +3,10 @@
 use std::fs::File;
 use std::sync::Arc;
 
+use swath_common::error::Result;
 use swath_sql::parser::with_stack;
 use swath_sql::types::postgres_literals::ByteaStrings;
-use swath_sql::types::postgres_type_names;
+use swath_sql::types::{postgres_expressions, postgres_type_names};
 
 use super::planner::statement::Statement;
 use super::session::Session;
@@ -14,6 +15,14 @@ use super::session::Session;
 /// about those that cannot have it.
 pub fn adapt_type_names(statement: &mut Statement) -> Vec<&'static str> {
     with_stack(|| postgres_type_names::adapt(&mut statement.parsed))
+}
+
+/// Gives the operators and functions in a statement the meaning that they have in PostgreSQL.
+///
+/// # Errors
+/// When one of them cannot have it.
+pub fn adapt_expressions(statement: &mut Statement) -> Result<()> {
+    with_stack(|| postgres_expressions::adapt(&mut statement.parsed))
 }
 
 impl Session {

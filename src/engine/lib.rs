@@ -16,6 +16,7 @@
 
 #![forbid(unsafe_code)]
 
+mod binding;
 mod catalog;
 mod client_input;
 mod compact;
@@ -41,8 +42,9 @@ pub use swath_common::notes::{Note, NoteKind, Notes};
 pub use swath_sql::params::{Param, Params};
 pub use swath_sql::statement::transaction::IsolationLevel;
 
+pub use self::binding::TransactionStep;
 pub use self::catalog::transaction::TransactionStatus;
-pub use self::client_input::adapt_type_names;
+pub use self::client_input::{adapt_expressions, adapt_type_names};
 pub use self::compact::{CompactOptions, CompactReport};
 pub use self::description::{Description, Parameter};
 pub use self::instance::Engine;
@@ -56,6 +58,7 @@ pub use self::runtime::allocations::{
 pub use self::runtime::builder::EngineBuilder;
 pub use self::runtime::handle::Handle;
 pub use self::runtime::session_options::SessionOptions;
+pub use self::runtime::update_check::UpdateCheck;
 pub use self::session::Session;
 pub use self::statements::effect::Effect;
 pub use self::transaction_guard::Transaction;

@@ -1,9 +1,10 @@
 //! Fatal notes: a warning fails its statement, but only as long as that has not taken effect.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{NoteKind, NoteTag, Notes, ScopedNote};
+use super::{Note, NoteKind, NoteTag, Notes, ScopedNote};
 use crate::error::{Error, Result};
 
 impl NoteKind {
@@ -29,7 +30,25 @@ impl NoteKind {
     ];
 }
 
+/// Decides whether a statement may take effect with its notes.
+#[derive(Clone)]
+pub struct NoteCheck(pub Arc<AcceptsNotes>);
+
+type AcceptsNotes = dyn Fn(Vec<Note>) -> bool + Send + Sync;
+
+impl std::fmt::Debug for NoteCheck {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NoteCheck")
+    }
+}
+
 impl Notes {
+    /// Lets a program decide which notes are fatal.
+    #[doc(hidden)]
+    pub fn set_check(&self, check: NoteCheck) {
+        *self.shared.check.lock() = Some(check);
+    }
+
     #[doc(hidden)]
     pub fn set_fatal(&self, is_fatal: bool) {
         self.shared.is_fatal.store(is_fatal, Ordering::Relaxed);
@@ -57,6 +76,11 @@ impl Notes {
     pub fn check_fatal(&self) -> Result<()> {
         if !self.shared.is_fatal.load(Ordering::Relaxed) {
             return Ok(());
+        }
+        let check = self.shared.check.lock().clone();
+        if let Some(NoteCheck(accepts)) = check {
+            let refused = || Error::data("the program treats a note as an error");
+            return accepts(self.list()).then_some(()).ok_or_else(refused);
         }
         let mut warnings = self.collect(true);
         warnings.retain(|it| is_warning(it) && !self.is_allowed(it));

@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+pub use self::fatal::NoteCheck;
 pub use self::file_note::{FileNote, Hint};
 use self::relevance::NoteList;
 pub use self::relevance::ScopedNote;
@@ -193,6 +194,7 @@ pub struct Notes {
 #[derive(Debug, Default)]
 struct Shared {
     is_fatal: AtomicBool,
+    check: Mutex<Option<NoteCheck>>,
     /// The kinds that are not fatal, for one dataset or for all.
     allowed: Mutex<BTreeSet<(NoteKind, Option<u64>)>>,
     outcome: Mutex<Option<String>>,

@@ -14,6 +14,7 @@ use super::statement::Statement;
 use crate::results::answer::{Answer, AnswerStream};
 use crate::runtime::handle::Handle;
 use crate::runtime::read_set::ReadSet;
+use crate::runtime::update_check::UpdateCheck;
 
 /// What a statement passes on to those nested in it.
 #[derive(Clone, Default)]
@@ -22,6 +23,7 @@ pub(crate) struct Inherited {
     pub(crate) reuses_aggregates: bool,
     /// Set for the query of a write.
     pub(crate) read_set: Option<ReadSet>,
+    pub(crate) update_check: Option<UpdateCheck>,
     /// Set if its target can have a load record.
     pub(crate) read_tables: Option<ReadTables>,
 }

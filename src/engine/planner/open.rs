@@ -26,8 +26,10 @@ use swath_sql::statement::Statement as SqlStatement;
 use super::materialized_view::{MaterializedViews, Rows};
 use super::opener::SourceUse;
 use super::{Planner, Request};
+use crate::catalog::names::relation_key;
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::runtime::allocations::spawn_blocking;
+use crate::runtime::update_check::TableId;
 
 /// A table that is open for one statement.
 pub(crate) struct OpenTable {
@@ -106,6 +108,7 @@ impl<'a> Planner<'a> {
         scan_hints: ScanHints,
         request: Request<'_>,
     ) -> Result<Registered<'a>> {
+        self.record_reads(statement);
         let join_keys = NamedJoinKeys::find(statement);
         // A sample of the files is not enough for stdin, which may prevent a restart, or for a
         // NATURAL join, whose keys depend on all columns.
@@ -143,6 +146,20 @@ impl<'a> Planner<'a> {
             tables.push(table);
         }
         Registered::new(self.catalog.context(), tables)
+    }
+
+    /// Tells the check for lost updates what a statement reads, whose views have been inlined.
+    fn record_reads(&self, statement: &SqlStatement) {
+        let Some(check) = &self.inherited.update_check else { return };
+        for key in identifiers::table_references(statement).iter().map(relation_key) {
+            if self.catalog.relation_kind(&key).is_some() {
+                check.record_read(TableId::Key(key));
+            }
+        }
+        let sources = self.inputs.sources.iter().filter(|it| it.purpose == Purpose::Read);
+        for location in sources.flat_map(|source| &source.locations) {
+            check.record_read(TableId::from_location(location, &self.executor.storage));
+        }
     }
 
     /// The rows of a materialized view, after bringing them up to date.

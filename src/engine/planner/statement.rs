@@ -7,6 +7,7 @@ use std::time::Duration;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use parking_lot::Mutex;
 use swath_common::error::Result;
+use swath_common::notes::NoteCheck;
 use swath_sql::ast::Query;
 use swath_sql::binder::references;
 use swath_sql::parser::location_parameters::unmark;
@@ -16,6 +17,7 @@ use swath_sql::{complexity_limits, error_span, unsupported};
 
 use super::materialized_view::Refresh;
 use crate::runtime::session_runtime::SessionRuntime;
+use crate::runtime::update_check::UpdateCheck;
 
 /// The parameters of a statement by key, with the types that planning found.
 pub(crate) type ParameterTypes = HashMap<String, Option<DataType>>;
@@ -35,6 +37,8 @@ pub struct Statement {
     /// Set if it is the query of a materialized view.
     pub(crate) refresh: Option<Arc<Refresh>>,
     pub(crate) mode: Mode,
+    pub(crate) note_check: Option<NoteCheck>,
+    pub(crate) update_check: Option<UpdateCheck>,
 }
 
 /// What a statement is planned for.
@@ -59,6 +63,8 @@ impl Statement {
             parsed_in: Duration::ZERO,
             refresh: None,
             mode: Mode::Run,
+            note_check: None,
+            update_check: None,
         }
     }
 

@@ -83,7 +83,7 @@ impl ReadSet {
 
 /// One path for all spellings of a location. What follows a wildcard, or does not exist, stays as
 /// it is written.
-fn canonical(location: &str, storage: &StorageContext) -> Option<PathBuf> {
+pub(super) fn canonical(location: &str, storage: &StorageContext) -> Option<PathBuf> {
     if is_url(location) {
         // Schemes have aliases, such as `s3a`.
         return location.split_once("://").map(|(_, rest)| rest.into());

@@ -5,6 +5,7 @@ mod alter;
 mod attach;
 mod change;
 mod changed_table;
+mod client_checks;
 mod commit;
 mod copy;
 mod create_table;
@@ -60,6 +61,7 @@ pub(super) async fn dispatch(
     if let Mode::Describe(types) = &statement.mode {
         return Box::pin(describe::plan_description(planner, request, types)).await;
     }
+    client_checks::install(planner, statement);
     if let SqlStatement::Prepared(action) = &statement.parsed {
         return Box::pin(plan_prepared(planner, action, request)).await;
     }
@@ -74,6 +76,7 @@ pub(super) async fn dispatch(
     #[cfg(feature = "iceberg")]
     attach::check_attached_write(planner, &statement.parsed)?;
     planner.catalog.resolve_names(&mut statement.parsed).await?;
+    client_checks::check_lost_update(planner, &statement.parsed)?;
     let _table_lock =
         lock_written_table(planner.catalog, &mut planner.executor, &statement.parsed).await?;
     // A catalog stores the names in a definition as they were written.
