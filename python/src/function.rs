@@ -44,14 +44,16 @@ pub(crate) fn call_function(
     Ok(cast(&values, result.data_type())?)
 }
 
-/// Within a map, all temporal types are of one kind, and a Boolean is a number.
+/// Within a map, all temporal types without a zone are of one kind, and a Boolean is a number.
 fn fits(values: &ArrayRef, to: &DataType, is_in_map: bool) -> bool {
     let from = values.data_type();
     let is_number = |it: &DataType| it.is_numeric() || *it == DataType::Boolean;
+    let has_zone = |it: &DataType| matches!(it, DataType::Timestamp(_, Some(_)));
     let is_same_kind = match (from, to) {
         _ if from == to || from.is_null() => return true,
         (_, DataType::Float32) if from.is_numeric() => return fits_real(values),
         _ if from.is_numeric() && to.is_floating() => return true,
+        _ if has_zone(from) != has_zone(to) => false,
         _ if is_in_map && from.is_temporal() => to.is_temporal(),
         _ if is_in_map && is_number(from) => is_number(to),
         (DataType::List(_), DataType::List(item)) => {
@@ -68,7 +70,7 @@ fn fits(values: &ArrayRef, to: &DataType, is_in_map: bool) -> bool {
                     a.name() == b.name() && fits(column, b.data_type(), is_in_map)
                 });
         }
-        (DataType::Timestamp(_, a), DataType::Timestamp(_, b)) => a.is_some() == b.is_some(),
+        (DataType::Timestamp(..), DataType::Timestamp(..)) => true,
         (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_)) => true,
         (DataType::Utf8View, _) => to.is_string(),
         (DataType::Binary, _) => to.is_binary(),

@@ -26,6 +26,7 @@ fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<session::Session>()?;
     module.add_class::<session::Statement>()?;
     module.add_class::<session::Stream>()?;
+    module.add_class::<session::UpdateCheck>()?;
     module.add_class::<table::Table>()?;
     command::register(module)
 }

@@ -9,9 +9,11 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use swath::arrow::array::ArrayRef;
 use swath::datafusion::catalog::TableProvider;
-use swath::{AnswerKind, AnswerStream, Effect, Engine, EngineBuilder, TransactionStatus};
+use swath::{
+    AnswerKind, AnswerStream, Effect, Engine, EngineBuilder, TransactionStatus, TransactionStep,
+};
 
-use crate::error::exception;
+use crate::error::{call_python, exception};
 use crate::frame::Frame;
 use crate::function::call_function;
 use crate::params::to_params;
@@ -133,6 +135,15 @@ impl Session {
         Ok(parsed.gives_rows() && statement.py().detach(|| session.effect(parsed)) == Effect::Read)
     }
 
+    fn effect(&self, statement: &Bound<'_, Statement>) -> PyResult<&'static str> {
+        let (session, parsed) = (self.0.get()?, &statement.get().0);
+        Ok(match statement.py().detach(|| session.effect(parsed)) {
+            Effect::Read => "read",
+            Effect::Setting => "setting",
+            _ => "write",
+        })
+    }
+
     /// The columns of a statement's result, as a table without rows.
     fn describe(
         &self,
@@ -250,6 +261,52 @@ impl Statement {
 
     fn gives_count(&self) -> bool {
         self.0.gives_count()
+    }
+
+    fn transaction_step(&self) -> Option<&'static str> {
+        Some(match self.0.transaction_step()? {
+            TransactionStep::Begin => "begin",
+            TransactionStep::Commit => "commit",
+            TransactionStep::Rollback => "rollback",
+            TransactionStep::RollbackTo => "rollback_to",
+            TransactionStep::Other => "other",
+        })
+    }
+
+    fn assigned_variable(&self) -> Option<&str> {
+        self.0.assigned_variable()
+    }
+
+    /// `accepts` gets the kind and message of each note, before the statement takes effect.
+    fn with_note_check(&self, accepts: Py<PyAny>) -> Self {
+        Statement(self.0.with_note_check(move |notes| {
+            let notes: Vec<_> = notes.into_iter().map(|it| (it.kind.name(), it.message)).collect();
+            call_python(|py| accepts.bind(py).call1((notes,))?.is_truthy()).unwrap_or(false)
+        }))
+    }
+
+    fn with_update_check(&self, check: &Bound<'_, UpdateCheck>) -> Self {
+        Statement(self.0.with_update_check(&check.get().0))
+    }
+}
+
+/// Detects the lost updates of one of the clients that share a session.
+#[pyclass(frozen, module = "swath._swath")]
+pub(crate) struct UpdateCheck(swath::UpdateCheck);
+
+#[pymethods]
+impl UpdateCheck {
+    #[new]
+    fn new() -> Self {
+        UpdateCheck(swath::UpdateCheck::default())
+    }
+
+    fn new_client(&self) -> Self {
+        UpdateCheck(self.0.new_client())
+    }
+
+    fn end_transaction(&self, may_have_committed: bool) {
+        self.0.end_transaction(may_have_committed);
     }
 }
 

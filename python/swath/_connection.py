@@ -15,7 +15,7 @@ from typing import Any, Literal
 from . import _config, _frames, _functions, _params, _sql, _transactions, _values
 from ._cursor import Cursor, CursorState, Description
 from ._errors import Error, InterfaceError, IOException, Note, OperationalError, ProgrammingError, caller, warn
-from ._execution import Execution, Executions, with_sql
+from ._execution import Execution, Executions, Outcome, Script, with_sql
 from ._logical import LogicalTypes
 from ._params import Params
 from ._relation import Input, Relation, frame_categories, with_inputs
@@ -25,7 +25,6 @@ from ._spool import Path
 from ._swath import Registration, Session, Statement, Table
 from ._values import Row
 
-_READ_KEYWORD = r"SELECT|WITH|FROM|VALUES|TABLE|(UN)?PIVOT|\(|DESC|EXPLAIN|SHOW|SUMMARIZE|(RE)?SET|PREPARE|DEALLOCATE"
 _SETTING_KEYWORD = r"((RE)?SET|PRAGMA|USE|(FORCE )?INSTALL|LOAD)\b"
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
@@ -305,31 +304,38 @@ class Connection(Exports):
             execution.start(session, session.parse(sql)[0], {})
             return execution.read(sys.maxsize)
 
-    def _run(
-        self, query: str, params: Params | None, inputs: dict[str, Input] | None = None
-    ) -> tuple[Execution, Table, int]:
-        """Runs a script. Returns its last statement, the first rows and the count of written rows."""
-        session = self._open_session()
+    def _run(self, query: str, params: Params | None, inputs: dict[str, Input] | None = None) -> Outcome:
+        """Runs a script, and returns the outcome of its last statement."""
         with with_sql(query):
-            statements = session.parse(query)
-            if not statements:
-                raise ProgrammingError("no statement given")
-            values = _params.bind(params, (name for statement in statements for name in statement.parameters()))
-            for statement in statements:
-                if self._shared_as:
-                    _transactions.refuse(statement, f"the connections to `{self._shared_as[0]}`")
-                is_write = _may_write(statement)
-                execution = self._start(statement, values, inputs or self._find_variables(session, statement))
-                self._has_written |= is_write and not self._is_in_transaction()
-                table = execution.read(sys.maxsize if is_write else ROWS_READ_AT_ONCE)
-                while statement is not statements[-1] and not execution.is_finished:
-                    execution.read(ROWS_READ_AT_ONCE)
-                execution.warn()
+            script = Script(self._open_session(), query, params)
+            for statement in script.statements:
+                outcome = self._run_statement(script, statement, inputs)
+        return outcome
+
+    def _run_statement(
+        self,
+        script: Script,
+        statement: Statement,
+        inputs: dict[str, Input] | None = None,
+        checked: Statement | None = None,
+    ) -> Outcome:
+        """`checked` is the same statement with a check attached."""
+        if self._shared_as:
+            _transactions.refuse(statement, f"the connections to `{self._shared_as[0]}`")
+        values = script.values
+        inputs = inputs or self._find_variables(self._open_session(), statement)
+        execution = self._start(checked or statement, values, inputs)
+        self._has_written |= execution.is_write and not self._is_in_transaction()
+        table = execution.read(sys.maxsize if execution.is_write else ROWS_READ_AT_ONCE)
+        while statement is not script.statements[-1] and not execution.is_finished:
+            execution.read(ROWS_READ_AT_ONCE)
+        execution.warn()
         has_count = statement.gives_count() and len(table) == 1
         return execution, table, _values.column(table, 0)[0] if has_count else -1
 
     def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> Execution:
         execution = self._new_execution(inputs)
+        execution.is_write = self._open_session().effect(statement) == "write"
         names = statement.table_names() if self._registered else []
         registered = (self._registered.get(name.lower()) for name in names)
         execution.frame_categories = frame_categories([*inputs.values(), *(each[1] for each in registered if each)])
@@ -481,16 +487,6 @@ def _words(statement: Statement) -> str:
 
 def _is_setting(session: Session, statement: Statement) -> bool:
     return bool(re.match(_SETTING_KEYWORD, _words(statement))) and not session.only_reads(statement)
-
-
-def _may_write(statement: Statement) -> bool:
-    """Whether a statement can change data, as `WITH ... INSERT` and `SELECT ... INTO` also do."""
-    if _transactions.is_control(statement):
-        return False
-    text = re.sub("'[^']*'|\"[^\"]*\"", "", _words(statement))
-    # The engine has no PRAGMA that writes: each is a SET, a DESCRIBE or a SHOW.
-    is_read = re.match(_READ_KEYWORD, text) or re.match(_SETTING_KEYWORD, text)
-    return not is_read or bool(re.search(r"\b(INTO|DELETE FROM|UPDATE .* SET)\b", text))
 
 
 def _cache_dir(home: str) -> str | None:

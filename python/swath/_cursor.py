@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from . import _batching, _to_sql, _values
 from ._errors import InterfaceError, ProgrammingError
-from ._execution import Execution
+from ._execution import Execution, Outcome
 from ._logical import LogicalTypes
 from ._params import Params
 from ._result import Result
@@ -67,7 +67,7 @@ class Cursor(Exports):
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
         self._reset()
         operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
-        self._execute_on(self._native, operation, parameters)
+        self._set_result(self._native._run(operation, parameters))
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
@@ -122,8 +122,8 @@ class Cursor(Exports):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _execute_on(self, connection: Connection, operation: str, parameters: Params | None) -> None:
-        execution, table, self.rowcount = connection._run(operation, parameters)
+    def _set_result(self, outcome: Outcome) -> None:
+        execution, table, self.rowcount = outcome
         if execution.kind != "done":
             self._state.execution, self._state.pending = execution, table
             self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import sys
 import threading
@@ -11,12 +12,28 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ._errors import Error, InterfaceError, Note, OperationalError, warn
+from . import _params
+from ._errors import Error, InterfaceError, Note, OperationalError, ProgrammingError, warn
+from ._fatal_notes import FatalNotes
 from ._functions import explain_failure
 from ._progress import Progress
 from ._swath import Handle, Session, Statement, Stream, Table
 
 _ROWS_CONVERTED_AT_ONCE = 65_536
+
+
+class Script:
+    """The statements of one call, and their parameters."""
+
+    def __init__(self, session: Session, sql: str, params: _params.Params | None) -> None:
+        self.statements, self._params = session.parse(sql), params
+        if not self.statements:
+            raise ProgrammingError("no statement given")
+
+    @functools.cached_property
+    def values(self) -> dict[str, Any]:
+        """Bound when the first statement starts, so that an invalid value counts as its failure."""
+        return _params.bind(self._params, (name for each in self.statements for name in each.parameters()))
 
 
 class Execution:
@@ -30,6 +47,8 @@ class Execution:
         self.handle = Handle()
         self.notes: list[Note] = []
         self.has_ended = False
+        self.is_write = False
+        self._fatal_notes: FatalNotes | None = None
         # The ordered categories of the pandas frames that the statement names.
         self.frame_categories: list[list[str]] = []
         self._shows_progress = shows_progress
@@ -47,8 +66,15 @@ class Execution:
 
     def start(self, session: Session, statement: Statement, params: dict[str, Any]) -> None:
         """Runs the statement until its first batch is ready."""
-        with self._waiting() as on_tick:
-            self._stream = stream = session.start(statement, params, self.handle, on_tick)
+        if self.is_write and (fatal_notes := FatalNotes()):
+            self._fatal_notes, statement = fatal_notes, statement.with_note_check(fatal_notes.accepts)
+        try:
+            with self._waiting() as on_tick:
+                self._stream = stream = session.start(statement, params, self.handle, on_tick)
+        except Error:
+            if self._fatal_notes and self._fatal_notes.raised:
+                raise self._fatal_notes.raised from None
+            raise
         self.header, self.kind = stream.header(), stream.kind()
         self.logical_types = stream.logical_types()
 
@@ -90,8 +116,10 @@ class Execution:
     def warn(self) -> None:
         """Issues the notes that were not issued before."""
         while self._warned_count < len(self.notes):
+            note = self.notes[self._warned_count]
             self._warned_count += 1
-            warn(self.notes[self._warned_count - 1])
+            if not (self._fatal_notes and self._fatal_notes.show_if_late(note)):
+                warn(note)
 
     def close(self) -> None:
         """Cancels the statement unless it has ended."""
@@ -121,6 +149,10 @@ class Execution:
         if stream and not isinstance(failure, OperationalError):
             self.notes = [Note(message, kind) for kind, message in stream.notes()]
         self._sources = None
+
+
+# A statement, its first rows, and the count of written rows or -1.
+Outcome = tuple[Execution, Table, int]
 
 
 def _start_conversion(pool: ThreadPoolExecutor, table: Table) -> Callable[[], Table]:

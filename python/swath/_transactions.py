@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-import re
-
 from ._errors import NotSupportedError
 from ._swath import Statement
-
-_KEYWORD = r"(BEGIN|START|COMMIT|END|ROLLBACK|ABORT|SAVEPOINT|RELEASE)\b"
-
-
-def is_control(statement: Statement) -> bool:
-    """Whether a statement starts or ends a transaction or a savepoint."""
-    return bool(re.match(_KEYWORD, statement.text().upper()))
 
 
 def refuse(statement: Statement, sharers: str) -> None:
     """Refuses a transaction on a shared session, where it would include the statements of the others."""
-    if is_control(statement):
+    if statement.transaction_step():
         hint = "use a connection of its own: swath.connect() or swath.connect(directory)"
         raise NotSupportedError(f"transactions are not supported here: {sharers} share one session", [hint])
 

@@ -6,8 +6,7 @@ and `executemany` inserts rows in batches.
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import Any
 
 from . import (  # noqa: F401 (PEP 249 requires these of the module)
@@ -38,7 +37,7 @@ from . import (  # noqa: F401 (PEP 249 requires these of the module)
     threadsafety,
 )
 from . import _connection, _cursor, _to_sql, _transactions
-from ._execution import with_sql
+from ._execution import Outcome, Script, with_sql
 from ._params import Params
 from ._swath import Statement
 
@@ -102,12 +101,23 @@ class Connection:
     def _is_in_transaction(self) -> bool:
         return self._closes_native and self.native._is_in_transaction()
 
-    @contextlib.contextmanager
-    def _running(self, statements: list[Statement]) -> Iterator[_connection.Connection]:
-        """The native connection on which statements run until their first rows."""
-        for statement in [] if self._closes_native else statements:
+    def _run(self, script: Script) -> Outcome:
+        for statement in [] if self._closes_native else script.statements:
             _transactions.refuse(statement, "the handles of this connection")
-        yield self.native
+        for statement in script.statements:
+            outcome = self._run_statement(script, statement)
+        return outcome
+
+    def _run_statement(self, script: Script, statement: Statement, checked: Statement | None = None) -> Outcome:
+        is_write = self.native._open_session().effect(statement) == "write"
+        try:
+            return self.native._run_statement(script, statement, checked=checked)
+        except Exception:
+            # Only an interrupt can arrive after the commit.
+            is_write = False
+            raise
+        finally:
+            self._has_written |= is_write and not self.autocommit and not self._is_in_transaction()
 
     def _check_open(self) -> None:
         if self._is_closed:
@@ -126,22 +136,12 @@ class Cursor(_cursor.Cursor):
         self._reset()
         operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
         with with_sql(operation):
-            statements = self._native._open_session().parse(operation)
-            writes = [_connection._may_write(each) for each in statements]
-            with self.connection._running(statements) as native:
-                # The first statements of a script stay in effect if a later one fails.
-                self._record_write(any(writes[:-1]))
-                try:
-                    self._execute_on(native, operation, parameters)
-                except (Warning, KeyboardInterrupt):
-                    # These can arrive after the commit.
-                    self._record_write(any(writes))
-                    raise
-                self._record_write(writes[-1])
+            outcome = self.connection._run(Script(self._native._open_session(), operation, parameters))
+        self._set_result(outcome)
         if self.rowcount >= 0:
             self._discard_result()
             self.description = None
-        elif writes[-1] and self._state.pending is not None:
+        elif outcome[0].is_write and self._state.pending is not None:
             self.rowcount = len(self._state.pending)
         return self
 
@@ -149,10 +149,6 @@ class Cursor(_cursor.Cursor):
         """Runs a statement for each set of parameters. Each batch of a plain INSERT takes effect on its own."""
         self._execute_in_batches(operation, seq_of_parameters)
         return self
-
-    def _record_write(self, is_write: bool) -> None:
-        handle = self.connection
-        handle._has_written |= is_write and not handle.autocommit and not handle._is_in_transaction()
 
     def _check_open(self) -> None:
         self.connection._check_open()

@@ -63,10 +63,16 @@ def test_return_types_are_checked(con, name, good, bad):
         con.sql("SELECT f()")
 
 
+NAIVE, ZONED = datetime(2024, 1, 1), datetime.fromisoformat("2024-01-01T00:00+00:00")
+
+
 @pytest.mark.parametrize(
     ("name", "good", "converted", "bad"),
     [
         ("MAP(VARCHAR, DATE)", {"a": datetime(2024, 1, 1)}, {"a": date(2024, 1, 1)}, {"a": 1}),
+        ("MAP(INTEGER, TIMESTAMP)", {1: NAIVE}, {1: NAIVE}, {1: ZONED}),
+        ("MAP(TIMESTAMPTZ, INTEGER)", {ZONED: 1}, {ZONED: 1}, {NAIVE: 1}),
+        ("MAP(INTEGER, DATE[])", {1: [NAIVE]}, {1: [NAIVE.date()]}, {1: [ZONED]}),
         ("MAP(INTEGER, INTEGER)", {1: True}, {1: 1}, {date(2024, 1, 1): 1}),
         ("MAP(VARCHAR, REAL)", {"a": 0.1}, {"a": 0.10000000149011612}, {"a": 1e300}),
         ("MAP(REAL, INTEGER)", {0.5: 1}, {0.5: 1}, {0.1: 1, 0.1000000001: 2}),

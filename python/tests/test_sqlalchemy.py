@@ -3,6 +3,7 @@
 import pathlib
 import re
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 
 import pandas as pd
 import pytest
@@ -103,6 +104,17 @@ def test_objects_get_their_own_keys(engine):
     assert sa.inspect(engine).get_sequence_names() == []
 
 
+def test_numeric_division_keeps_its_digits(engine):
+    table = sa.Table("t", sa.MetaData(), sa.Column("n", sa.Numeric(20, 2)), sa.Column("f", sa.Float))
+    n, f, value = *table.c, Decimal("12345678901234567.89")
+    with engine.begin() as connection:
+        table.create(connection)
+        connection.execute(table.insert().values(n=value, f=0.5))
+        row = connection.execute(sa.select(n / 1, n / Decimal("0.5") / 4, n // 1, n / 4 * 2, f / 2)).one()
+        assert row == (value, value / 2, value // 1, value / 2, 0.25)
+        assert connection.scalar(table.update().values(n=n / 3).returning(n)) == value / 3
+
+
 COUNT, INSERT = sa.text("SELECT count(*) FROM t"), sa.text("INSERT INTO t VALUES (1)")
 
 
@@ -126,6 +138,7 @@ def test_others_see_changes_only_after_the_commit(engine):
 
 def test_a_variable_is_set_from_committed_rows(engine):
     run(engine, "CREATE SCHEMA s; CREATE TABLE s.t AS SELECT 1 AS a; CREATE MACRO m() AS (FROM s.t)")
+    run(engine, "CREATE SEQUENCE q")
     with engine.begin() as writer, engine.connect() as reader:
         writer.exec_driver_sql("UPDATE s.t SET a = 2")
         for value in ("(FROM s.t)", "(FROM query('FROM s.t'))", "m()", "CAST('1 day' AS INTERVAL)"):
@@ -133,8 +146,11 @@ def test_a_variable_is_set_from_committed_rows(engine):
             assert reader.exec_driver_sql(f"SELECT getvariable('a z') = {value}").scalar()
         reader.exec_driver_sql("SET VARIABLE x = 10; SET VARIABLE y = getvariable('x') + m()")
         assert reader.exec_driver_sql("SELECT getvariable('x') + getvariable('y')").scalar() == 21
-        with pytest.raises(sa.exc.OperationalError, match="write in progress"):
-            reader.exec_driver_sql("SET timezone = 'UTC'; SET VARIABLE z = (FROM s.t)")
+        script = "SET timezone = 'UTC'; SET VARIABLE z = (FROM s.t); SELECT getvariable('z')"
+        assert reader.exec_driver_sql(script).scalar() == 1
+        for script in ("PREPARE p AS FROM s.t; EXECUTE p", "SELECT nextval('q')"):
+            with pytest.raises(sa.exc.OperationalError, match="write in progress"):
+                reader.exec_driver_sql(script)
         assert writer.exec_driver_sql("SET VARIABLE z = (FROM s.t); SELECT getvariable('z')").scalar() == 2
 
 
@@ -202,6 +218,9 @@ def test_a_commit_counts_although_its_script_fails(engine):
             reader.exec_driver_sql("UPDATE t SET a = 3")
 
 
+LAKE = "COPY (SELECT 1 AS u) TO 'lake/'; COPY (SELECT 1 AS u) TO 'lake2/'; CREATE VIEW v AS FROM 'lake'"
+
+
 def interleave(read, other_write, write, setup="SELECT 1"):
     """Another connection commits a write between the read and the write of a transaction."""
     engine = sa.create_engine("swath://")
@@ -235,11 +254,19 @@ def interleave(read, other_write, write, setup="SELECT 1"):
         ("SET timezone = 'UTC'; FROM t", "UPDATE t SET u = 1", "DELETE FROM t"),
         ("SET VARIABLE z = (SELECT max(u) FROM s1.t)", "UPDATE s1.t SET u = 1", "DELETE FROM s1.t"),
         ("FROM t", "CREATE OR REPLACE TABLE t AS FROM u", "DELETE FROM t"),
+        ("FROM v", "UPDATE t SET u = 1", "DELETE FROM t", "CREATE VIEW v AS FROM t"),
+        ("FROM v", "UPDATE t SET u = 1", "DELETE FROM t", "CREATE MATERIALIZED VIEW v AS FROM t; FROM v"),
+        ("SELECT m()", "UPDATE t SET u = 1", "DELETE FROM t", "CREATE MACRO m() AS (SELECT max(u) FROM t)"),
+        ("FROM query_table('t')", "ALTER TABLE t DROP u", "DROP TABLE t"),
+        ("EXECUTE r", "EXECUTE w", "EXECUTE w", "PREPARE r AS FROM query('FROM t'); PREPARE w AS DELETE FROM t"),
+        ("FROM './lake/*.parquet'", "UPDATE v SET u = 2", "UPDATE 'lake/' SET u = 3", LAKE),
+        ("FROM v", "COPY (SELECT 2 AS u) TO 'lake/' (OVERWRITE)", "UPDATE v SET u = 3", LAKE),
         ("COMMIT; FROM t", "UPDATE t SET u = 1", "DELETE FROM t"),
         ("DELETE FROM u; ROLLBACK; SET VARIABLE z = (SELECT max(u) FROM t)", "UPDATE t SET u = 1", "DELETE FROM t"),
     ],
 )
-def test_a_conflict_is_found_under_any_name(steps):
+def test_a_conflict_is_found_under_any_name(steps, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     with pytest.raises(sa.exc.OperationalError, match="has changed"):
         interleave(*steps)
 
@@ -257,11 +284,15 @@ def test_a_conflict_is_found_under_any_name(steps):
         ("FROM u", "INSERT OR REPLACE INTO t FROM u", "UPDATE u SET u = 1"),
         ("PREPARE p AS FROM t; FROM u", "UPDATE t SET u = 1", "DELETE FROM t"),
         ("FROM u", "CREATE OR REPLACE TABLE t AS FROM u", "DELETE FROM u"),
+        ("DESCRIBE t", "UPDATE t SET u = 1", "DELETE FROM t"),
+        ("FROM v", "UPDATE 'lake2' SET u = 2", "UPDATE 'lake2' SET u = 3", LAKE),
+        ("FROM v", "COPY (SELECT 2 AS u) TO 'lake/' (APPEND)", "UPDATE v SET u = 3", LAKE),
         ("FROM t; COMMIT; FROM u", "UPDATE t SET u = 1", "DELETE FROM t"),
         ("UPDATE t SET u = 1; COMMIT; FROM t", "UPDATE u SET u = 1", "DELETE FROM t"),
     ],
 )
-def test_a_table_whose_rows_were_not_replaced_is_no_conflict(steps):
+def test_a_table_whose_rows_were_not_replaced_is_no_conflict(steps, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     interleave(*steps)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import JSON, Integer, Sequence, exc
+from sqlalchemy import JSON, Float, Integer, Numeric, Sequence, exc
 from sqlalchemy.schema import CreateSequence, DropSequence
 from sqlalchemy.sql import compiler
 
@@ -32,6 +32,13 @@ class IdentifierPreparer(compiler.IdentifierPreparer):
         return Sequence(name, schema=table.schema, **{key: getattr(column.identity, key, None) for key in options})
 
 
+def _divides_decimals(binary: Any) -> bool:
+    """Whether the result is to be a `Decimal` with all digits, which `/` would round to a DOUBLE."""
+    types = [getattr(each.type, "impl_instance", each.type) for each in (binary, binary.left, binary.right)]
+    result, left, right = (isinstance(it, Numeric) and not isinstance(it, Float) and it.asdecimal for it in types)
+    return result and (left or right)
+
+
 class StatementCompiler(compiler.SQLCompiler):
     def visit_sequence(self, sequence: Sequence, **kw: Any) -> str:
         return self.preparer.format_nextval(sequence)
@@ -53,11 +60,13 @@ class StatementCompiler(compiler.SQLCompiler):
         return "USING " + self._tables(others, kw)
 
     def visit_truediv_binary(self, binary: Any, operator: Any, **kw: Any) -> str:
-        return self._operands("{} / {}", binary, kw)
+        return self._operands("decimal_div({}, {})" if _divides_decimals(binary) else "{} / {}", binary, kw)
 
     def visit_floordiv_binary(self, binary: Any, operator: Any, **kw: Any) -> str:
         are_integers = all(side.type._type_affinity is Integer for side in (binary.left, binary.right))
-        return self._operands("({} // {})" if are_integers else "floor({} / {})", binary, kw)
+        if are_integers:
+            return self._operands("({} // {})", binary, kw)
+        return f"floor({self.visit_truediv_binary(binary, operator, **kw)})"
 
     def visit_bitwise_xor_op_binary(self, binary: Any, operator: Any, **kw: Any) -> str:
         return self._operands("xor({}, {})", binary, kw)
