@@ -56,6 +56,12 @@ pub(super) struct Args {
     /// Commit each statement when it ends, even between BEGIN and COMMIT
     #[arg(long)]
     autocommit: bool,
+    /// Run the statements of one message, or those before a Sync, in one transaction
+    #[arg(long, conflicts_with = "autocommit")]
+    strict_postgres: bool,
+    /// Offer the transaction calls of Flight SQL; ADBC clients must then commit their changes
+    #[arg(long)]
+    flight_transactions: bool,
     /// Send JSON values to PostgreSQL clients as json instead of text
     #[arg(long)]
     send_json: bool,
@@ -195,6 +201,8 @@ fn serve(args: &Args) -> Result<()> {
         .listen(args.listen)
         .allow_writes(args.allow_writes)
         .autocommit(args.autocommit)
+        .strict_postgres(args.strict_postgres)
+        .flight_transactions(args.flight_transactions)
         .send_json(args.send_json)
         .allow_plaintext(args.allow_plaintext)
         .limits(limits);

@@ -70,6 +70,8 @@ pub struct ServerBuilder {
     flight_address: Option<SocketAddr>,
     allows_writes: bool,
     autocommits: bool,
+    is_strict_postgres: bool,
+    has_flight_transactions: bool,
     sends_json: bool,
     allows_plaintext: bool,
     tls: Option<Tls>,
@@ -104,6 +106,22 @@ impl ServerBuilder {
     #[must_use]
     pub fn autocommit(mut self, is_on: bool) -> Self {
         self.autocommits = is_on;
+        self
+    }
+
+    /// Runs the statements of one message, or those before a Sync, in one transaction, as
+    /// PostgreSQL does. [`Self::autocommit`] takes precedence.
+    #[must_use]
+    pub fn strict_postgres(mut self, is_on: bool) -> Self {
+        self.is_strict_postgres = is_on;
+        self
+    }
+
+    /// Offers the transaction calls of Flight SQL. A client that turns autocommit off, as ADBC for
+    /// Python does by default, must then commit its changes.
+    #[must_use]
+    pub fn flight_transactions(mut self, is_on: bool) -> Self {
+        self.has_flight_transactions = is_on;
         self
     }
 
@@ -217,6 +235,8 @@ impl Server {
             flight_address: None,
             allows_writes: false,
             autocommits: false,
+            is_strict_postgres: false,
+            has_flight_transactions: false,
             sends_json: false,
             allows_plaintext: false,
             tls: None,

@@ -25,6 +25,11 @@ const ACTIONS: [(&str, &str); 5] = [
     ("CreatePreparedStatement", "Creates a prepared statement."),
 ];
 
+const TRANSACTION_ACTIONS: [(&str, &str); 2] = [
+    ("BeginTransaction", "Begins a transaction."),
+    ("EndTransaction", "Commits or rolls back a transaction."),
+];
+
 /// Handles these two calls, and passes the others to [`Service`].
 pub(super) struct WithDiscovery;
 
@@ -42,9 +47,15 @@ impl FlightService for WithDiscovery {
         handle_get_schema(request).await
     }
 
-    async fn list_actions(&self, _: Request<Empty>) -> Reply<Self::ListActionsStream> {
-        let actions = ACTIONS
-            .map(|(name, text)| ActionType { r#type: name.into(), description: text.into() });
+    async fn list_actions(&self, request: Request<Empty>) -> Reply<Self::ListActionsStream> {
+        let mut actions = ACTIONS.to_vec();
+        if Call::from_request(&request)?.client.server.has_flight_transactions {
+            actions.extend(TRANSACTION_ACTIONS);
+        }
+        let actions: Vec<_> = actions
+            .into_iter()
+            .map(|(name, text)| ActionType { r#type: name.into(), description: text.into() })
+            .collect();
         Ok(Response::new(futures::stream::iter(actions).map(Ok).boxed()))
     }
 
@@ -103,7 +114,7 @@ async fn describe_command(call: &Call, command: Any) -> Result<Bytes> {
     let command = Command::try_from(command)?;
     let schema = match command {
         Command::CommandStatementQuery(command) => {
-            let prepared = call.parse(&command.query).await?;
+            let prepared = call.parse(&command.query, command.transaction_id).await?;
             return describe_result(call, &prepared).await;
         }
         Command::CommandPreparedStatementQuery(command) => {

@@ -14,6 +14,7 @@ mod results;
 mod service;
 mod session;
 mod status;
+mod transaction;
 mod type_info;
 
 use std::sync::Arc;

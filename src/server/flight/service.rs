@@ -63,7 +63,9 @@ impl FlightSqlService for Service {
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
         let call = Call::from_request(&request)?;
-        let result = call.start(&call.parse(&command.query).await?, Params::new()).await?;
+        let result = call
+            .start(&call.parse(&command.query, command.transaction_id).await?, Params::new())
+            .await?;
         announce(result, request)
     }
 
@@ -107,7 +109,9 @@ impl FlightSqlService for Service {
         request: Upload,
     ) -> Result<i64, Status> {
         let call = Call::from_request(&request)?;
-        let result = call.start(&call.parse(&command.query).await?, Params::new()).await?;
+        let result = call
+            .start(&call.parse(&command.query, command.transaction_id).await?, Params::new())
+            .await?;
         Ok(result.into_count().await?.cast_signed())
     }
 
@@ -117,7 +121,8 @@ impl FlightSqlService for Service {
         request: Request<Action>,
     ) -> Result<sql::ActionCreatePreparedStatementResult, Status> {
         let call = Call::from_request(&request)?;
-        let (handle, prepared) = (new_handle(), call.parse(&command.query).await?);
+        let (handle, prepared) =
+            (new_handle(), call.parse(&command.query, command.transaction_id).await?);
         let (dataset_schema, parameter_schema) = describe(&call, &prepared).await?;
         call.keep(handle.clone(), prepared)?;
         Ok(sql::ActionCreatePreparedStatementResult {
@@ -197,6 +202,31 @@ impl FlightSqlService for Service {
             row_count = run(prepared.params.clone()).await?;
         }
         Ok(row_count.cast_signed())
+    }
+
+    async fn do_action_begin_transaction(
+        &self,
+        _: sql::ActionBeginTransactionRequest,
+        request: Request<Action>,
+    ) -> Result<sql::ActionBeginTransactionResult, Status> {
+        let call = Call::from_request(&request)?;
+        if !call.client.server.has_flight_transactions {
+            return Err(Status::unimplemented("start the server with --flight-transactions"));
+        }
+        Ok(sql::ActionBeginTransactionResult { transaction_id: call.begin_transaction().await? })
+    }
+
+    async fn do_action_end_transaction(
+        &self,
+        command: sql::ActionEndTransactionRequest,
+        request: Request<Action>,
+    ) -> Result<(), Status> {
+        let (call, action) = (Call::from_request(&request)?, command.action());
+        if action == sql::EndTransaction::Unspecified {
+            return Err(Status::invalid_argument("expected a commit or a rollback"));
+        }
+        let commits = action == sql::EndTransaction::Commit;
+        Ok(call.end_transaction(&command.transaction_id, commits).await?)
     }
 
     async fn do_action_cancel_query(

@@ -93,6 +93,7 @@ impl Sessions {
         let session = Arc::new(FlightSession {
             client,
             token: format!("{:032x}", rand::random::<u128>()),
+            transaction_id: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
             state: Mutex::new(state),
         });
@@ -120,6 +121,8 @@ fn close_surplus<'a>(sessions: impl Iterator<Item = &'a Arc<FlightSession>>, cou
 pub(super) struct FlightSession {
     pub client: Client,
     pub token: String,
+    /// Set while a transaction that BeginTransaction has started is open.
+    pub transaction_id: Mutex<Option<Bytes>>,
     /// Held while a statement starts, so that one client cannot fill the queue.
     turn: tokio::sync::Mutex<()>,
     state: Mutex<State>,
@@ -147,6 +150,8 @@ pub(super) struct Prepared {
     /// The keys of the parameters, in the order of the columns that bind them.
     pub parameter_keys: Vec<String>,
     pub params: Params,
+    /// Whether the client has sent it with the ID of a transaction.
+    pub is_transactional: bool,
     /// The size of the text and of the bound values.
     pub len_bytes: usize,
 }
@@ -231,7 +236,9 @@ impl FlightSession {
         self.state.lock().is_closed = true;
     }
 
-    pub(super) async fn parse(&self, sql: &str) -> Result<Prepared> {
+    pub(super) async fn parse(&self, sql: &str, transaction: Option<Bytes>) -> Result<Prepared> {
+        let transaction = transaction.filter(|id| !id.is_empty());
+        transaction.iter().try_for_each(|id| self.check_transaction_id(id))?;
         let session = &self.client.session;
         let parse = || {
             let statements = session.parse(sql).map_err(ClientError::from)?;
@@ -248,6 +255,7 @@ impl FlightSession {
             statement,
             parameter_keys,
             params: Params::new(),
+            is_transactional: transaction.is_some(),
             len_bytes: sql.len(),
         })
     }
@@ -296,13 +304,16 @@ impl FlightSession {
         let start = async {
             let effect = self.client.authorize(&prepared.statement)?;
             let (mut execution, _turn) = self.new_execution().await?;
+            self.check_transaction(prepared, effect)?;
             let stream = execution.start(&self.client.session, &prepared.statement, params).await?;
             let is_query =
                 effect == swath_engine::Effect::Read && stream.kind() != AnswerKind::Done;
             let schema = Arc::clone(stream.schema());
             Ok((execution, schema, is_query))
         };
-        match start.await {
+        let started = start.await;
+        self.follow_transaction();
+        match started {
             Ok((execution, schema, true)) => Ok(OpenResult::running(execution, &schema, log)),
             Ok((execution, schema, false)) => OpenResult::finished(execution, &schema, log).await,
             Err(error) => log.finish(Err(error)),

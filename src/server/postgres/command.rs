@@ -1,6 +1,7 @@
 //! The parser of commands: the statements that the server runs itself, and queries for the engine.
 
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_engine::IsolationLevel;
 
 use super::copy::{self, CopyFormat, CopyIn};
 use super::query::{Query, Script};
@@ -108,18 +109,19 @@ fn parse_transaction(tokens: &mut Tokens<'_>) -> Result<Option<Command>> {
 }
 
 fn parse_modes(tokens: &mut Tokens<'_>) -> TransactionModes {
-    const STRICT: [&str; 2] = ["isolation level serializable", "isolation level repeatable read"];
-    const WEAK: [&str; 2] = ["isolation level read committed", "isolation level read uncommitted"];
+    const LEVELS: [&str; 4] = [
+        "isolation level read committed",
+        "isolation level read uncommitted",
+        "isolation level repeatable read",
+        "isolation level serializable",
+    ];
     const HARMLESS: [&str; 2] = ["deferrable", "not deferrable"];
     let mut modes = TransactionModes::default();
     loop {
         if let Some(mode) = tokens.one_of(&["read only", "read write"]) {
             modes.is_read_only = Some(mode == "read only");
-        } else if let Some(level) = tokens.one_of(&STRICT) {
-            modes.asks_for_snapshot = true;
-            modes.is_serializable = Some(level == STRICT[0]);
-        } else if tokens.one_of(&WEAK).is_some() {
-            modes.is_serializable = Some(false);
+        } else if let Some(level) = tokens.one_of(&LEVELS) {
+            modes.level = IsolationLevel::named(level.trim_start_matches("isolation level "));
         } else if tokens.one_of(&HARMLESS).is_none() && !tokens.consume(&Token::Comma) {
             return modes;
         }

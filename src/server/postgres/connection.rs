@@ -33,7 +33,6 @@ pub(super) struct Connection {
     pub session_search_path: Vec<String>,
     pub catalog: Catalog,
     pub transaction: Option<Transaction>,
-    pub is_serializable_by_default: bool,
     /// Whether the session of the engine lets a transaction write to files.
     pub allows_file_writes: bool,
     /// The number of statements that have committed a change by themselves.
@@ -67,7 +66,6 @@ impl Connection {
             session_time_zone: "UTC".to_string(),
             session_search_path: Vec::new(),
             transaction: None,
-            is_serializable_by_default: false,
             allows_file_writes: false,
             write_count: 0,
             write_count_when_ready: 0,
@@ -116,6 +114,11 @@ impl Connection {
                 Frontend::Execute(execute) => self.execute(execute).await,
                 Frontend::Close(close) => self.close(close),
                 _ => Err(protocol_violation("unexpected message type")),
+            };
+            let result = match &result {
+                Ok(()) if !ends_request => result,
+                Err(error) if error.is_fatal => result,
+                _ => self.end_implicit(result).await,
             };
             match result {
                 Err(error) if error.is_fatal => return Err(error),
@@ -208,12 +211,15 @@ impl Connection {
         self.statements.remove("");
         self.portals.remove("");
         let session = self.client.session.clone();
-        let script = Script { session: &session, text };
+        let is_from_fdw = self.settings.lock().is_postgres_fdw();
+        let script = Script { session: &session, text, is_from_fdw };
         let commands = self.client.parse(text, || script.parse()).await?;
         if commands.is_empty() {
             return self.wire.send(&EmptyQueryResponse::new());
         }
-        for (sql, command) in commands {
+        let last = commands.len() - 1;
+        for (idx, (sql, command)) in commands.into_iter().enumerate() {
+            self.begin_implicit(idx == last);
             let prepared = Arc::new(Prepared::new(sql, command, Vec::new()));
             let mut portal = Portal::new(prepared, self.client.log(sql));
             portal.sends_description = true;

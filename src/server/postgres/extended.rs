@@ -60,7 +60,8 @@ impl Connection {
             self.statements.remove("");
         }
         self.check_room_for_statement(&name, &text)?;
-        let script = Script { session: &self.client.session, text: &text };
+        let is_from_fdw = self.settings.lock().is_postgres_fdw();
+        let script = Script { session: &self.client.session, text: &text, is_from_fdw };
         let parse_one = || match script.parse()? {
             commands if commands.len() > 1 => Err(ClientError::new(
                 sqlstate::SYNTAX_ERROR,
@@ -191,6 +192,8 @@ impl Connection {
                 let name = describe.name.unwrap_or_default();
                 let mut portal =
                     self.portals.remove(&name).ok_or_else(|| undefined_cursor(&name))?;
+                // This starts a query, which needs a block only for its snapshot.
+                self.begin_implicit(true);
                 let columns = self.describe_portal(&mut portal).await;
                 let described = (portal.fail_on(columns)?, self.result_formats(&portal));
                 self.portals.insert(name, portal);
@@ -276,7 +279,8 @@ impl Connection {
     ) -> Result<Description> {
         let mut execution = self.new_execution();
         let session = self.session_for(query, &mut execution).await?;
-        let (statement, _) = choose_statement(query, &session, &mut execution, params).await?;
+        let has_keys = self.catalog.has_keys();
+        let statement = choose_statement(query, has_keys, &session, &mut execution, params).await?;
         let described = execution.describe(&session, statement, params);
         self.wire.while_connected(described).await.map_err(|error| query.locate(error))
     }
@@ -285,6 +289,7 @@ impl Connection {
         let name = execute.name.unwrap_or_default();
         let mut portal = self.portals.remove(&name).ok_or_else(|| undefined_cursor(&name))?;
         let limit = u64::try_from(execute.max_rows).ok().filter(|limit| *limit > 0);
+        self.begin_implicit(self.wire.is_sync_next());
         self.run_portal(&mut portal, limit.unwrap_or(u64::MAX)).await?;
         self.portals.insert(name, portal);
         Ok(())

@@ -318,7 +318,7 @@ impl Connection {
         self.client.session = self.client.server.new_session(!self.client.may_write);
         self.session_time_zone = "UTC".to_string();
         self.session_search_path.clear();
-        (self.is_serializable_by_default, self.allows_file_writes) = (false, false);
+        self.allows_file_writes = false;
         self.settings.lock().reset_all();
         self.statements.clear();
         self.portals.clear();

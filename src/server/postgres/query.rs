@@ -6,8 +6,7 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use pgwire::api::Type;
-use swath_engine::adapt_type_names;
-use swath_engine::{Session, Statement};
+use swath_engine::{Session, Statement, adapt_expressions, adapt_type_names};
 
 use super::catalog::CatalogQuery;
 use super::command::Command;
@@ -24,6 +23,7 @@ const STATEMENTS_MAX: usize = 10_000;
 pub(super) struct Script<'a> {
     pub session: &'a Session,
     pub text: &'a str,
+    pub is_from_fdw: bool,
 }
 
 #[derive(Debug)]
@@ -31,8 +31,8 @@ pub(super) struct Query {
     pub statement: Statement,
     /// Set if it runs in the session of `pg_catalog`.
     pub catalog: Option<CatalogQuery>,
-    /// The translation that finds no keys, and whether it has to run in place of `statement`.
-    pub keyless: Option<(Statement, OnceLock<bool>)>,
+    /// The translation for a database without keys, and why `statement` cannot run, if it cannot.
+    pub keyless: Option<(Statement, OnceLock<Option<ClientError>>)>,
     pub sql: String,
     /// The number of characters before it in the client's text.
     offset: Option<usize>,
@@ -71,12 +71,12 @@ impl<'a> Script<'a> {
         let sql = catalog.as_ref().map_or(text, |catalog| &catalog.sql);
         let keyless = catalog.as_ref().and_then(|catalog| catalog.keyless_sql.as_ref());
         let keyless = keyless.and_then(|sql| self.session.parse(sql).ok()?.pop());
-        let is_keyless = OnceLock::new();
+        let failure = OnceLock::new();
         let parsed = self.session.parse(sql).or_else(|error| {
-            is_keyless.get_or_init(|| true);
+            failure.get_or_init(|| Some(ClientError::from(error.clone())));
             keyless.clone().map(|statement| vec![statement]).ok_or(error)
         });
-        let keyless = keyless.map(|statement| (statement, is_keyless));
+        let keyless = keyless.map(|statement| (statement, failure));
         let parsed = parsed.map_err(|error| ClientError::from(error).within(sql, offset))?;
         let Ok([mut statement]) = <[Statement; 1]>::try_from(parsed) else {
             return Err(ClientError::new(sqlstate::SYNTAX_ERROR, "expected one statement"));
@@ -100,6 +100,9 @@ impl<'a> Script<'a> {
         }
         let keys = (1..=count.unwrap_or(0)).map(|number| number.to_string()).chain(names);
         let parameter_keys = keys.collect();
+        if self.is_from_fdw && catalog.is_none() {
+            adapt_expressions(&mut statement)?;
+        }
         let notices = adapt_type_names(&mut statement);
         Ok(Query {
             statement,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use swath_common::zone::Zone;
+use swath_engine::IsolationLevel;
 
 use super::time_zone;
 use super::values::encode::Encoder;
@@ -19,6 +20,8 @@ pub(super) const SEARCH_PATH: &str = "search_path";
 pub(super) const TIME_ZONE: &str = "TimeZone";
 pub(super) const READ_ONLY: &str = "transaction_read_only";
 pub(super) const DEFAULT_READ_ONLY: &str = "default_transaction_read_only";
+pub(super) const ISOLATION: &str = "transaction_isolation";
+pub(super) const DEFAULT_ISOLATION: &str = "default_transaction_isolation";
 pub(super) const IDLE_IN_TRANSACTION: &str = "idle_in_transaction_session_timeout";
 const STATEMENT_TIMEOUT: &str = "statement_timeout";
 
@@ -63,6 +66,7 @@ enum Accepts {
     /// ISO with any order of fields. No order changes a result, because an ambiguous date is an
     /// error.
     DateStyle,
+    Isolation,
     /// A list of schemas that includes the default one, which the engine always searches, or has
     /// only those of the system.
     SearchPath,
@@ -80,7 +84,7 @@ const PARAMETERS: [(&str, &str, Accepts); 35] = [
     ("DateStyle", "ISO, MDY", Accepts::DateStyle),
     ("default_table_access_method", "heap", Accepts::Nothing),
     ("default_tablespace", "", Accepts::Nothing),
-    ("default_transaction_isolation", "read committed", Accepts::Nothing),
+    (DEFAULT_ISOLATION, "read committed", Accepts::Isolation),
     (DEFAULT_READ_ONLY, "off", Accepts::Boolean),
     ("extra_float_digits", "1", Accepts::Integer(-15, 3)),
     (IDLE_IN_TRANSACTION, "0", Accepts::Timeout),
@@ -104,7 +108,7 @@ const PARAMETERS: [(&str, &str, Accepts); 35] = [
     (STATEMENT_TIMEOUT, "0", Accepts::Timeout),
     ("synchronize_seqscans", "on", Accepts::Boolean),
     (TIME_ZONE, "UTC", Accepts::TimeZone),
-    ("transaction_isolation", "read committed", Accepts::Nothing),
+    (ISOLATION, "read committed", Accepts::Isolation),
     (READ_ONLY, "off", Accepts::Boolean),
     ("xmloption", "content", Accepts::Nothing),
 ];
@@ -126,6 +130,9 @@ pub(super) struct Settings {
     session: Values,
     /// The values of SET LOCAL, until the transaction ends.
     local: Values,
+    /// The level of the engine's transaction, once that has begun.
+    pub running_level: Option<IsolationLevel>,
+    autocommits: bool,
     may_write: bool,
     timeout_max: Duration,
 }
@@ -142,6 +149,8 @@ impl Settings {
             defaults,
             session: Values::new(),
             local: Values::new(),
+            running_level: None,
+            autocommits: client.server.autocommits,
             may_write: client.may_write,
             timeout_max: limits.statement_timeout,
         };
@@ -162,7 +171,7 @@ impl Settings {
             let capped = is_capped.then(|| format!("{}ms", settings.timeout_max.as_millis()));
             let value = capped.map_or_else(|| settings.check(name, value), Ok)?;
             let values =
-                if name == READ_ONLY { &mut settings.local } else { &mut settings.session };
+                if is_of_transaction(name) { &mut settings.local } else { &mut settings.session };
             values.insert(name, value);
         }
         settings.defaults.append(&mut settings.session);
@@ -174,6 +183,7 @@ impl Settings {
         match name {
             READ_ONLY | DEFAULT_READ_ONLY if !self.may_write => "on",
             READ_ONLY if value.is_none() => self.get(DEFAULT_READ_ONLY),
+            ISOLATION if value.is_none() => self.get(DEFAULT_ISOLATION),
             _ => value.or(self.defaults.get(name)).map_or("", String::as_str),
         }
     }
@@ -193,7 +203,11 @@ impl Settings {
             Some(value) => self.check(name, value)?,
             None => self.defaults.get(name).cloned().unwrap_or_default(),
         };
-        if is_local || name == READ_ONLY {
+        if name == ISOLATION && self.running_level.is_some_and(|it| it.to_string() != value) {
+            let message = "the isolation level must be set before the first query";
+            return Err(ClientError::new(sqlstate::ACTIVE_TRANSACTION, message));
+        }
+        if is_local || is_of_transaction(name) {
             self.local.insert(name, value);
         } else {
             self.local.remove(name);
@@ -204,11 +218,34 @@ impl Settings {
 
     pub(super) fn reset_all(&mut self) {
         self.session.clear();
-        self.end_transaction();
+        self.local.retain(|name, _| is_of_transaction(name));
     }
 
     pub(super) fn end_transaction(&mut self) {
         self.local.clear();
+        self.running_level = None;
+    }
+
+    /// Keeps the level of a new transaction from following later changes of the default.
+    pub(super) fn begin_transaction(&mut self) {
+        let level = self.level(ISOLATION);
+        self.local.insert(ISOLATION, level.to_string());
+    }
+
+    pub(super) fn level(&self, name: &str) -> IsolationLevel {
+        IsolationLevel::named(self.get(name)).unwrap_or(IsolationLevel::ReadCommitted)
+    }
+
+    /// postgres_fdw can have any application name, but always sets up its session in this way.
+    pub(super) fn is_postgres_fdw(&self) -> bool {
+        self.get("application_name") == "postgres_fdw"
+            || [
+                (SEARCH_PATH, "pg_catalog"),
+                ("IntervalStyle", "postgres"),
+                ("extra_float_digits", "3"),
+            ]
+            .into_iter()
+            .all(|(name, value)| self.session.get(name).is_some_and(|set| set == value))
     }
 
     pub(super) fn time_zone(&self) -> Result<Zone> {
@@ -296,6 +333,13 @@ impl Settings {
                 Ok(number) if (min..=max).contains(&number) => Ok(number.to_string()),
                 _ => Err(invalid(&format!("use an integer from {min} to {max}"))),
             },
+            Accepts::Isolation => match IsolationLevel::named(value) {
+                Some(level) if self.autocommits && level != IsolationLevel::ReadCommitted => {
+                    Err(only())
+                }
+                Some(level) => Ok(level.to_string()),
+                None => Err(invalid("use 'read committed', 'repeatable read' or 'serializable'")),
+            },
             Accepts::DateStyle => {
                 let style =
                     lower.split(',').try_fold(self.get(name), |style, word| match word.trim() {
@@ -335,6 +379,11 @@ impl Settings {
             },
         }
     }
+}
+
+/// Whether a parameter ends with the transaction, even without SET LOCAL.
+fn is_of_transaction(name: &str) -> bool {
+    name == READ_ONLY || name == ISOLATION
 }
 
 pub(super) fn unknown(name: &str) -> ClientError {

@@ -61,15 +61,13 @@ impl Connection {
         self.check_transaction_mode(effect)?;
         let mut execution = self.new_execution();
         let session = self.session_for(query, &mut execution).await?;
-        let (statement, is_keyless) =
-            choose_statement(query, &session, &mut execution, &params).await?;
+        let has_keys = self.catalog.has_keys();
+        let statement =
+            choose_statement(query, has_keys, &session, &mut execution, &params).await?;
         let stream = execution.start(&session, statement, params);
         let stream =
             self.wire.while_connected(stream).await.map_err(|error| query.locate(error))?;
         query.notices.iter().for_each(|notice| self.inform(notice));
-        if is_keyless {
-            self.inform("this form of catalog query lists no keys; information_schema has them");
-        }
         let (kind, gives_count) = (stream.kind(), stream.gives_count());
         let columns = self.columns_of(query, stream.schema(), &stream.logical_types());
         Ok((execution, Started { effect, kind, gives_count, columns }))
@@ -178,23 +176,30 @@ impl Connection {
     }
 }
 
-/// The statement that runs for a query, and whether it is the fallback that finds no keys. Clients
-/// query keys with many functions and types that only PostgreSQL has, and must still get a result.
+/// The statement that runs for a query. Clients query keys with many functions and types that only
+/// PostgreSQL has. While there are no keys, the result is known without those.
 pub(super) async fn choose_statement<'a>(
     query: &'a Query,
+    has_keys: bool,
     session: &Session,
     execution: &mut Execution,
     params: &Params,
-) -> Result<(&'a Statement, bool)> {
-    let Some((keyless, is_needed)) = &query.keyless else { return Ok((&query.statement, false)) };
-    if is_needed.get().is_none() {
+) -> Result<&'a Statement> {
+    let Some((keyless, failure)) = &query.keyless else { return Ok(&query.statement) };
+    if failure.get().is_none() {
         execution.admit().await?;
         let described = execution.describe(session, &query.statement, params).await;
         let is_canceled = |error: &ClientError| error.sqlstate == sqlstate::QUERY_CANCELED;
         if let Some(error) = described.as_ref().err().filter(|error| is_canceled(error)) {
             return Err(error.clone());
         }
-        is_needed.get_or_init(|| described.is_err());
+        failure.get_or_init(|| described.err());
     }
-    Ok(if is_needed.get() == Some(&true) { (keyless, true) } else { (&query.statement, false) })
+    match failure.get().and_then(Option::as_ref) {
+        None => Ok(&query.statement),
+        Some(_) if !has_keys => Ok(keyless),
+        Some(error) => {
+            Err(query.locate(error.clone()).hint("information_schema.key_column_usage lists keys"))
+        }
+    }
 }

@@ -2,14 +2,16 @@
 //! whether an error has ended them. The engine's transaction begins with the first statement that
 //! needs it.
 //!
+//! With `--strict-postgres`, the statements of a request that has no BEGIN form an implicit block.
+//!
 //! With `--autocommit`, each statement commits when it ends. A rollback then succeeds only if
 //! nothing was written since the point that it returns to.
 
-use swath_engine::{Effect, Params, TransactionStatus};
+use swath_engine::{Effect, IsolationLevel, Params, TransactionStatus};
 
 use super::command::Command;
 use super::connection::Connection;
-use super::settings::{DEFAULT_READ_ONLY, READ_ONLY, Settings};
+use super::settings::{DEFAULT_ISOLATION, DEFAULT_READ_ONLY, ISOLATION, READ_ONLY, Settings};
 use crate::error::{ClientError, Result, sqlstate};
 
 const SAVEPOINTS_MAX: usize = 1000;
@@ -28,16 +30,15 @@ pub(super) enum TransactionCommand {
 #[derive(Debug, Default)]
 pub(super) struct TransactionModes {
     pub is_read_only: Option<bool>,
-    /// REPEATABLE READ or SERIALIZABLE.
-    pub asks_for_snapshot: bool,
-    pub is_serializable: Option<bool>,
+    pub level: Option<IsolationLevel>,
 }
 
 #[derive(Debug)]
 pub(super) struct Transaction {
     start: Checkpoint,
     savepoints: Vec<(String, Checkpoint)>,
-    is_serializable: bool,
+    /// Whether it ends with the request of the client.
+    is_implicit: bool,
     pub is_failed: bool,
 }
 
@@ -53,25 +54,25 @@ impl Connection {
         &mut self,
         command: &TransactionCommand,
     ) -> Result<&'static str> {
+        let chained = Some(self.modes());
         match command {
             TransactionCommand::Begin(modes) => {
-                if self.transaction.is_some() {
-                    self.warn("a transaction is already in progress");
-                } else {
-                    self.begin();
+                match &mut self.transaction {
+                    Some(open) if open.is_implicit => open.is_implicit = false,
+                    Some(_) => self.warn("a transaction is already in progress"),
+                    None => self.begin(false),
                 }
-                self.set_modes(modes, READ_ONLY).map(|()| "BEGIN")
+                self.set_modes(modes, false).map(|()| "BEGIN")
             }
             TransactionCommand::SetModes { modes, is_default } => {
-                let setting = if *is_default { DEFAULT_READ_ONLY } else { READ_ONLY };
-                self.set_modes(modes, setting).map(|()| "SET")
+                self.set_modes(modes, *is_default).map(|()| "SET")
             }
             TransactionCommand::Commit { chains } if !self.is_failed() => {
                 let committed = self.end_in_engine("COMMIT").await;
                 if let (Err(_), Some(open)) = (&committed, &self.transaction) {
                     *self.settings.lock() = open.start.settings.clone();
                 }
-                self.end_block(*chains && committed.is_ok());
+                self.end_block(chained.filter(|_| *chains && committed.is_ok()));
                 committed.map(|()| "COMMIT")
             }
             TransactionCommand::Commit { chains } | TransactionCommand::Rollback { chains } => {
@@ -82,7 +83,7 @@ impl Connection {
                     ..self.checkpoint()
                 });
                 let restored = self.end_in_engine("ROLLBACK").await.and(self.restore(start));
-                self.end_block(*chains);
+                self.end_block(chained.filter(|_| *chains));
                 restored.map(|()| "ROLLBACK")
             }
             TransactionCommand::Savepoint(name) => {
@@ -116,24 +117,54 @@ impl Connection {
         }
     }
 
+    /// Opens an implicit block if the next statement needs one. `is_last` says that the request
+    /// ends with it. Alone, it is atomic without a block, and restarts after a conflict.
+    pub(super) fn begin_implicit(&mut self, is_last: bool) {
+        let (server, level) = (&self.client.server, self.settings.lock().level(ISOLATION));
+        let is_needed = level == IsolationLevel::Serializable
+            || server.is_strict_postgres && (!is_last || level != IsolationLevel::ReadCommitted);
+        if is_needed && !server.autocommits && self.transaction.is_none() {
+            self.begin(true);
+        }
+    }
+
+    /// Ends an implicit block according to the result of its request.
+    pub(super) async fn end_implicit(&mut self, result: Result<()>) -> Result<()> {
+        let Some(open) = self.transaction.as_mut().filter(|open| open.is_implicit) else {
+            return result;
+        };
+        open.is_implicit = false;
+        let command = match result {
+            Ok(()) => TransactionCommand::Commit { chains: false },
+            Err(_) => TransactionCommand::Rollback { chains: false },
+        };
+        match (result, self.run_transaction_command(&command).await) {
+            (Err(error), Err(kept)) if !kept.is_fatal => Err(error.detail(kept.message.clone())),
+            (result, ended) => ended.and(result),
+        }
+    }
+
     fn has_begun_in_engine(&self) -> bool {
         self.client.session.transaction_status() != TransactionStatus::Idle
     }
 
     /// Begins the transaction of an open block, unless it has begun.
     pub(super) async fn begin_in_engine(&mut self) -> Result<()> {
-        let Some(open) = self.transaction.as_ref() else { return Ok(()) };
-        if self.client.server.autocommits || self.has_begun_in_engine() {
+        if self.transaction.is_none()
+            || self.client.server.autocommits
+            || self.has_begun_in_engine()
+        {
             return Ok(());
         }
         let (session, params) = (self.client.session.clone(), Params::new());
-        let begin =
-            if open.is_serializable { "BEGIN ISOLATION LEVEL SERIALIZABLE" } else { "BEGIN" };
+        let level = self.settings.lock().level(ISOLATION);
         // Many drivers put every statement in a block, also those that change files.
         if !std::mem::replace(&mut self.allows_file_writes, true) {
             session.query_async("SET swath.immediate_file_writes = on", &params).await?;
         }
-        Ok(session.query_async(begin, &params).await.map(drop)?)
+        session.query_async(&format!("BEGIN ISOLATION LEVEL {level}"), &params).await?;
+        self.settings.lock().running_level = session.isolation_level();
+        Ok(())
     }
 
     /// Runs transaction control. It takes no slot, so that a full queue cannot reject a rollback.
@@ -142,7 +173,9 @@ impl Connection {
             return Ok(());
         }
         let session = self.client.session.clone();
-        Ok(session.query_async(sql, &Params::new()).await.map(drop)?)
+        let answer = session.query_async(sql, &Params::new()).await?;
+        answer.notes().iter().for_each(|note| self.inform(&note.message));
+        Ok(())
     }
 
     /// A commit waits for the locks of its tables no longer than a statement may take.
@@ -193,6 +226,8 @@ impl Connection {
         let is_read_only = self.settings.lock().get(READ_ONLY) != "off";
         self.client.session.set_read_only(is_read_only);
         self.client.session.set_lock_timeout(self.settings.lock().lock_timeout());
+        let level = self.settings.lock().level(DEFAULT_ISOLATION);
+        self.client.session.set_default_isolation_level(level);
         if effect != Effect::Write || !is_read_only {
             return Ok(());
         }
@@ -229,29 +264,28 @@ impl Connection {
         self.write_count_when_ready = self.write_count;
     }
 
-    fn begin(&mut self) {
-        self.transaction = Some(Transaction {
-            start: self.checkpoint(),
-            savepoints: Vec::new(),
-            is_serializable: self.is_serializable_by_default,
-            is_failed: false,
-        });
+    fn begin(&mut self, is_implicit: bool) {
+        let (start, savepoints) = (self.checkpoint(), Vec::new());
+        self.settings.lock().begin_transaction();
+        self.transaction = Some(Transaction { start, savepoints, is_implicit, is_failed: false });
     }
 
-    fn end_block(&mut self, chains: bool) {
-        let ended = self.transaction.take();
-        if ended.is_none() {
+    /// `chained` has the modes of the block that follows at once, if one does.
+    fn end_block(&mut self, chained: Option<TransactionModes>) {
+        if self.transaction.take().is_none_or(|ended| ended.is_implicit) {
             self.warn("no transaction is in progress");
         }
-        let is_read_only = self.settings.lock().get(READ_ONLY).to_string();
         self.end_transaction();
-        if chains {
-            self.begin();
-            if let Some((new, old)) = self.transaction.as_mut().zip(ended) {
-                new.is_serializable = old.is_serializable;
-            }
-            let _ = self.settings.lock().set(READ_ONLY, Some(&is_read_only), true);
+        if let Some(modes) = chained {
+            self.begin(false);
+            let _ = self.set_modes(&modes, false);
         }
+    }
+
+    fn modes(&self) -> TransactionModes {
+        let settings = self.settings.lock();
+        let is_read_only = Some(settings.get(READ_ONLY) != "off");
+        TransactionModes { is_read_only, level: Some(settings.level(ISOLATION)) }
     }
 
     fn checkpoint(&self) -> Checkpoint {
@@ -272,29 +306,31 @@ impl Connection {
     }
 
     fn savepoints(&mut self) -> Result<&mut Vec<(String, Checkpoint)>> {
-        self.transaction.as_mut().map(|open| &mut open.savepoints).ok_or_else(|| {
+        let explicit = self.transaction.as_mut().filter(|open| !open.is_implicit);
+        explicit.map(|open| &mut open.savepoints).ok_or_else(|| {
             ClientError::new(sqlstate::NO_TRANSACTION, "savepoints require a transaction")
                 .hint("run BEGIN first")
         })
     }
 
-    fn set_modes(&mut self, modes: &TransactionModes, setting: &'static str) -> Result<()> {
-        if modes.asks_for_snapshot && self.client.server.autocommits {
-            self.warn(
-                "the isolation level is READ COMMITTED: each statement sees the latest files",
-            );
-        }
-        let has_begun = self.has_begun_in_engine();
-        match (modes.is_serializable, &mut self.transaction) {
-            (Some(is_on), _) if setting == DEFAULT_READ_ONLY => {
-                self.is_serializable_by_default = is_on
+    fn set_modes(&mut self, modes: &TransactionModes, is_default: bool) -> Result<()> {
+        let (isolation, setting) = match is_default {
+            true => (DEFAULT_ISOLATION, DEFAULT_READ_ONLY),
+            false => (ISOLATION, READ_ONLY),
+        };
+        if let Some(level) = modes.level {
+            let set = self.settings.lock().set(isolation, Some(&level.to_string()), false);
+            let kept = self.settings.lock().level(isolation).to_string().to_uppercase();
+            match set {
+                Err(_) if self.client.server.autocommits => self.warn(&format!(
+                    "the isolation level is {kept}: each statement sees the latest files"
+                )),
+                // Released versions accept these levels at any time.
+                Err(error) if level != IsolationLevel::Serializable => {
+                    self.warn(&format!("{}; it stays {kept}", error.message));
+                }
+                set => set?,
             }
-            (Some(true), Some(open)) if has_begun && !open.is_serializable => {
-                let message = "the isolation level must be set before the first query";
-                return Err(ClientError::new(sqlstate::ACTIVE_TRANSACTION, message));
-            }
-            (Some(is_on), Some(open)) => open.is_serializable = is_on,
-            _ => {}
         }
         let Some(is_read_only) = modes.is_read_only else { return Ok(()) };
         self.settings.lock().set(setting, Some(if is_read_only { "on" } else { "off" }), false)

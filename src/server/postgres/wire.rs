@@ -49,6 +49,11 @@ impl Wire {
         self.message_bytes = bytes;
     }
 
+    /// Whether the next message has arrived and is a Sync.
+    pub(super) fn is_sync_next(&self) -> bool {
+        self.input.first() == Some(&b'S')
+    }
+
     /// Reads the next message. Dropping the future loses nothing.
     pub(super) async fn receive(&mut self) -> Result<Received> {
         loop {

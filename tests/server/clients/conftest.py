@@ -41,10 +41,10 @@ class Server:
     def connect(self, **options):
         return psycopg.connect(self.url, **{"autocommit": True, **options})
 
-    def flight(self, username="swath", password=PASSWORD, **options):
+    def flight(self, username="swath", password=PASSWORD, autocommit=True, **options):
         credentials = {"username": username, "password": password, **options}
         return adbc_driver_flightsql.dbapi.connect(
-            self.flight_url, db_kwargs=credentials, autocommit=True
+            self.flight_url, db_kwargs=credentials, autocommit=autocommit
         )
 
     def log(self):

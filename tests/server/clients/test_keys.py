@@ -1,5 +1,6 @@
 """Keys and identity columns, as tools look them up."""
 
+import psycopg
 import pytest
 import sqlalchemy as sa
 
@@ -32,7 +33,7 @@ def test_sqlalchemy_reflects_keys_and_draws_ids(keyed, driver):
     engine.dispose()
 
 
-def test_catalog_queries_find_keys_or_say_that_they_do_not(keyed):
+def test_catalog_queries_find_keys_or_fail(keyed):
     with keyed.connect() as connection:
         notices = []
         connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
@@ -41,8 +42,11 @@ def test_catalog_queries_find_keys_or_say_that_they_do_not(keyed):
             WHERE i.indrelid = 's.orders'::regclass AND NOT i.indisprimary"""
         index = 'CREATE UNIQUE INDEX "One" ON s.orders USING btree (note)'
         assert (connection.execute(columns).fetchall(), notices) == ([("note", 1, index)], [])
-        assert connection.execute("SELECT pg_indexam_has_property(indexrelid, '') FROM pg_index").fetchall() == []
-        assert ["lists no keys" in notice for notice in notices] == [True]
+        unsupported = "SELECT pg_indexam_has_property(indexrelid, '') FROM pg_index"
+        with pytest.raises(psycopg.errors.UndefinedFunction):
+            connection.execute(unsupported)
+        connection.execute("DROP TABLE s.orders")
+        assert connection.execute(unsupported).fetchall() == []
         tableoids = "SELECT c.tableoid, n.tableoid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace"
         assert connection.execute(tableoids).fetchone() == (1259, 2615)
 

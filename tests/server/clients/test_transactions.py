@@ -1,7 +1,9 @@
 """Transaction blocks, as drivers use them."""
 
 import threading
+from contextlib import nullcontext, suppress
 
+import adbc_driver_manager
 import pytest
 from psycopg import errors, pq
 
@@ -89,3 +91,81 @@ def test_a_block_reads_and_undoes_its_changes_of_files(writable, kind):
             assert reader.execute("FROM 'lake'").fetchall() == [(1,)]
             end()
             assert reader.execute("FROM 'lake' ORDER BY a").fetchall() == expected
+
+
+def test_the_reported_level_is_the_one_given(writable):
+    with writable.connect() as reader, writable.connect() as writer:
+        for start, level in [
+            ("BEGIN", "read committed"),
+            ("BEGIN ISOLATION LEVEL READ UNCOMMITTED", "read committed"),
+            ("BEGIN ISOLATION LEVEL REPEATABLE READ; RESET ALL", "repeatable read"),
+            ("BEGIN ISOLATION LEVEL SERIALIZABLE; COMMIT AND CHAIN", "serializable"),
+            ("BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "serializable"),
+            ("BEGIN; SET transaction_isolation = 'repeatable read'", "repeatable read"),
+            ("BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "read committed"),
+            ("BEGIN; SET default_transaction_isolation = 'serializable'", "read committed"),
+            ("SET default_transaction_isolation = 'serializable'; BEGIN", "serializable"),
+            ("SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ; BEGIN", "repeatable read"),
+        ]:
+            reader.execute(start)
+            before = ids(reader)
+            writer.execute("INSERT INTO items (id) VALUES (2)")
+            assert (ids(reader) != before) == (level == "read committed"), start
+            for query in ("SHOW transaction_isolation", "SELECT current_setting('transaction_isolation') FROM items"):
+                assert reader.execute(query).fetchone() == (level,), start
+            reader.execute("ROLLBACK; RESET ALL")
+        with pytest.raises(errors.ActiveSqlTransaction):
+            reader.execute("BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_a_request_is_one_transaction_in_strict_mode(serve, tmp_path, is_strict):
+    server = serve("--allow-writes", "--catalog", tmp_path / "catalog", *["--strict-postgres"] * is_strict)
+    one, two = "INSERT INTO items VALUES (1)", "INSERT INTO items VALUES (2)"
+    with server.connect() as writer, server.connect() as reader:
+        for statements, kept, strictly_kept in [
+            ([one, two], [1, 2], [1, 2]),
+            ([one, one], [1], []),
+            ([one, "FROM missing", two], [1], []),
+            ([one, "COMMIT", two, two], [1, 2], [1]),
+            ([one, "BEGIN", two, "ROLLBACK"], [1], []),
+            ([one, "SAVEPOINT s"], [1], []),
+            (["BEGIN", one, "COMMIT", two, two], [1, 2], [1]),
+        ]:
+            for is_pipeline in (False, True):
+                writer.execute("CREATE OR REPLACE TABLE items (id INTEGER PRIMARY KEY)")
+                with suppress(errors.Error), writer.pipeline() if is_pipeline else nullcontext():
+                    for sql in statements if is_pipeline else [";".join(statements)]:
+                        writer.execute(sql, prepare=False)
+                assert writer.info.transaction_status == pq.TransactionStatus.IDLE
+                assert ids(reader) == (strictly_kept if is_strict else kept), statements
+
+
+def test_adbc_commits_and_rolls_back(serve, tmp_path):
+    server = serve("--allow-writes", "--catalog", tmp_path / "catalog", "--flight-transactions")
+    with server.connect() as reader, server.flight(autocommit=False) as writer, writer.cursor() as cursor:
+        reader.execute("CREATE TABLE items (id INTEGER PRIMARY KEY)")
+        for end, expected in [(writer.rollback, []), (writer.commit, [1, 2])]:
+            cursor.executemany("INSERT INTO items VALUES (?)", [(1,), (2,)])
+            assert ids(reader) == []
+            end()
+            assert ids(reader) == expected
+        state = "SELECT state FROM pg_stat_activity WHERE protocol = 'flight'"
+        assert reader.execute(state).fetchall() == [("idle in transaction",)]
+        with pytest.raises(adbc_driver_manager.Error, match="25001"):
+            cursor.execute("COMMIT")
+        with pytest.raises(adbc_driver_manager.Error, match="23505"):
+            cursor.executemany("INSERT INTO items VALUES (?)", [(3,), (1,)])
+        with pytest.raises(adbc_driver_manager.Error, match="cannot commit"):
+            writer.commit()
+        with pytest.raises(adbc_driver_manager.Error, match="has ended"):
+            cursor.executemany("INSERT INTO items VALUES (?)", [(4,)])
+        assert ids(reader) == [1, 2]
+
+
+def test_an_adbc_program_that_never_commits_keeps_its_rows(writable):
+    with pytest.warns(Warning, match="autocommit"):
+        writer = writable.flight(autocommit=False)
+    with writer, writer.cursor() as cursor, writable.connect() as reader:
+        cursor.execute("INSERT INTO items (id) VALUES (2)")
+        assert ids(reader) == [1, 2]

@@ -107,6 +107,11 @@ impl Catalog {
         Ok(session)
     }
 
+    /// Whether any table had a key when the tables were last loaded.
+    pub(super) fn has_keys(&self) -> bool {
+        !self.objects.lock().keys.is_empty()
+    }
+
     fn session(&mut self, client: &Client) -> Result<Session> {
         if let Some(session) = &self.session {
             return Ok(session.clone());
