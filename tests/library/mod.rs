@@ -1,5 +1,6 @@
 //! The Rust API.
 
+mod cancellation;
 mod embedding;
 mod examples;
 mod parameters;
