@@ -543,6 +543,21 @@ fn a_confined_statement_is_not_redirected_out_of_the_sandbox() {
     }
 }
 
+#[test]
+fn a_store_in_a_sandbox_is_redirected_only_to_an_allowed_url() {
+    let address = web(Arc::new(Mutex::new("n\n4711\n".into())), true);
+    for (other_root, expected) in
+        [("s3://other".to_string(), "its own --allow-dir"), (format!("http://{address}"), "4711")]
+    {
+        let builder =
+            with(Engine::builder(), address).roots(&["s3://in".into(), other_root.into()]);
+        let engine = builder.expect("roots").build().expect("an engine");
+        let answer = engine.query("FROM 's3://in/moved.csv'");
+        let found = answer.map_or_else(|error| error.to_string(), |answer| answer.to_string());
+        assert!(found.contains(expected), "{found}");
+    }
+}
+
 /// An engine for a dedicated server, and the directory that holds the bucket `test`. `intercept`
 /// also gets the path of the object `x.csv`.
 pub(crate) fn intercepted(

@@ -442,6 +442,11 @@ fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
             if reason.contains("region") {
                 return io_error.hint("set AWS_REGION to the region of the bucket");
             }
+            if matches!(http_status(error), Some(301..=303 | 307 | 308)) {
+                return io_error.hint(
+                    "check the endpoint; in a sandbox, the target of a redirect needs its own --allow-dir",
+                );
+            }
             io_error
         }
     }

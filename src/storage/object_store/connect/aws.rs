@@ -89,16 +89,16 @@ fn choose_region<'a>(
 /// The store of a bucket, and whether it signs its requests.
 fn build_store(root: &str, registry: &Inner, region: Option<&str>) -> Result<(AmazonS3, bool)> {
     let (settings, profile) = load_settings(registry)?;
-    let transport = Transport::new(registry)?;
+    let mut transport = Transport::new(registry)?;
     let identity = choose_identity(&settings, &profile)?;
     let endpoint = settings.first(&["aws_endpoint_url_s3", "aws_endpoint_url", "aws_endpoint"]);
     let endpoint = endpoint.or(profile.s3_endpoint()).map(endpoint_url).transpose()?;
     let region = choose_region(region, &settings, &profile)?;
     let mut options = client_options(endpoint.as_deref());
     if let Some(path) = settings.get("aws_ca_bundle").or(profile.get("ca_bundle")) {
-        options = read_certificates(path)?
-            .into_iter()
-            .fold(options, ClientOptions::with_root_certificate);
+        let (pem, certificates) = read_certificates(path)?;
+        transport.ca_bundle = pem;
+        options = certificates.into_iter().fold(options, ClientOptions::with_root_certificate);
     }
     let mut builder = AmazonS3Builder::new()
         .with_retry(transport.retry_config())
@@ -205,14 +205,16 @@ pub(super) fn is_credential(name: &str) -> bool {
     single.contains(&name) || [TOKEN_NAMES, PROFILE_NAMES, INSTANCE_NAMES].concat().contains(&name)
 }
 
-fn read_certificates(path: &str) -> Result<Vec<Certificate>> {
+/// The contents of a file, and the certificates in it.
+fn read_certificates(path: &str) -> Result<(Vec<u8>, Vec<Certificate>)> {
     let unusable = |reason: String| -> Error {
         invalid_setting(format!("cannot use the CA bundle {path}: {reason}"))
             .hint("set AWS_CA_BUNDLE to a file of certificates in PEM format")
     };
     let pem = std::fs::read(path).map_err(|error| unusable(error.to_string()))?;
     let certificates = Certificate::from_pem_bundle(&pem).ok().filter(|all| !all.is_empty());
-    certificates.ok_or_else(|| unusable("it contains no valid certificate".to_string()))
+    let invalid = || unusable("it contains no valid certificate".to_string());
+    Ok((pem, certificates.ok_or_else(invalid)?))
 }
 
 fn find_region(root: &str, bucket: &str, options: ClientOptions) -> Result<String> {

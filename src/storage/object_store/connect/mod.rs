@@ -15,6 +15,8 @@ mod aws_region;
 #[cfg(feature = "cloud")]
 mod azure;
 #[cfg(feature = "cloud")]
+mod confined;
+#[cfg(feature = "cloud")]
 mod environment;
 #[cfg(feature = "cloud")]
 mod google;

@@ -23,9 +23,11 @@ use swath_common::units::{format_seconds, parse_duration};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
+use super::confined::build_client;
 use super::settings::Settings;
 use crate::object_store::trace::Trace;
 use crate::object_store::{Inner, causes, reason};
+use crate::sandbox::Sandbox;
 
 /// Outlasts 30 seconds of throttling, and reports a dead server within a minute.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(45);
@@ -49,13 +51,16 @@ pub(super) fn client_options(endpoint: Option<&str>) -> ClientOptions {
 }
 
 /// Makes clients with retries and timeouts.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Transport {
     /// How long a request may make no progress. All other limits are fractions of it.
     pub(super) timeout: Duration,
     /// How long the first attempt of a read waits for a response.
     pub(super) first_wait: Duration,
     trace: Option<Trace>,
+    pub(super) sandbox: Sandbox,
+    /// Further trusted certificates, in PEM format.
+    pub(super) ca_bundle: Vec<u8>,
 }
 
 impl Transport {
@@ -68,7 +73,13 @@ impl Transport {
             })?,
             None => DEFAULT_TIMEOUT,
         };
-        Ok(Transport { timeout, first_wait: timeout / 3, trace: registry.trace.get().copied() })
+        Ok(Transport {
+            timeout,
+            first_wait: timeout / 3,
+            trace: registry.trace.get().copied(),
+            sandbox: registry.sandbox.clone(),
+            ca_bundle: Vec::new(),
+        })
     }
 
     /// The retries that are left to object_store, which resumes interrupted response bodies and
@@ -77,16 +88,20 @@ impl Transport {
         RetryConfig { max_retries: 6, retry_timeout: self.timeout, ..RetryConfig::default() }
     }
 
-    pub(super) fn wrap(self, client: HttpClient) -> HttpClient {
+    pub(super) fn wrap(&self, client: HttpClient) -> HttpClient {
         let health =
             Health { timeout: self.timeout, state: Mutex::default(), opened: Notify::new() };
-        HttpClient::new(Retrying { client, transport: self, health: Arc::new(health) })
+        HttpClient::new(Retrying { client, transport: self.clone(), health: Arc::new(health) })
     }
 }
 
 impl HttpConnector for Transport {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(self.wrap(ReqwestConnector::default().connect(options)?))
+        if !self.sandbox.is_confined() {
+            return Ok(self.wrap(ReqwestConnector::default().connect(options)?));
+        }
+        let client = build_client(options, &self.ca_bundle, self.sandbox.clone());
+        Ok(self.wrap(HttpClient::new(client.map_err(store_error)?)))
     }
 }
 
@@ -337,6 +352,12 @@ impl Health {
         outage.last_rejection = Instant::now();
         Some(outage.error.clone())
     }
+}
+
+pub(super) fn store_error(
+    error: impl std::error::Error + Send + Sync + 'static,
+) -> object_store::Error {
+    object_store::Error::Generic { store: "HTTP", source: Box::new(error) }
 }
 
 /// An error that object_store does not retry.

@@ -21,10 +21,9 @@ use reqwest::redirect::Policy;
 use swath_common::error::Result;
 
 use super::misconfigured;
-use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
+use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT, store_error};
 use crate::object_store::Inner;
 use crate::object_store::download::WholeResponse;
-use crate::sandbox::Sandbox;
 
 /// For one request with all its bytes, which may be a whole file.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -33,15 +32,10 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
     let mut transport = Transport::new(registry)?;
     // A server that generates the file would start over if the request were repeated.
     transport.first_wait = transport.timeout;
-    let sandbox = registry.sandbox.clone();
     let store = HttpBuilder::new()
         .with_url(root)
         .with_retry(transport.retry_config())
-        .with_http_connector(Connector {
-            transport,
-            sandbox,
-            is_plain: root.starts_with("http://"),
-        })
+        .with_http_connector(Connector { transport, is_plain: root.starts_with("http://") })
         .build();
     Ok(Arc::new(store.map_err(|error| misconfigured(root, &error))?))
 }
@@ -49,13 +43,12 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
 #[derive(Debug)]
 struct Connector {
     transport: Transport,
-    sandbox: Sandbox,
     is_plain: bool,
 }
 
 impl HttpConnector for Connector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        let sandbox = self.sandbox.clone();
+        let sandbox = self.transport.sandbox.clone();
         let redirects = Policy::custom(move |next| match sandbox.check_url(next.url().as_str()) {
             Ok(()) => Policy::default().redirect(next),
             Err(error) => next.error(format!("cannot follow the redirect: {}", error.message())),
@@ -109,8 +102,4 @@ fn into_result(response: HttpResponse) -> GetResult {
     let body = response.into_body().bytes_stream().map_err(store_error).boxed();
     let payload = GetResultPayload::Stream(body);
     GetResult { payload, meta, range: 0..0, attributes: Attributes::new() }
-}
-
-fn store_error(error: impl std::error::Error + Send + Sync + 'static) -> object_store::Error {
-    object_store::Error::Generic { store: "HTTP", source: Box::new(error) }
 }
