@@ -56,13 +56,17 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if url.path.startswith("/bucket"):
             return self.read_object(url.path, query)
         server.requests.append(self.headers.get("Authorization"))
+        if server.truncation_count:
+            server.truncation_count -= 1
+            return self.reply(200, b"{", **{"Content-Length": 9})
         if server.failures:
             return self.reply(server.failures.pop(), {}, Location="http://127.0.0.1:1/")
         if not (self.is_signed() if server.token is None else server.requests[-1] == f"Bearer {server.token}"):
             return self.reply(401, {"error": {"message": f"rejected {server.requests[-1]}"}})
-        match [urllib.parse.unquote(part) for part in url.path.removeprefix(f"/v1/{PREFIX}/").split("/")]:
+        path = url.path.removeprefix(f"{server.base}/v1/{PREFIX}/")
+        match [urllib.parse.unquote(part) for part in path.split("/")]:
             case ["", "v1", "config"]:
-                self.reply(200, {"defaults": {}, "overrides": {"prefix": PREFIX}})
+                self.reply(200, {"defaults": {}, "overrides": {"prefix": PREFIX, **server.overrides}})
             case ["namespaces"]:
                 parent = tuple(query["parent"].split("\x1f")) if "parent" in query else ()
                 self.reply_page("namespaces", [it for it in TABLES if it[:-1] == parent], query)
@@ -84,7 +88,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         server = self.server
         body = {"metadata-location": "s3://bucket/t/metadata/v3.metadata.json", "metadata": server.table.metadata()}
         if self.headers.get("X-Iceberg-Access-Delegation") == "vended-credentials":
-            keys = {"s3.access-key-id": "vended", "s3.secret-access-key": SECRET, "s3.session-token": SECRET}
+            if server.rotates:
+                server.key += "x"
+                server.table.snapshots = server.table.snapshots[:1]
+            keys = {"s3.access-key-id": server.key, "s3.secret-access-key": SECRET, "s3.session-token": SECRET}
             wrong = {"prefix": "s3://bucket/", "config": keys | {"s3.access-key-id": "wrong"}}
             body["config"] = {"s3.endpoint": server.url}
             body["storage-credentials"] = [wrong, {"prefix": "s3://bucket/t", "config": keys}]
@@ -118,6 +125,7 @@ def catalog(swath):
     server.table = numbers(swath.directory / "bucket" / "t", location="s3://bucket/t")
     server.token, server.key, server.grant_count, server.revokes = (SECRET, "vended", 0, False)
     server.requests, server.failures, server.more = [], [], {}
+    server.base, server.overrides, server.truncation_count, server.rotates = ("", {}, 0, False)
     server.attach = lambda options=f"TOKEN '{SECRET}'": (
         f"ATTACH 'w' AS lake (TYPE iceberg, ENDPOINT '{server.url}', {options});\n"
     )
@@ -208,9 +216,35 @@ def test_requests_are_signed(swath, catalog):
 
 def test_requests_are_retried_but_not_redirected(swath, catalog):
     catalog.failures = [503, 429, 502]
+    catalog.truncation_count = 2
     assert swath.lines(f"{catalog.attach()} {SUM} lake.sales.orders") == ["6,23"]
     catalog.failures = [307]
     assert "redirects are not followed" in swath.error(catalog.attach())
+
+
+def test_a_transaction_keeps_its_snapshot_but_not_its_credentials(swath, catalog):
+    catalog.rotates = True
+    query = f"{SUM} lake.sales.orders;"
+    assert swath.lines(f"{catalog.attach()} BEGIN; {query} {query} COMMIT; {query}")[::2] == ["6,23", "6,23", "10,45"]
+
+
+def test_the_catalog_can_move_its_clients_within_its_server(swath, catalog):
+    query = f"{catalog.attach()} {SUM} lake.sales.orders"
+    catalog.overrides = {"uri": f"http://localhost:{catalog.server_port}/moved"}
+    assert swath.lines(query) == ["6,23"]
+    catalog.base = "/moved"
+    assert f"ENDPOINT '{catalog.overrides['uri']}'" in swath.error(query)
+    catalog.overrides = {"uri": f"{catalog.url}/moved/"}
+    assert swath.lines(query) == ["6,23"]
+
+
+def test_remote_signing_is_named_when_the_store_denies_access(swath, catalog):
+    use_own_keys(swath, catalog)
+    catalog.more = {"config": {"s3.remote-signing-enabled": "true"}, "storage-credentials": []}
+    query = f"{catalog.attach()} {SUM} lake.sales.orders"
+    assert "remote signing" in swath.error(query)
+    catalog.key = "own"
+    assert swath.lines(query) == ["6,23"]
 
 
 def test_secrets_of_the_environment_go_only_to_their_endpoint(swath, catalog):

@@ -312,3 +312,15 @@ def test_a_column_that_the_name_mapping_omits_is_null_also_in_filters(swath):
         {"schema.name-mapping.default": '[{"field-id": 1, "names": ["a"]}]'}
     ).commit_transaction()
     assert [swath.lines(sql + it) for it in ["b IS NULL", "b = 3"]] == [["2,0"], ["0,0"]]
+
+
+def test_partition_fields_with_names_and_types_that_strict_avro_rejects(swath):
+    prices = pa.array([decimal.Decimal("1.50"), decimal.Decimal("-2.25")], pa.decimal128(9, 2))
+    rows = pa.table({"año": [2025, 2026], "日": [1, 2], "1 a.b": [3, 4], "low": prices, "high": prices[::-1]})
+    table = open_catalog(swath.directory).create_table("db.t", rows.schema)
+    with table.update_spec() as spec:
+        for name in rows.column_names:
+            spec.add_identity(name)
+    table.append(rows)
+    for condition in ["año = 2026", '"日" = 2', '"1 a.b" = 4', "low < 0", "high = 1.5"]:
+        assert swath.lines(f"FROM '{table.location()}' WHERE {condition}") == ["2026,2,4,-2.25,1.50"]

@@ -7,6 +7,7 @@ import http.server
 import itertools
 import json
 import operator
+import os
 import pathlib
 import random
 import socket
@@ -14,6 +15,7 @@ import subprocess
 import threading
 import time
 
+import fastavro
 import pytest
 from pyiceberg.transforms import BucketTransform
 from pyiceberg.types import TimeType
@@ -70,6 +72,55 @@ def test_the_current_metadata_is_never_guessed_silently(swath):
     assert "6,23" in done.stdout and "has no version hint" in done.stderr
     (metadata / "00003-5f2c1b1e-7c1d-4c59-9d53-0a4c1f0e8b11.metadata.json").write_bytes(latest)
     assert "cannot tell which" in swath.error("FROM 't'")
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+@pytest.mark.parametrize(
+    ("history", "hint", "expected"),
+    [
+        ("a:v1 a:v2 a:v3", "2", None),
+        ("a:00001-x a:00002-x", "00002-x", None),
+        ("a:00009-x b:v1", "1", None),
+        ("a:v1 a:00002-x", "1", "newer metadata"),
+        ("a:v7 a:00000-x", "7", "newer metadata"),
+        ("a:v1 a:v3", "1", "newer metadata"),
+        ("a:00001-x a:00002-x", "00001-x", "newer metadata"),
+        ("a:v7 a:00000-x", None, "newer metadata"),
+        ("a:v7 b:00000-x", "7", "different tables"),
+        ("a:00007-x a:00008-x b:00002-y b:00003-y", None, "different tables"),
+        ("a:00001-x a:00002-x a:00003-x b:00002-y", None, "different tables"),
+    ],
+)
+def test_the_chosen_metadata_is_checked_against_the_other_files(swath, history, hint, expected, is_copy):
+    table, logs = Table(swath.directory / "t", [field(1, "id", "long")]), {"a": [], "b": []}
+    for moment, (uuid, stem) in enumerate(it.split(":") for it in history.split()):
+        path = table.root / f"metadata/{stem}.metadata.json"
+        more = {"table-uuid": uuid, "last-updated-ms": moment, "metadata-log": logs[uuid]}
+        path.write_text(json.dumps(table.metadata() | more))
+        os.utime(path, (0, 0 if is_copy else moment))
+        logs[uuid].append({"metadata-file": str(path)})
+    if hint:
+        (table.root / "metadata/version-hint.text").write_text(hint)
+    done = swath.run("FROM iceberg_scan('t')", "--fatal-notes")
+    assert (done.returncode == 0) == (expected is None), done.stderr
+    assert expected is None or (expected in done.stderr and f"{path.name}')" in done.stderr), done.stderr
+
+
+@pytest.mark.parametrize("codec", ["null", "bzip2", "xz"])
+def test_manifests_with_other_compressions_and_many_blocks(swath, codec):
+    for path in numbers(swath.directory / "t").root.glob("metadata/*.avro"):
+        with path.open("rb") as file:
+            reader = fastavro.reader(file)
+            rows = list(reader)
+        with path.open("wb") as file:
+            writer = fastavro.write.Writer(file, reader.writer_schema, codec=codec)
+            for row in rows:
+                writer.write(row)
+                writer.dump()
+                # An empty block.
+                writer.dump()
+    done = swath.run(f"{SUM} 't'")
+    assert "feature: the Avro compression xz" in done.stderr if codec == "xz" else "6,23" in done.stdout, done
 
 
 @pytest.mark.parametrize("codec", CODECS)

@@ -235,7 +235,7 @@ impl IcebergTable {
             return Err(unsupported(&name, feature));
         }
         let objects = files.objects_for(&location);
-        let opened = self.0.opener.open_file((location, &name), objects, layouts)?;
+        let opened = self.0.opener.open_file((location, &name), &objects, layouts)?;
         opened.ok_or_else(|| TableFiles::missing_file(&name))
     }
 

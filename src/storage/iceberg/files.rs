@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::platform::paths::has_drive;
 
@@ -20,7 +21,9 @@ pub struct TableFiles {
     pub(super) objects: Objects,
     pub(super) sandbox: Sandbox,
     /// Stores with the credentials that a catalog has vended for a prefix.
-    pub(super) vended: Vec<(String, Objects)>,
+    pub(super) vended: Mutex<Vec<(String, Objects)>>,
+    /// Whether the catalog expects to sign each request. The user's credentials are tried instead.
+    pub(super) expects_remote_signing: bool,
     /// Whether the table is in an object store, and so must not name local files.
     pub is_remote: bool,
     /// The directory that the metadata names, and the one in which the table is now.
@@ -30,7 +33,14 @@ pub struct TableFiles {
 impl TableFiles {
     pub(super) fn new(location: &str, objects: &Objects, sandbox: &Sandbox) -> Self {
         let (objects, sandbox, is_remote) = (objects.clone(), sandbox.clone(), is_url(location));
-        TableFiles { objects, sandbox, vended: Vec::new(), is_remote, moved: None }
+        TableFiles {
+            objects,
+            sandbox,
+            vended: Mutex::default(),
+            expects_remote_signing: false,
+            is_remote,
+            moved: None,
+        }
     }
 
     /// Where a file is now, and the name by which the user knows it.
@@ -50,10 +60,12 @@ impl TableFiles {
     }
 
     /// The stores with the credentials for a file.
-    pub fn objects_for(&self, location: &FileLocation) -> &Objects {
-        let FileLocation::Object(url) = location else { return &self.objects };
-        let matching = self.vended.iter().filter(|(prefix, _)| url.starts_with(prefix));
-        matching.max_by_key(|(prefix, _)| prefix.len()).map_or(&self.objects, |(_, stores)| stores)
+    pub fn objects_for(&self, location: &FileLocation) -> Objects {
+        let FileLocation::Object(url) = location else { return self.objects.clone() };
+        let vended = self.vended.lock();
+        let matching = vended.iter().filter(|(prefix, _)| url.starts_with(prefix));
+        let longest = matching.max_by_key(|(prefix, _)| prefix.len());
+        longest.map_or(&self.objects, |(_, stores)| stores).clone()
     }
 
     /// The contents and the name of a file; `None` if it does not exist.
@@ -63,7 +75,12 @@ impl TableFiles {
         range: Option<Range<u64>>,
     ) -> Result<(Option<Bytes>, String)> {
         let (location, name) = self.locate(path)?;
-        Ok((location.read(range, self.objects_for(&location), &self.sandbox)?, name))
+        match location.read(range, &self.objects_for(&location), &self.sandbox) {
+            Err(error) if self.expects_remote_signing && error.code() == ErrorCode::InsufficientPrivilege => {
+                Err(error.hint("the catalog expects remote signing, which is not supported; let it vend credentials, or use your own"))
+            }
+            bytes => Ok((bytes?, name)),
+        }
     }
 
     pub(super) fn read(&self, path: &str, range: Option<Range<u64>>) -> Result<(Bytes, String)> {

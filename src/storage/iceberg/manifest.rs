@@ -3,11 +3,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use apache_avro::Schema;
 use apache_avro::schema::RecordSchema;
 use apache_avro::types::Value;
-use apache_avro::{Reader, Schema};
 use swath_common::error::Result;
 
+use super::avro::AvroFile;
 use super::literal::Literal;
 use super::metadata::Snapshot;
 use super::schema::Primitive;
@@ -15,7 +16,6 @@ use super::{TableState, invalid, unsupported};
 
 const ADDED: i64 = 1;
 const DELETED: i64 = 2;
-const SYNC_MARKER_LEN_BYTES: usize = 16;
 
 /// An entry of a manifest list.
 #[derive(Debug, Default)]
@@ -175,19 +175,6 @@ fn to_literal(value: Value, primitive: Option<Primitive>) -> Option<Literal> {
     })
 }
 
-/// Opens an Avro file. The library takes a file that ends in the header of a block for complete.
-fn open_avro<'a>(bytes: &'a [u8], name: &str) -> Result<Reader<'static, &'a [u8]>> {
-    let reader = Reader::new(bytes).map_err(|error| invalid(name, error))?;
-    // The same marker follows the header and each block. A file without blocks has it only once,
-    // and then its header ends with its last byte.
-    let (rest, marker) = bytes.split_at(bytes.len().saturating_sub(SYNC_MARKER_LEN_BYTES));
-    let has_blocks = || Reader::new(&bytes[..bytes.len() - 1]).is_ok();
-    if memchr::memmem::find(rest, marker).is_none() && has_blocks() {
-        return Err(invalid(name, "the Avro file is truncated"));
-    }
-    Ok(reader)
-}
-
 /// The schema of a field of a record, if it is a record too.
 fn find_record<'a>(schema: &'a RecordSchema, name: &str) -> Option<&'a RecordSchema> {
     match &schema.fields.iter().find(|field| field.name == name)?.schema {
@@ -212,15 +199,15 @@ impl TableState {
         let manifests = match (&snapshot.manifest_list, &snapshot.manifests) {
             (Some(path), _) => {
                 let (bytes, name) = self.files.read(path, None)?;
-                let entries = open_avro(&bytes, &name)?.map(|entry| {
-                    let mut entry = Record::new(entry.map_err(|error| invalid(&name, error))?);
+                AvroFile::open(&bytes, &name)?.filter_map(|entry| {
+                    let mut entry = Record::new(entry);
                     if entry.as_mut().is_some_and(|entry| entry.take("key_metadata").is_some()) {
                         return Err(unsupported(&name, "encryption"));
                     }
                     let manifest = entry.and_then(|entry| self.convert_manifest(entry));
-                    manifest.ok_or_else(|| invalid(&name, "malformed entry in the manifest list"))
-                });
-                entries.collect::<Result<Vec<_>>>()?
+                    let malformed = || invalid(&name, "malformed entry in the manifest list");
+                    manifest.map(Some).ok_or_else(malformed)
+                })?
             }
             (None, Some(paths)) => {
                 paths.iter().map(|path| self.describe_manifest(path)).collect::<Result<_>>()?
@@ -270,9 +257,8 @@ impl TableState {
     /// The entry for a manifest that is in no manifest list.
     fn describe_manifest(&self, path: &str) -> Result<Manifest> {
         let (bytes, name) = self.files.read(path, None)?;
-        let reader = open_avro(&bytes, &name)?;
-        let spec_id = reader.user_metadata().get("partition-spec-id");
-        let spec_id = spec_id.and_then(|id| std::str::from_utf8(id).ok()?.parse().ok());
+        let avro = AvroFile::open(&bytes, &name)?;
+        let spec_id = avro.property("partition-spec-id").and_then(|id| id.parse().ok());
         Ok(Manifest {
             path: path.to_string(),
             spec_id: spec_id.unwrap_or(0),
@@ -283,10 +269,10 @@ impl TableState {
     /// The live files of a manifest.
     pub fn read_manifest(&self, manifest: &Manifest) -> Result<Vec<Arc<ContentFile>>> {
         let (bytes, name) = self.files.read(&manifest.path, None)?;
-        let reader = open_avro(&bytes, &name)?;
+        let avro = AvroFile::open(&bytes, &name)?;
         let fields = self.metadata.partition_fields(manifest.spec_id);
         let fields = fields.ok_or_else(|| invalid(&name, "its partition spec is missing"))?;
-        let ids = find_partition_ids(reader.writer_schema()).unwrap_or_default();
+        let ids = find_partition_ids(&avro.schema).unwrap_or_default();
         let by_id = fields.iter().map(|field| {
             ids.iter()
                 .position(|id| field.field_id.is_some_and(|candidate| i64::from(candidate) == *id))
@@ -295,18 +281,16 @@ impl TableState {
             by_id.collect::<Option<_>>().unwrap_or_else(|| Vec::from_iter(0..fields.len()));
         let types = fields.iter().map(|field| self.metadata.partition_type(field));
         let partition_fields = Vec::from_iter(positions.into_iter().zip(types));
-        let mut files = Vec::new();
-        for entry in reader {
+        let files = avro.filter_map(|entry| {
             let malformed = || invalid(&name, "malformed entry in the manifest");
-            let entry = entry.map_err(|error| invalid(&name, error))?;
             let mut entry = Record::new(entry).ok_or_else(malformed)?;
             let status = entry.integer("status").filter(|it| (0..=DELETED).contains(it));
-            if status != Some(DELETED) {
-                let file =
-                    status.and_then(|it| convert_file(entry, it, manifest, &partition_fields));
-                files.push(Arc::new(file.ok_or_else(malformed)?));
+            if status == Some(DELETED) {
+                return Ok(None);
             }
-        }
+            let file = status.and_then(|it| convert_file(entry, it, manifest, &partition_fields));
+            Ok(Some(Arc::new(file.ok_or_else(malformed)?)))
+        })?;
         // Either one alone is the result of a bug in the writer.
         if (bytes.len() as u64) < manifest.len_bytes
             && Some(files.len() as u64) < manifest.file_count

@@ -21,6 +21,11 @@ const MAIN_BRANCH: &str = "main";
 pub struct TableMetadata {
     /// Where the table was written.
     pub(super) location: String,
+    pub(super) table_uuid: Option<String>,
+    pub(super) last_updated_ms: Option<i64>,
+    /// Some of the metadata files that preceded this one.
+    #[serde(default, deserialize_with = "null_as_default")]
+    pub(super) metadata_log: Vec<Value>,
     /// The current schema, in format version 1.
     schema: Option<Schema>,
     #[serde(default, deserialize_with = "null_as_default")]

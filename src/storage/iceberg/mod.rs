@@ -1,12 +1,13 @@
 //! The metadata of Apache Iceberg tables, format versions 1 to 3, for reading.
 //!
 //! ```text
-//! source           the current metadata file of a directory; pinned versions of a transaction
+//! source           what names a table; pinned versions of a transaction
+//! current          the current metadata file of a directory
 //! rest             the same from a REST catalog
 //! metadata         its JSON: schemas, partition specs and snapshots
 //! schema, literal  types and single values, and their Arrow forms
 //! transform        what a partition value says about its source column
-//! manifest         the Avro files that list data files and delete files
+//! manifest, avro   the Avro files that list data files and delete files
 //! deletion_vector  deleted positions in Puffin files
 //! files            the paths in all of these, also for a table that was moved
 //! ```
@@ -14,6 +15,8 @@
 //! Invariant: a feature that could change the rows is either applied or rejected by name. All calls
 //! block.
 
+mod avro;
+mod current;
 mod deletion_vector;
 mod files;
 mod literal;

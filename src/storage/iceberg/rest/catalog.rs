@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use reqwest::Url;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use swath_common::error::{Error, ErrorCode, Result};
 
 use super::client::{CatalogClient, encode, malformed};
-use super::options::CatalogOptions;
+use super::options::{CatalogOptions, parse_url};
 use crate::iceberg::files::TableFiles;
 use crate::iceberg::metadata::{TableMetadata, null_as_default};
 use crate::iceberg::{TableState, unsupported};
@@ -84,12 +85,22 @@ impl RestCatalog {
     pub(super) fn connect(name: &str, options: CatalogOptions, objects: &Objects) -> Result<Self> {
         let CatalogOptions { endpoint, warehouse, prefix, authorization, uses_vended_credentials } =
             options;
-        let client = CatalogClient::new(authorization, objects)?;
+        let mut client = CatalogClient::new(authorization, objects)?;
         let query = Some(encode(&warehouse))
             .filter(|it| !it.is_empty())
             .map(|it| format!("?warehouse={it}"));
         let url = format!("{endpoint}/v1/config{}", query.unwrap_or_default());
         let Configuration { mut defaults, overrides } = client.get(&url, &[])?;
+        let moved = overrides.get("uri").and_then(Value::as_str);
+        let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
+        let endpoint = match moved.and_then(|uri| parse_url("uri", uri).ok()) {
+            Some(moved) if origin(&moved) == origin(&endpoint) => moved,
+            // The credentials were not given for another server.
+            moved => {
+                client.other_endpoint = moved;
+                endpoint
+            }
+        };
         defaults.extend(overrides);
         let property = |key: &str| defaults.get(key)?.as_str();
         let prefix = prefix.as_deref().or(property("prefix")).unwrap_or_default().trim_matches('/');
@@ -127,7 +138,10 @@ impl RestCatalog {
         let headers = if self.uses_vended_credentials { &delegation[..] } else { &[] };
         let loaded = self.client.get(&self.table_url(namespace, table), headers);
         let loaded: LoadedTable = loaded.map_err(|error| match error.code() {
-            ErrorCode::UndefinedObject => Error::sql(format!("table `{name}` does not exist"))
+            ErrorCode::UndefinedObject => error
+                .hints()
+                .iter()
+                .fold(Error::sql(format!("table `{name}` does not exist")), Error::hint)
                 .with_code(ErrorCode::UndefinedTable)
                 .hint(format!(
                     "SHOW TABLES FROM {} lists the tables; quote names with capitals",
@@ -148,6 +162,9 @@ impl RestCatalog {
         let metadata_file = loaded.metadata_location.map_or_else(|| name.clone(), |it| shown(&it));
         let metadata = TableMetadata::parse(loaded.metadata.get().as_bytes(), &metadata_file)?;
         let mut files = TableFiles::new(&metadata.location, objects, sandbox);
+        let is_true = |value: &Value| value.as_bool().unwrap_or(value.as_str() == Some("true"));
+        files.expects_remote_signing = config.contains_key("s3.signer")
+            || config.get("s3.remote-signing-enabled").is_some_and(is_true);
         let for_all = StorageCredential { prefix: String::new(), config: Properties::new() };
         let credentials = [for_all].into_iter().chain(loaded.storage_credentials);
         for credential in credentials.filter(|_| self.uses_vended_credentials) {
@@ -161,7 +178,7 @@ impl RestCatalog {
             if let Some(endpoint) = settings.get(ENDPOINT_SETTING) {
                 sandbox.check_url(endpoint.trim_end_matches('/'))?;
             }
-            files.vended.push((credential.prefix, objects.with_credentials(settings)?));
+            files.vended.get_mut().push((credential.prefix, objects.with_credentials(settings)?));
         }
         Ok(TableState { name, is_attached: true, metadata_file, metadata, files, note: None })
     }

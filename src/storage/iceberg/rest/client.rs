@@ -28,6 +28,8 @@ pub(super) struct CatalogClient {
     authorization: Authorization,
     /// The last OAuth2 token, and when it is due for renewal.
     token: Mutex<Option<(String, Option<Instant>)>>,
+    /// A server that the catalog tells its clients to use instead.
+    pub(super) other_endpoint: Option<String>,
 }
 
 impl CatalogClient {
@@ -36,7 +38,7 @@ impl CatalogClient {
         if let Authorization::SigV4 { service, region } = &authorization {
             http = http.with_sigv4(service, region.as_deref(), objects)?;
         }
-        Ok(CatalogClient { http, authorization, token: Mutex::default() })
+        Ok(CatalogClient { http, authorization, token: Mutex::default(), other_endpoint: None })
     }
 
     /// Gets a JSON document. The error has the code `UndefinedObject` if it does not exist.
@@ -62,7 +64,12 @@ impl CatalogClient {
         if is_expired && self.token.lock().take().is_some() {
             response = send()?;
         }
-        self.decode(url, response)
+        self.decode(url, response).map_err(|error| match &self.other_endpoint {
+            Some(other) => error.hint(format!(
+                "the catalog refers its clients to another server; to use that, ATTACH with ENDPOINT '{other}'"
+            )),
+            None => error,
+        })
     }
 
     fn current_token(&self) -> Result<Option<String>> {

@@ -165,7 +165,7 @@ fn with_defaults(
 }
 
 /// A URL without a trailing slash. Without a scheme, it uses HTTPS, or HTTP on loopback.
-fn parse_url(option: &str, text: &str) -> Result<String> {
+pub(super) fn parse_url(option: &str, text: &str) -> Result<String> {
     let url = Objects::endpoint_url(text).ok().filter(|url| {
         Url::parse(url).is_ok_and(|url| {
             !url.authority().contains('@') && url.query().is_none() && url.fragment().is_none()

@@ -21,6 +21,9 @@ use super::{aws, azure, google, invalid_setting, unusable_credentials};
 use crate::object_store::{Inner, Objects, causes, lowercase_names, reason, wait};
 use crate::sandbox::Sandbox;
 
+/// How often a request is repeated because its response broke off.
+const TRUNCATIONS_MAX: usize = 3;
+
 pub(crate) struct ServiceClient {
     client: HttpClient,
     sandbox: Sandbox,
@@ -154,17 +157,29 @@ async fn exchange(
         AwsAuthorizer::new(&credential, &signer.service, &signer.region)
             .authorize(&mut request, None);
     }
-    let response = client.execute(request).await.map_err(|error| failed(&error))?;
-    let (status, mut body) = (response.status(), Vec::new());
-    let mut chunks = response.into_body().bytes_stream();
-    while let Some(chunk) = chunks.try_next().await.map_err(|error| failed(&error))? {
-        body.extend_from_slice(&chunk);
-        if body.len() as u64 > len_max_bytes {
-            let message = format!("the response is larger than {}", format_bytes(len_max_bytes));
-            return Err(Error::data(message).with_code(ErrorCode::LimitExceeded));
+    let mut truncation_count = 0;
+    loop {
+        let response = client.execute(request.clone()).await.map_err(|error| failed(&error))?;
+        let (status, mut body) = (response.status(), Vec::new());
+        let mut chunks = response.into_body().bytes_stream();
+        let error = loop {
+            match chunks.try_next().await {
+                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
+                Ok(None) => return Ok((status, body.into())),
+                Err(error) => break error,
+            }
+            if body.len() as u64 > len_max_bytes {
+                let message =
+                    format!("the response is larger than {}", format_bytes(len_max_bytes));
+                return Err(Error::data(message).with_code(ErrorCode::LimitExceeded));
+            }
+        };
+        truncation_count += 1;
+        let has_timed_out = causes(&error).any(|cause| cause.is::<Error>());
+        if has_timed_out || truncation_count > TRUNCATIONS_MAX {
+            return Err(failed(&error));
         }
     }
-    Ok((status, body.into()))
 }
 
 fn failed(error: &(dyn std::error::Error + 'static)) -> Error {
