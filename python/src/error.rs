@@ -30,6 +30,12 @@ pub(crate) fn data_error(error: impl Into<DataFusionError>) -> PyErr {
     })
 }
 
+/// A statement as an error may quote it.
+#[pyfunction]
+pub(crate) fn mask_secrets(sql: &str) -> String {
+    swath::parts::mask_secrets(sql).into_owned()
+}
+
 /// Calls Python from any thread. An exception becomes its message.
 pub(crate) fn call_python<T>(call: impl FnOnce(Python<'_>) -> PyResult<T>) -> Result<T, String> {
     Python::try_attach(|py| call(py).map_err(|error| error.value(py).to_string()))

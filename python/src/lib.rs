@@ -28,5 +28,6 @@ fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<session::Stream>()?;
     module.add_class::<session::UpdateCheck>()?;
     module.add_class::<table::Table>()?;
+    module.add_function(wrap_pyfunction!(error::mask_secrets, module)?)?;
     command::register(module)
 }

@@ -117,10 +117,13 @@ impl Session {
         params: &Bound<'_, PyDict>,
         handle: &Bound<'_, Handle>,
         on_tick: &Bound<'_, PyAny>,
+        stays_on_thread: bool,
     ) -> PyResult<Stream> {
         let values = to_params(params)?;
         let handle = &handle.get().0;
-        let work = self.0.get()?.start(statement.get().0.clone(), values, handle.clone());
+        let thread = stays_on_thread.then(|| std::thread::current().id());
+        let work =
+            self.0.get()?.start_on(thread, statement.get().0.clone(), values, handle.clone());
         wait(work, handle, on_tick).map(|stream| Stream(ProcessLocal::new(stream)))
     }
 

@@ -43,6 +43,8 @@ class Connection(Exports):
     ) -> None:
         self._session: Session | None = session
         self._shows_progress = shows_progress
+        # Whether a write gets a note if another thread began its transaction.
+        self._checks_thread = True
         self._reads_variables = reads_variables
         self._process_id = os.getpid()
         self._spill_dir = spill_dir
@@ -348,7 +350,7 @@ class Connection(Exports):
 
     def _new_execution(self, inputs: dict[str, Input]) -> Execution:
         _functions.check_not_called_by(self._executions.handles)
-        execution = Execution(self._shows_progress, [inputs, list(self._registered.values())])
+        execution = Execution(self._shows_progress, [inputs, list(self._registered.values())], self._checks_thread)
         self._executions.add(execution)
         return execution
 

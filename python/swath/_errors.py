@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from types import FrameType
 
 from . import _hints
+from ._swath import mask_secrets
 from ._text import printable
 
 
@@ -61,7 +62,7 @@ class Error(Exception):
         if self.path is None and not parts:
             return []
         lines = ["  --> " + ":".join([self.path or "statement", *parts])]
-        source = (self.sql or "").split("\n")
+        source = mask_secrets(self.sql or "").split("\n")
         if self.path is None and self.line and self.column and self.sql and self.line <= len(source):
             text = source[self.line - 1].replace("\t", " ").rstrip()
             start = max(0, self.column - 60)

@@ -20,6 +20,8 @@ from ._progress import Progress
 from ._swath import Handle, Session, Statement, Stream, Table
 
 _ROWS_CONVERTED_AT_ONCE = 65_536
+# An async task runs each blocking call on any of the threads with these names.
+_ASYNC_WORKERS = ("asyncio_", "AnyIO worker")
 
 
 class Script:
@@ -43,7 +45,7 @@ class Execution:
     kind: str
     logical_types: list[str | None]
 
-    def __init__(self, shows_progress: bool | None, sources: object) -> None:
+    def __init__(self, shows_progress: bool | None, sources: object, checks_thread: bool) -> None:
         self.handle = Handle()
         self.notes: list[Note] = []
         self.has_ended = False
@@ -51,6 +53,7 @@ class Execution:
         self._fatal_notes: FatalNotes | None = None
         # The ordered categories of the pandas frames that the statement names.
         self.frame_categories: list[list[str]] = []
+        self._checks_thread = checks_thread and not threading.current_thread().name.startswith(_ASYNC_WORKERS)
         self._shows_progress = shows_progress
         # While pandas sees a reference to a frame's data, it copies the data before changing it.
         self._sources = sources
@@ -70,7 +73,7 @@ class Execution:
             self._fatal_notes, statement = fatal_notes, statement.with_note_check(fatal_notes.accepts)
         try:
             with self._waiting() as on_tick:
-                self._stream = stream = session.start(statement, params, self.handle, on_tick)
+                self._stream = stream = session.start(statement, params, self.handle, on_tick, self._checks_thread)
         except Error:
             if self._fatal_notes and self._fatal_notes.raised:
                 raise self._fatal_notes.raised from None

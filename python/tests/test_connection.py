@@ -213,3 +213,9 @@ def test_a_session_without_the_column_cache_keeps_no_parquet_statistics(con, tmp
         assert con.execute(f"SELECT max(a) FROM '{path}'").fetchall() == [(1,)]
         mapped[:] = other.read_bytes()
         assert con.execute(f"SELECT max(a) FROM '{path}'").fetchall() == [(9,)]
+
+
+def test_an_error_quotes_no_signature():
+    with pytest.raises(swath.Error, match=r"sig=\*{6}'") as raised:
+        swath.connect().execute("SELECT nothing, 'https://host/a.csv?sig=SECRET'")
+    assert "SECRET" not in str(raised.value)

@@ -46,6 +46,8 @@ class Connection(dbapi.Connection):
 
     def __init__(self, native: _connection.Connection, level: str = READ_COMMITTED) -> None:
         super().__init__(native)
+        # A handle may move between threads, and never joins the transaction of another.
+        native._checks_thread = False
         self.level = level
         # The engine does not know of a write that has failed on its parameters.
         self._has_failed = False

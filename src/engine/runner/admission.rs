@@ -4,7 +4,7 @@ use std::thread::ThreadId;
 
 use swath_common::commit_point::interrupted;
 use swath_common::error::Result;
-use swath_common::notes::NoteKind;
+use swath_common::notes::{NoteKind, Notes};
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::transaction::TransactionControl;
@@ -93,7 +93,7 @@ impl Runner {
 
     /// Waits for earlier statements, and then runs this one until its first batch.
     pub(super) async fn run_in_turn(
-        self,
+        mut self,
         (role, predecessors): (Role, Predecessors),
         statement: Statement,
         params: Params,
@@ -115,12 +115,17 @@ impl Runner {
             }
             order.transaction_thread.zip(self.thread)
         };
-        let stream = self.until_first_rows(statement, &params, &cancellation, &timer).await?;
-        if is_transaction_write && threads.is_some_and(|(owner, caller)| owner != caller) {
-            let message = "this write joined a transaction that another thread began, and is lost \
+        self.joins_other_thread =
+            is_transaction_write && threads.is_some_and(|(owner, caller)| owner != caller);
+        self.until_first_rows(statement, &params, &cancellation, &timer).await
+    }
+
+    /// Called before the write, so that a program that treats notes as errors can prevent it.
+    pub(super) fn note_shared_transaction(&self, notes: &Notes) {
+        if self.joins_other_thread {
+            let message = "this write joins a transaction that another thread began, and is lost \
                            if that is rolled back; give each thread its own session or connection";
-            stream.notes().add(NoteKind::SharedTransaction, message);
+            notes.add(NoteKind::SharedTransaction, message);
         }
-        Ok(stream)
     }
 }

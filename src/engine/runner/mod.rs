@@ -59,6 +59,8 @@ pub(super) struct Runner {
     inherited: Inherited,
     /// See [`Runner::on_thread`].
     thread: Option<ThreadId>,
+    /// Whether its statement writes in a transaction that another thread began.
+    joins_other_thread: bool,
 }
 
 /// The parts of a session that its statements use.
@@ -99,7 +101,14 @@ impl StartNested for Runner {
 
 impl Runner {
     pub(super) fn new(session: SessionParts) -> Self {
-        Runner { session, depth: 0, lease: None, inherited: Inherited::default(), thread: None }
+        Runner {
+            session,
+            depth: 0,
+            lease: None,
+            inherited: Inherited::default(),
+            thread: None,
+            joins_other_thread: false,
+        }
     }
 
     pub(super) fn with_aggregate_reuse(mut self) -> Self {
@@ -197,6 +206,7 @@ impl Runner {
         params: &Params,
         planner: &mut Planner<'_>,
     ) -> Result<AnswerStream> {
+        self.note_shared_transaction(&planner.executor.notes);
         // The notes of a refresh are stored with the view.
         let is_traced = self.session.runtime.settings().trace && statement.refresh.is_none();
         let traced = is_traced.then(|| planner.executor.notes.clone());
