@@ -50,6 +50,7 @@ pub mod table_functions;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub mod table_log;
 pub mod transaction;
+pub mod transaction_reads;
 mod unlisted;
 
 use std::collections::{HashMap, HashSet};

@@ -1,51 +1,105 @@
 //! What a transaction has read of directories and tables with a log, and what it has written to
 //! them.
 
-use std::path::Path;
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use swath_common::commit_point::CommitPoint;
+#[cfg(feature = "delta")]
+use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_output::commit::DirectoryChanges;
-use swath_output::transaction::{PendingWrites, PreparedWrite};
+use swath_output::transaction::PendingWrites;
 #[cfg(feature = "delta")]
 use swath_storage::delta::{DeltaLog, write::DeltaTable};
 #[cfg(feature = "iceberg")]
 use swath_storage::iceberg::{PinnedTables, TableSource, TableState};
 use swath_storage::object_store;
-use swath_storage::sandbox::{Sandbox, resolve_links};
+use swath_storage::sandbox::resolve_links;
 
-use super::listing::{FirstListings, StorageContext};
+use super::listing::{FirstListings, SeenFiles, StorageContext, changed};
 
-#[derive(Debug, Default)]
+/// A transaction as one statement uses it. All statements share its reads and writes.
+#[derive(Debug, Clone, Default)]
 pub struct FileTransaction {
     pub writes: Arc<PendingWrites>,
-    pub listings: FirstListings,
+    pub listings: Arc<FirstListings>,
+    pub(crate) seen: Arc<SeenFiles>,
     #[cfg(feature = "iceberg")]
-    iceberg_tables: PinnedTables,
+    pub(crate) iceberg_tables: Arc<PinnedTables>,
+    reads_latest: Arc<AtomicBool>,
+    pub access: Access,
+    /// The URLs of the Delta tables whose version the statement has chosen.
+    #[cfg(feature = "delta")]
+    rebased: Arc<Mutex<HashSet<String>>>,
+    /// The files that listings omit.
+    pub(crate) skipped: Arc<HashSet<PathBuf>>,
+}
+
+/// What a statement does with the tables that it opens. The default is that of a query.
+#[derive(Debug, Clone, Default)]
+pub struct Access {
+    /// The canonical path or the URL that it writes to.
+    pub target: Option<String>,
+    /// Whether it stores values from other tables than its target.
+    pub copies_rows: bool,
+    /// Whether it may delete or replace rows of its target.
+    pub removes_rows: bool,
 }
 
 impl FileTransaction {
-    /// Ends the transaction, and returns a commit for each location unless one has a conflict.
-    pub fn prepare(
-        &self,
-        sandbox: &Sandbox,
-        commit_point: &CommitPoint,
-    ) -> Result<Vec<PreparedWrite>> {
-        let writes = self.writes.prepare(sandbox, commit_point)?;
-        for directory in writes.iter().filter_map(PreparedWrite::exclusive_directory) {
-            self.listings.check_unchanged(Some(directory))?;
-        }
-        Ok(writes)
+    /// Lets each statement see the latest commits, as READ COMMITTED does.
+    pub fn set_reads_latest(&self, reads_latest: bool) {
+        self.reads_latest.store(reads_latest, Ordering::Relaxed);
     }
 
-    /// Fails if another writer has changed anything that it has read.
-    pub fn check_reads(&self) -> Result<()> {
-        #[cfg(feature = "delta")]
-        self.writes.tables.logs.check_unchanged()?;
-        #[cfg(feature = "iceberg")]
-        self.iceberg_tables.check_unchanged()?;
-        self.listings.check_unchanged(None)
+    pub fn reads_latest(&self) -> bool {
+        self.reads_latest.load(Ordering::Relaxed)
+    }
+
+    pub fn for_statement(&self, access: Access) -> Arc<Self> {
+        Arc::new(FileTransaction {
+            #[cfg(feature = "iceberg")]
+            iceberg_tables: match self.reads_latest() {
+                true => Arc::default(),
+                false => Arc::clone(&self.iceberg_tables),
+            },
+            #[cfg(feature = "delta")]
+            rebased: Arc::default(),
+            access,
+            ..self.clone()
+        })
+    }
+
+    pub(crate) fn without_files(skipped: Arc<HashSet<PathBuf>>) -> Self {
+        FileTransaction { skipped, ..FileTransaction::default() }
+    }
+
+    pub(crate) fn target_directory(&self) -> Option<PathBuf> {
+        self.access.target.as_ref().filter(|it| !object_store::is_url(it)).map(PathBuf::from)
+    }
+
+    /// Fails if another writer has made the earlier changes to the target obsolete.
+    pub fn begin_write(&self) -> Result<()> {
+        let Some(target) = self.target_directory() else { return Ok(()) };
+        let changes = self.writes.directories.changes();
+        changes.find_outdated(&target, &HashSet::new()).map_or(Ok(()), |it| Err(changed(it)))
+    }
+
+    /// Fails if the write has removed a file that arrived after the target was read, as an overwrite
+    /// does.
+    pub fn finish_write(&self, storage: &StorageContext) -> Result<()> {
+        let Some(target) = self.target_directory() else { return Ok(()) };
+        let removed = self.writes.directories.changes().removed_files(&target);
+        if self.access.removes_rows
+            && !removed.is_empty()
+            && !self.seen.find_unseen(&target, storage)?.is_disjoint(&removed)
+        {
+            return Err(changed(&target));
+        }
+        self.seen.add_target(target);
+        Ok(())
     }
 }
 
@@ -57,6 +111,17 @@ impl StorageContext {
     /// The changes of the transaction to local directories, if there is one.
     pub fn directory_changes(&self) -> DirectoryChanges {
         self.transaction.as_ref().map(|it| it.writes.directories.changes()).unwrap_or_default()
+    }
+
+    /// Records that the statement was an upsert, and has changed its target.
+    pub fn record_upsert(&self) {
+        let Some(transaction) = &self.transaction else { return };
+        let Some(target) = &transaction.access.target else { return };
+        transaction.writes.directories.record_upsert(Path::new(target));
+        #[cfg(feature = "delta")]
+        if let Ok(log) = DeltaLog::new(target, &self.objects, &self.sandbox) {
+            transaction.writes.tables.logs.record_upsert(log.url());
+        }
     }
 
     /// The context for maintenance of a location, which takes effect at once. If that `may_commit`,
@@ -86,6 +151,13 @@ impl StorageContext {
             return Err(is_changed());
         }
         Ok(outside)
+    }
+
+    /// The version of a Delta table whose files the transaction still needs.
+    #[cfg(feature = "delta")]
+    pub fn needed_version(&self, table: &DeltaTable) -> Option<DeltaTable> {
+        let transaction = self.transaction.as_ref()?;
+        transaction.writes.tables.logs.needed_version(table.url(), transaction.reads_latest())
     }
 
     /// Keeps the transaction from conflicting with its own OPTIMIZE or VACUUM of a Delta table.
@@ -126,9 +198,24 @@ impl StorageContext {
 
     #[cfg(feature = "delta")]
     fn within_transaction(&self, location: &str, log: DeltaLog) -> Result<DeltaLog> {
-        match &self.transaction {
-            Some(transaction) => transaction.writes.tables.logs.open(location, log),
-            None => Ok(log),
+        let Some(transaction) = &self.transaction else { return Ok(log) };
+        let (logs, access) = (&transaction.writes.tables.logs, &transaction.access);
+        if !transaction.reads_latest() {
+            return logs.open(location, log);
         }
+        let is_target = access.target.as_ref().is_some_and(|target| {
+            DeltaLog::new(target, &self.objects, &self.sandbox)
+                .is_ok_and(|it| it.url() == log.url())
+        });
+        let mut rebased = transaction.rebased.lock();
+        if !rebased.contains(log.url().as_str()) {
+            logs.rebase(location, &log, is_target && access.removes_rows)?;
+            rebased.insert(log.url().to_string());
+        }
+        let log = logs.open(location, log)?;
+        if access.copies_rows && !is_target {
+            logs.record_copy(log.url());
+        }
+        Ok(log)
     }
 }

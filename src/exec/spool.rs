@@ -69,6 +69,15 @@ impl SpoolWriter {
         Ok(())
     }
 
+    pub fn batch_count(&self) -> usize {
+        self.parts.len()
+    }
+
+    /// Keeps only the first batches. The memory of the others stays reserved.
+    pub fn truncate(&mut self, batch_count: usize) {
+        self.parts.truncate(batch_count);
+    }
+
     /// The rows so far, which have the types of `schema`.
     pub fn to_table(&self, schema: &Schema) -> Spool {
         Spool::new(schema, self.parts.iter().cloned().collect())

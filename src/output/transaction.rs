@@ -91,16 +91,6 @@ impl PreparedWrite {
         }
     }
 
-    /// The directory, if any commit to it since the transaction first read it is a conflict.
-    pub fn exclusive_directory(&self) -> Option<&Path> {
-        match self {
-            PreparedWrite::Directory(directory) if directory.is_exclusive() => {
-                Some(directory.path())
-            }
-            _ => None,
-        }
-    }
-
     #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
     pub fn commit(self, notes: &Notes) -> Result<()> {
         match self {

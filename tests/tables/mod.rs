@@ -9,5 +9,6 @@ mod delta_maintenance;
 mod delta_read;
 mod delta_writes;
 mod file_transactions;
+mod isolation;
 mod table_kinds;
 mod transactions;

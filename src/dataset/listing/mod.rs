@@ -21,6 +21,7 @@ mod remote;
 mod remote_cache;
 mod remote_walk;
 mod repeatable;
+mod seen;
 mod select;
 mod skip;
 mod suggest;
@@ -57,8 +58,9 @@ pub(crate) use self::file_entry::strip_extensions;
 pub use self::loadable::{LoadableFile, canonical_address, list_loadable};
 pub(super) use self::remote::RemoteAccess;
 use self::remote_walk::Alternative;
-pub(super) use self::repeatable::FirstListings;
 use self::repeatable::Patterns;
+pub(super) use self::repeatable::{FirstListings, changed};
+pub(super) use self::seen::SeenFiles;
 pub(crate) use self::skip::SkipReason;
 pub use self::skip::is_hidden;
 use self::suggest::no_match_error;
@@ -358,6 +360,15 @@ fn list_consistently(
         if !listing.directories.are_unchanged() {
             continue;
         }
+        // That a directory had no files is a read like any other.
+        let is_empty = |error: &Error| error.code() == ErrorCode::UndefinedFile;
+        if let Some(transaction) = &storage.transaction
+            && !keeps_all
+            && listing.files.is_empty()
+            && listed.as_ref().is_err_and(is_empty)
+        {
+            transaction.isolate(locations, storage, &mut listing)?;
+        }
         listed?;
         let left_out = listing.directories.left_out();
         if !left_out.is_empty() {
@@ -368,7 +379,7 @@ fn list_consistently(
             });
         }
         if let Some(transaction) = storage.transaction.as_ref().filter(|_| !keeps_all) {
-            transaction.listings.repeat(&mut listing)?;
+            transaction.isolate(locations, storage, &mut listing)?;
         }
         listing.files.retain(|file| !listing.staged.is_removed(Path::new(&file.outermost().name)));
         if listing.files.is_empty() && !listing.unlisted.is_empty() {

@@ -4,7 +4,8 @@
 //! files that were added since are skipped. If files are gone, or the first listing was of another
 //! location in the same directory, the statement fails.
 //!
-//! Only commits of swath count. Files that other programs write are read as they are.
+//! Only commits of swath count. Files that other programs write are read as they are, and
+//! [`super::seen`] keeps changes away from them.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -107,7 +108,7 @@ impl FirstListings {
         else {
             let is_read = |path: &Path| now.journals.contains_key(path);
             if let Some(directory) = all.iter().find_map(|it| it.find_changed(is_read)) {
-                return Err(changed(directory).hint("run ROLLBACK, and then the transaction again"));
+                return Err(changed(directory));
             }
             all.push(now);
             return Ok(());
@@ -121,13 +122,28 @@ impl FirstListings {
             return Ok(());
         };
         if !first.files.difference(&now.files).all(|id| first.merged.contains(id)) {
-            return Err(changed(directory).hint("run ROLLBACK, and then the transaction again"));
+            return Err(changed(directory));
         }
         first.is_outdated = true;
         let mut files = std::mem::take(&mut listing.files);
         files.retain(|file| committed_id(file, listing).is_none_or(|id| first.files.contains(&id)));
         listing.files = files;
         Ok(())
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.0.lock().len()
+    }
+
+    /// The directories at which a listing has started, or whose journal it has read.
+    pub(crate) fn directories(&self) -> Vec<PathBuf> {
+        let mut found = Vec::new();
+        for first in self.0.lock().iter() {
+            let written = first.journals.iter().filter(|it| *it.1 != JournalState::default());
+            found.extend(written.map(|(path, _)| path.clone()));
+            found.extend(first.patterns.keys().map(|(start, _)| start.clone()));
+        }
+        found
     }
 
     /// Fails if a directory has had a commit since it was read: any, or one at or below
@@ -158,30 +174,29 @@ impl FirstListings {
     }
 
     /// Lets a file that this commit has added take the place of its origins, if all were read.
-    pub fn follow_merge(&self, name: &str, identity: Identity, origins: &[&SourceFile]) {
-        let origins: HashSet<u64> =
-            origins.iter().map(|file| file_id(&file.name, file.identity)).collect();
+    pub(super) fn follow_merge(&self, merged: u64, origins: &HashSet<u64>) {
         for first in self.0.lock().iter_mut().filter(|first| origins.is_subset(&first.files)) {
-            first.merged.extend(&origins);
-            first.files.insert(file_id(name, identity));
+            first.merged.extend(origins);
+            first.files.insert(merged);
         }
     }
 }
 
 /// `None` for a file that the transaction has written.
-fn committed_id(file: &SourceFile, listing: &Listing) -> Option<u64> {
+pub(super) fn committed_id(file: &SourceFile, listing: &Listing) -> Option<u64> {
     let is_committed = listing.staged.find_staged(Path::new(&file.name)).is_none();
     is_committed.then(|| file_id(&file.name, file.identity))
 }
 
-fn file_id(name: &str, identity: Identity) -> u64 {
+pub(super) fn file_id(name: &str, identity: Identity) -> u64 {
     let mut hasher = DefaultHasher::new();
     (name.rsplit('/').next(), identity).hash(&mut hasher);
     hasher.finish()
 }
 
-fn changed(directory: &Path) -> Error {
+pub(crate) fn changed(directory: &Path) -> Error {
     let name = directory.display();
     Error::data(format!("another writer has changed {name} after this transaction read it"))
         .with_code(ErrorCode::SerializationFailure)
+        .hint("run ROLLBACK, and then the transaction again")
 }

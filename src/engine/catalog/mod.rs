@@ -9,6 +9,7 @@ pub(super) mod logical_types;
 pub(super) mod memory_tables;
 pub(super) mod names;
 pub(super) mod pending;
+pub(super) mod reads;
 mod saved_objects;
 pub(super) mod schema;
 pub(super) mod schemas;

@@ -4,7 +4,7 @@
 //! their changes to a copy of it in memory. Data files are staged as usual, and stay so.
 //!
 //! Invariant: a commit fails if another one has changed what it changes, apart from other data
-//! files of a table without keys.
+//! files of a table.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_storage::catalog::{Change, FileId, Kind, Lease, StagedFile, overlay, with_data_files};
 
 use super::definitions::{Definitions, Object};
+use super::reads::Reads;
 use super::stored::Catalog;
 use super::table::StoredTable;
 use crate::runtime::executor::Executor;
@@ -22,10 +23,9 @@ use crate::runtime::executor::Executor;
 #[derive(Debug)]
 pub(super) struct Pending {
     pub(super) committed: Arc<Catalog>,
-    /// The committed version that the transaction reads.
-    base: Arc<Definitions>,
     /// `None` once the transaction has ended.
-    version: Mutex<Option<Version>>,
+    pub(super) version: Mutex<Option<Version>>,
+    pub(super) reads: Mutex<Reads>,
 }
 
 /// The definitions at one point of a transaction. It keeps their data files from being deleted.
@@ -33,7 +33,11 @@ pub(super) struct Pending {
 pub(super) struct Version {
     pub(super) definitions: Arc<Definitions>,
     staged: Vec<Arc<StagedFile>>,
-    lease: Arc<Lease>,
+    pub(super) lease: Arc<Lease>,
+    /// The committed definitions to which the changes were made.
+    pub(super) base: Arc<Definitions>,
+    /// Whether a changed table has been given the data files of another transaction.
+    pub(super) has_merged: bool,
 }
 
 impl Version {
@@ -44,9 +48,14 @@ impl Version {
 
 impl Pending {
     pub(super) fn new(committed: Arc<Catalog>, base: Arc<Definitions>, lease: Lease) -> Self {
-        let version =
-            Version { definitions: Arc::clone(&base), staged: Vec::new(), lease: Arc::new(lease) };
-        Pending { committed, base, version: Mutex::new(Some(version)) }
+        let version = Version {
+            definitions: Arc::clone(&base),
+            staged: Vec::new(),
+            lease: Arc::new(lease),
+            base,
+            has_merged: false,
+        };
+        Pending { committed, version: Mutex::new(Some(version)), reads: Mutex::default() }
     }
 
     pub(super) fn version(&self) -> Result<Version> {
@@ -64,9 +73,9 @@ impl Pending {
 
     /// Whether the transaction has created or replaced the sequence with this key.
     pub(super) fn has_sequence(&self, key: &str) -> Result<bool> {
-        let pending = self.version()?.definitions;
+        let Version { definitions: pending, base, .. } = self.version()?;
         let file = pending.sequences.get(key).map(|entry| &entry.file);
-        Ok(file.is_some_and(|file| pending.files.get(file) != self.base.files.get(file)))
+        Ok(file.is_some_and(|file| pending.files.get(file) != base.files.get(file)))
     }
 
     /// Makes the changes that `decide` derives from the definitions of the transaction.
@@ -87,19 +96,31 @@ impl Pending {
 
     /// Ends the transaction. Dropping the result undoes its changes.
     pub(super) fn end(&self) -> Result<Prepared> {
-        let Version { definitions, staged, .. } =
+        let Version { definitions, staged, base, has_merged, .. } =
             self.version.lock().take().ok_or_else(transaction_ended)?;
-        let (committed, base) = (Arc::clone(&self.committed), Arc::clone(&self.base));
-        Ok(Prepared { committed, base, pending: definitions, staged })
+        let committed = Arc::clone(&self.committed);
+        let opened = self.reads.lock().opened.clone();
+        Ok(Prepared { committed, base, pending: definitions, staged, has_merged, opened })
     }
 }
 
 /// The changes of a transaction that has ended.
+#[derive(Clone)]
 pub(crate) struct Prepared {
     pub(crate) committed: Arc<Catalog>,
     base: Arc<Definitions>,
     pending: Arc<Definitions>,
     staged: Vec<Arc<StagedFile>>,
+    has_merged: bool,
+    /// The tables that it has read.
+    pub(crate) opened: BTreeSet<FileId>,
+}
+
+/// A table with keys whose rows come from a transaction and from concurrent ones.
+pub(crate) struct MergedTable {
+    pub(crate) table: Arc<StoredTable>,
+    pub(crate) own_files: Vec<String>,
+    pub(crate) other_files: Vec<String>,
 }
 
 impl Prepared {
@@ -121,10 +142,34 @@ impl Prepared {
         changed_by_others(&self.base, &now).first().map_or(Ok(()), |file| Err(conflict(file)))
     }
 
+    /// Fails if others have changed one of these tables.
+    pub(crate) fn check_tables(&self, tables: &BTreeSet<FileId>) -> Result<()> {
+        check_tables(&self.committed, &self.base, tables)
+    }
+
+    /// The tables in which the commit could repeat a key. Requires their locks.
+    pub(crate) fn merged_tables(&self) -> Result<Vec<MergedTable>> {
+        let (now, mut merged) = (self.committed.read_latest()?, Vec::new());
+        for file in changed_files(&self.base, &self.pending) {
+            let table = find_table(&self.pending, file).filter(|it| !it.declared.keys.is_empty());
+            let Some(table) = table else { continue };
+            let files = match now.files.get(file) == self.base.files.get(file) {
+                true if self.has_merged => table.files.clone(),
+                true => continue,
+                false => merge_files([&self.base, &self.pending, &now], file)
+                    .ok_or_else(|| conflict(file))?,
+            };
+            let is_own = |name: &String| self.staged.iter().any(|it| it.name() == name.as_str());
+            let (own_files, other_files) = files.into_iter().partition(is_own);
+            merged.push(MergedTable { table, own_files, other_files });
+        }
+        Ok(merged)
+    }
+
     /// Requires the locks of [`Self::table_keys`]. If it `is_serializable`, any change by others is
     /// a conflict, because it may have read that object.
     pub(crate) fn commit(self, executor: &Executor, is_serializable: bool) -> Result<()> {
-        let Prepared { committed, base, pending, staged } = self;
+        let Prepared { committed, base, pending, staged, .. } = self;
         let changed = changed_files(&base, &pending);
         committed.commit_files(staged, executor, |now| {
             let others = changed_by_others(&base, now);
@@ -153,7 +198,10 @@ impl Prepared {
     }
 }
 
-fn changed_by_others<'a>(base: &'a Definitions, now: &'a Definitions) -> BTreeSet<&'a FileId> {
+pub(super) fn changed_by_others<'a>(
+    base: &'a Definitions,
+    now: &'a Definitions,
+) -> BTreeSet<&'a FileId> {
     let mut changed = changed_files(base, now);
     // Drawing values changes the file of a sequence.
     changed.retain(|file| !is_same_sequence([base, now], file));
@@ -170,32 +218,56 @@ fn is_same_sequence(versions: [&Definitions; 2], file: &FileId) -> bool {
     old.is_some() && old == new
 }
 
-fn changed_files<'a>(old: &'a Definitions, new: &'a Definitions) -> BTreeSet<&'a FileId> {
+pub(super) fn changed_files<'a>(
+    old: &'a Definitions,
+    new: &'a Definitions,
+) -> BTreeSet<&'a FileId> {
     let files = old.files.keys().chain(new.files.keys());
     files.filter(|file| old.files.get(file) != new.files.get(file)).collect()
 }
 
+pub(super) fn check_tables(
+    catalog: &Catalog,
+    base: &Definitions,
+    tables: &BTreeSet<FileId>,
+) -> Result<()> {
+    if tables.is_empty() {
+        return Ok(());
+    }
+    let now = catalog.read_latest()?;
+    let changed = tables.iter().find(|file| base.files.get(*file) != now.files.get(*file));
+    changed.map_or(Ok(()), |file| Err(conflict(file)))
+}
+
+fn find_table(version: &Definitions, file: &FileId) -> Option<Arc<StoredTable>> {
+    match &version.entry(file)?.object {
+        Ok(Object::Table(table)) => Some(Arc::clone(table)),
+        _ => None,
+    }
+}
+
 /// The text of a table with the changes of two transactions, if they only replace different data
 /// files or add new ones. Both could have added the same key.
-fn merge(versions: [&Definitions; 3], file: &FileId) -> Option<String> {
-    let table = |version: &Definitions| match &version.entry(file)?.object {
-        Ok(Object::Table(table)) => Some(Arc::<StoredTable>::clone(table)),
-        _ => None,
-    };
+pub(super) fn merge(versions: [&Definitions; 3], file: &FileId) -> Option<String> {
+    let files = merge_files(versions, file)?;
+    Some(with_data_files(&find_table(versions[0], file)?.definition, &files))
+}
+
+fn merge_files(versions: [&Definitions; 3], file: &FileId) -> Option<Vec<String>> {
+    let table = |version: &Definitions| find_table(version, file);
     let [Some(base), Some(pending), Some(now)] = versions.map(table) else { return None };
     let is_removed = |name: &String| base.files.contains(name) && !pending.files.contains(name);
     let is_independent = pending.definition == base.definition
         && now.definition == base.definition
-        && base.declared.keys.is_empty()
         && base.files.iter().all(|name| !is_removed(name) || now.files.contains(name));
     let kept = now.files.iter().filter(|name| !is_removed(name));
     let added = pending.files.iter().filter(|name| !base.files.contains(name));
-    let files = Vec::from_iter(kept.chain(added).cloned());
-    is_independent.then(|| with_data_files(&base.definition, &files))
+    is_independent.then(|| kept.chain(added).cloned().collect())
 }
 
-fn conflict(file: &FileId) -> Error {
+pub(super) fn conflict(file: &FileId) -> Error {
     let (kind, name) = (file.kind.name(), file.likely_name());
     Error::data(format!("another transaction has changed {kind} `{name}`"))
         .with_code(ErrorCode::SerializationFailure)
+        .hint("run ROLLBACK, and then the transaction again")
 }

@@ -74,6 +74,7 @@ impl Snapshot {
             return opened.clone().map(Some);
         }
         let Object::Table(table) = entry.object.clone()? else { return Ok(None) };
+        self.catalog.record_read(&entry.file)?;
         let schema = table.schema().map_err(|cause| {
             invalid_definition(&entry.file, &entry.name, cause.message(), &self.catalog.store)
         })?;

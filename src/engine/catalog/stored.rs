@@ -201,6 +201,7 @@ impl SessionCatalog {
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
         let catalog = &snapshot.catalog;
         if let Some(pending) = &catalog.pending {
+            pending.rebase()?;
             let version = pending.version()?;
             self.use_definitions(catalog, Arc::clone(&version.definitions), false);
             return Ok(Some(version.into_lease()));

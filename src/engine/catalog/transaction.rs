@@ -4,6 +4,7 @@
 //! The objects in memory belong to one session, so statements change them in place, and a rollback
 //! restores a copy.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
@@ -11,11 +12,13 @@ use swath_common::units::format_counted;
 use swath_dataset::transaction::FileTransaction;
 use swath_output::transaction::SavedWrites;
 use swath_sql::statement::transaction::IsolationLevel;
+use swath_storage::catalog::FileId;
 
 use super::pending::{Prepared, Version};
 use super::saved_objects::SavedObjects;
 use super::session_catalog::{DEFINITION_BYTES_MAX, SessionCatalog};
 use super::stored::Catalog;
+use crate::runtime::added_keys::{AddedKeys, SavedKeys};
 
 const SAVEPOINTS_MAX: usize = 1000;
 /// The temporary definitions that the savepoints of a restricted session may copy in all.
@@ -46,6 +49,7 @@ pub(super) struct Transaction {
     modes: Modes,
     /// Whether a statement may have read a table, which fixes the isolation level.
     has_read: bool,
+    assumptions: Assumptions,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -58,6 +62,32 @@ pub(crate) struct Modes {
 impl Modes {
     pub(crate) fn is_serializable(self) -> bool {
         self.level == IsolationLevel::Serializable
+    }
+}
+
+/// What the statements of a transaction have relied on, and its commit must check.
+#[derive(Default)]
+pub(crate) struct Assumptions {
+    pub(crate) keys: AddedKeys,
+    /// The tables in which a DELETE or an UPDATE has found no rows.
+    pub(crate) searched: BTreeSet<TableId>,
+    /// Those of them to which rows were added afterwards. They must have no other commit.
+    pub(crate) unchanged: BTreeSet<TableId>,
+    /// The number of tables that had been read when all were last seen to be current.
+    pub(crate) consistent_count: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TableId {
+    Stored(FileId),
+    /// See [`swath_dataset::transaction_reads::table_id`].
+    Files(String),
+}
+
+impl Assumptions {
+    /// Whether the reads may come from different moments. The tables of a catalog share one.
+    pub(crate) fn may_be_inconsistent(&self, location_count: usize, stored_count: usize) -> bool {
+        location_count > 0 && location_count + stored_count > self.consistent_count.max(1)
     }
 }
 
@@ -74,6 +104,7 @@ struct Checkpoint {
     objects: Arc<SavedObjects>,
     version: Option<Version>,
     files: SavedWrites,
+    keys: SavedKeys,
     writes: Writes,
     /// The size of the temporary definitions in it and in earlier ones.
     copied_bytes: usize,
@@ -85,6 +116,7 @@ pub(crate) struct Ended {
     pub(crate) files: Arc<FileTransaction>,
     pub(crate) is_failed: bool,
     pub(crate) modes: Modes,
+    pub(crate) assumptions: Assumptions,
     objects: Arc<SavedObjects>,
     writes: Writes,
 }
@@ -119,8 +151,17 @@ impl SessionCatalog {
                     .with_code(ErrorCode::ActiveTransaction));
             }
             open.modes = modes;
+            let reads_latest = modes.level == IsolationLevel::ReadCommitted;
+            open.files.set_reads_latest(reads_latest);
+            if let Some(pending) = open.catalog.as_ref().and_then(|it| it.pending.as_ref()) {
+                pending.reads.lock().reads_latest = reads_latest;
+            }
             Ok(())
         })?
+    }
+
+    pub(crate) fn with_assumptions<T>(&self, act: impl FnOnce(&mut Assumptions) -> T) -> Result<T> {
+        self.with_transaction(|open| act(&mut open.assumptions))
     }
 
     pub(crate) fn record_read(&self) {
@@ -161,6 +202,7 @@ impl SessionCatalog {
             objects,
             version: version.transpose()?,
             files: SavedWrites::default(),
+            keys: SavedKeys::default(),
             writes,
             copied_bytes: 0,
         };
@@ -173,8 +215,9 @@ impl SessionCatalog {
             is_failed: false,
             modes,
             has_read: false,
+            assumptions: Assumptions::default(),
         });
-        Ok(())
+        self.set_modes(modes)
     }
 
     pub(crate) fn check_no_transaction(&self, action: &str) -> Result<()> {
@@ -188,14 +231,14 @@ impl SessionCatalog {
 
     /// From here on, statements use the committed catalog.
     pub(crate) fn end_transaction(&self) -> Result<Ended> {
-        let Transaction { catalog, files, start, writes, is_failed, modes, .. } =
+        let Transaction { catalog, files, start, writes, is_failed, modes, assumptions, .. } =
             self.transaction.lock().take().ok_or_else(no_transaction)?;
         let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
         let changes = pending.map(|it| it.end()).transpose()?;
         if let Some(changes) = &changes {
             self.use_catalog(&changes.committed);
         }
-        Ok(Ended { changes, files, is_failed, modes, objects: start.objects, writes })
+        Ok(Ended { changes, files, is_failed, modes, assumptions, objects: start.objects, writes })
     }
 
     /// Restores the objects in memory. Fails afterwards if a write cannot be undone.
@@ -226,8 +269,8 @@ impl SessionCatalog {
         let version = pending.map(|it| it.version()).transpose()?;
         let objects = Arc::new(self.save_objects().await?);
         self.with_transaction(|open| {
-            let files = open.files.writes.save();
-            let checkpoint = Checkpoint { objects, version, files, writes, copied_bytes };
+            let (files, keys) = (open.files.writes.save(), open.assumptions.keys.save());
+            let checkpoint = Checkpoint { objects, version, files, keys, writes, copied_bytes };
             open.savepoints.push((name.to_string(), checkpoint));
         })
     }
@@ -244,6 +287,7 @@ impl SessionCatalog {
             open.savepoints.truncate(idx + 1);
             let (checkpoint, writes) = (open.savepoints[idx].1.clone(), open.writes);
             open.files.writes.restore(checkpoint.files.clone());
+            open.assumptions.keys.restore(&checkpoint.keys);
             let kept_count = writes.immediate_count - checkpoint.writes.immediate_count;
             (open.writes.count, open.is_failed) = (checkpoint.writes.count + kept_count, false);
             Ok((open.catalog.clone(), checkpoint, writes))

@@ -375,7 +375,7 @@ fn merge_and_commit(
         transaction.listings.follow_commit(&steps);
         for Merged { name, identity, origins } in &merged {
             let origins: Vec<&SourceFile> = origins.iter().map(|it| it.source.as_ref()).collect();
-            transaction.listings.follow_merge(name, *identity, &origins);
+            transaction.follow_merge(name, *identity, &origins);
         }
     }
     Ok(())

@@ -2,9 +2,13 @@
 //!
 //! They take the whole path of a statement, which starts above the planner, so it gets a trait.
 
+use std::sync::Arc;
+
 use datafusion::common::ScalarValue;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use swath_common::error::{Error, Place, Result};
+use swath_dataset::transaction::FileTransaction;
 use swath_sql::ast::Query;
 use swath_sql::params::Params;
 
@@ -12,6 +16,7 @@ use super::Planner;
 use super::read_tables::ReadTables;
 use super::statement::Statement;
 use crate::results::answer::{Answer, AnswerStream};
+use crate::runtime::added_keys::NewKeys;
 use crate::runtime::handle::Handle;
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::update_check::UpdateCheck;
@@ -24,6 +29,11 @@ pub(crate) struct Inherited {
     /// Set for the query of a write.
     pub(crate) read_set: Option<ReadSet>,
     pub(crate) update_check: Option<UpdateCheck>,
+    /// The transaction as the outermost statement uses it.
+    pub(crate) transaction: Option<Arc<FileTransaction>>,
+    /// Set if the commit of a transaction checks the new keys of files again. Otherwise any other
+    /// commit to a table with keys is a conflict.
+    pub(crate) deferred_keys: Option<Arc<Mutex<Vec<NewKeys>>>>,
     /// Set if its target can have a load record.
     pub(crate) read_tables: Option<ReadTables>,
 }

@@ -61,7 +61,11 @@ impl Executor {
         Executor {
             runtime: Arc::clone(runtime),
             storage: StorageContext {
-                transaction: runtime.transaction.lock().clone(),
+                transaction: runtime
+                    .transaction
+                    .lock()
+                    .as_ref()
+                    .map(|it| it.for_statement(Default::default())),
                 ..runtime.storage().clone()
             },
             cancellation: Cancellation::default(),

@@ -1,6 +1,7 @@
 //! What runs statements: the threads, limits and settings of an engine and of a session, and the
 //! executor of one attempt at a statement. Nothing here knows SQL or tables.
 
+pub(super) mod added_keys;
 pub(super) mod allocations;
 pub(super) mod batches;
 pub(super) mod borrowed_state;

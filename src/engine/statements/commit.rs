@@ -2,11 +2,11 @@
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, NoteTag};
-use swath_dataset::transaction::FileTransaction;
 
+use super::validate::Validation;
 use crate::catalog::pending::Prepared;
 use crate::catalog::stored::lock_tables;
-use crate::catalog::transaction::Modes;
+use crate::catalog::transaction::Ended;
 use crate::planner::Planner;
 use crate::table::stored::merge_small_files;
 
@@ -28,7 +28,7 @@ pub(super) async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> 
         match ended.is_failed {
             true => Err(Error::sql("a write of the transaction failed")
                 .with_code(ErrorCode::FailedTransaction)),
-            false => commit(planner, changes, &ended.files, ended.modes, &mut committed),
+            false => commit(planner, changes, &ended, &mut committed),
         };
     let Err(error) = result else {
         if committed.len() > 1 {
@@ -73,25 +73,20 @@ fn rolled_back(cause: &Error, hint: &str) -> Error {
 fn commit(
     planner: &Planner<'_>,
     changes: Option<Prepared>,
-    files: &FileTransaction,
-    modes: Modes,
+    ended: &Ended,
     committed: &mut Vec<String>,
 ) -> Result<()> {
     let executor = &planner.executor;
-    let (changes, unwritten) = match changes {
-        Some(changes) if changes.is_empty() => (None, Some(changes)),
-        changes => (changes, None),
-    };
+    let (validation, modes) = (Validation::new(planner, ended, changes.as_ref()), ended.modes);
+    let changes = changes.filter(|changes| !changes.is_empty());
     let lock =
         |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
     let _locks = changes.as_ref().map(lock).transpose()?;
-    let unchanged = if modes.is_serializable() { files.check_reads() } else { Ok(()) };
-    let writes = files.prepare(&executor.storage.sandbox, &executor.cancellation.commit_point)?;
-    if changes.is_some() || !writes.is_empty() {
-        unchanged?;
-        // What it writes to files may depend on what it has read from the catalog.
-        unwritten.filter(|_| modes.is_serializable()).map_or(Ok(()), |it| it.check_unchanged())?;
-    }
+    let writes = ended
+        .files
+        .writes
+        .prepare(&executor.storage.sandbox, &executor.cancellation.commit_point)?;
+    validation.check(changes.is_some() || !writes.is_empty())?;
     match changes {
         Some(changes) => {
             changes.commit(executor, modes.is_serializable())?;

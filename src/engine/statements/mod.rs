@@ -16,6 +16,7 @@ mod explain;
 mod identity;
 mod inherited_record;
 mod insert;
+mod isolation;
 mod load;
 mod macros;
 pub(crate) mod maintain;
@@ -28,6 +29,7 @@ mod show;
 mod stored_definitions;
 mod summarize;
 pub(super) mod transaction;
+mod validate;
 mod view;
 
 use std::sync::Arc;
@@ -79,6 +81,7 @@ pub(super) async fn dispatch(
     client_checks::check_lost_update(planner, &statement.parsed)?;
     let _table_lock =
         lock_written_table(planner.catalog, &mut planner.executor, &statement.parsed).await?;
+    let isolated = isolation::begin_statement(planner, &statement.parsed)?;
     // A catalog stores the names in a definition as they were written.
     if !statement.parsed.is_definition() {
         planner.catalog.resolve_table_case(&mut statement.parsed);
@@ -97,6 +100,7 @@ pub(super) async fn dispatch(
         false => Vec::new(),
     };
     let planned = run_handler(planner, request).await?;
+    isolated.map_or(Ok(()), |it| it.finish(planner))?;
     if !sequences.is_empty() {
         Box::pin(identity::drop_unused_sequences(planner, &sequences)).await;
     }

@@ -8,6 +8,7 @@ pub(super) mod change;
 pub(super) mod create;
 pub(super) mod definition;
 pub(super) mod files;
+pub(super) mod key_conflicts;
 pub(super) mod memory;
 mod memory_writer;
 mod row_projection;

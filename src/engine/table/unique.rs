@@ -23,6 +23,7 @@ use super::definition::Definition;
 use super::validator::conform;
 use crate::planner::Planner;
 use crate::planner::rebind::Unplanned;
+use crate::runtime::added_keys::NewKeys;
 
 const SHOWN_CHARS_MAX: usize = 60;
 const REMOVED_ID: &str = "__swath_removed_id";
@@ -36,6 +37,8 @@ pub(crate) struct KeyCheck {
     /// The columns of the keys and of the partitions, which `added` has.
     spooled: Vec<usize>,
     added: SpoolWriter,
+    /// Whether `added` has the keys of several statements, which may add a deleted key again.
+    is_deferred: bool,
     /// Row IDs.
     removed: SpoolWriter,
 }
@@ -62,8 +65,25 @@ impl KeyCheck {
             partition_columns,
             spooled: spooled.into_iter().collect(),
             added: planner.executor.new_spool(),
+            is_deferred: false,
             removed: planner.executor.new_spool(),
         }
+    }
+
+    /// The check of keys that statements have left to the commit of their transaction.
+    pub(super) fn from_deferred(planner: &Planner<'_>, new: &NewKeys) -> Result<Self> {
+        let mut added = planner.executor.new_spool();
+        new.copy_to(&mut added)?;
+        Ok(KeyCheck {
+            table: new.table.clone(),
+            schema: Arc::clone(&new.schema),
+            keys: new.keys.clone(),
+            partition_columns: Vec::new(),
+            spooled: new.spooled.clone(),
+            added,
+            is_deferred: true,
+            removed: planner.executor.new_spool(),
+        })
     }
 
     pub(crate) fn has_keys(&self) -> bool {
@@ -112,6 +132,10 @@ impl KeyCheck {
                 .with_code(ErrorCode::UniqueViolation));
             }
         }
+        if let (Some(deferred), OldRows::All(_)) = (&planner.inherited.deferred_keys, &old) {
+            let KeyCheck { table, schema, keys, spooled, added, .. } = self;
+            deferred.lock().push(NewKeys { table, schema, keys, spooled, added });
+        }
         Ok(())
     }
 
@@ -132,6 +156,9 @@ impl KeyCheck {
             key.iter().map(|idx| ident(format!("{prefix}{idx}"))).collect::<Vec<_>>()
         };
         let mut rows = select(scan("added", added)?, "key")?;
+        if self.is_deferred {
+            rows = rows.distinct()?;
+        }
         if let Some(kept) = self.select_kept(added, old)? {
             let mut kept = select(kept, "key")?;
             // Equality and grouping may disagree on NULL inside a nested value.

@@ -530,7 +530,8 @@ impl Target {
         directory.options.moves_rows = replaces && reads_target();
         #[cfg(feature = "delta")]
         if let DirectoryKind::Delta(write) = &mut directory.kind {
-            write.reads_table = reads_target();
+            write.reads_table = read_set.includes(&self.path, &self.storage);
+            write.table.checks_keys = self.depends_on_rows;
         }
     }
 

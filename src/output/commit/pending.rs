@@ -43,6 +43,8 @@ pub(super) struct PendingChanges {
     pub(super) removed: BTreeMap<PathBuf, Metadata>,
     /// The committed files on which row changes depend; `None` without a row change.
     pub(super) read: Option<BTreeMap<PathBuf, Metadata>>,
+    /// The number of row changes other than upserts, which depend only on their keys and files.
+    pub(super) search_count: usize,
     /// The version that was read. If it is set, any later commit of another writer is a conflict.
     pub(super) read_version: Option<DirectoryVersion>,
     /// Whether the markers of committed batches and loads are removed.
@@ -109,6 +111,14 @@ impl PendingDirectories {
         self.0.lock().clone().unwrap_or_default()
     }
 
+    /// Records that the last row change of a directory was an upsert.
+    pub fn record_upsert(&self, root: &Path) {
+        if let Some(changes) = self.0.lock().as_mut().and_then(|all| all.0.get_mut(root)) {
+            let changes = Arc::make_mut(changes);
+            changes.search_count = changes.search_count.saturating_sub(1);
+        }
+    }
+
     pub(crate) fn restore(&self, changes: DirectoryChanges) {
         *self.0.lock() = Some(changes);
     }
@@ -149,6 +159,7 @@ impl PendingDirectories {
             added: BTreeSet::new(),
             removed: BTreeMap::new(),
             read: None,
+            search_count: 0,
             read_version: None,
             resets_markers: false,
             batches: BTreeSet::new(),
@@ -197,6 +208,30 @@ impl DirectoryChanges {
 
     pub fn is_removed(&self, file: &Path) -> bool {
         self.locate(file).is_some_and(|(changes, path)| changes.removed.contains_key(&path))
+    }
+
+    /// The canonical paths of the committed files that are removed from a directory.
+    pub fn removed_files(&self, directory: &Path) -> HashSet<PathBuf> {
+        let Some(changes) = self.get(directory) else { return HashSet::new() };
+        changes.removed.keys().map(|path| changes.workspace.root.join(path)).collect()
+    }
+
+    /// The directories to which any commit since the transaction first read them is a conflict.
+    pub fn exclusive_directories(&self) -> Vec<PathBuf> {
+        let exclusive = self.0.iter().filter(|(_, changes)| changes.read_version.is_some());
+        exclusive.map(|(root, _)| root.clone()).collect()
+    }
+
+    /// Finds a directory around or below `path` to which the changes no longer apply: another
+    /// writer has replaced it, or a file that they replace. Readers skip the `invisible` files.
+    pub fn find_outdated(&self, path: &Path, invisible: &HashSet<PathBuf>) -> Option<&PathBuf> {
+        let is_gone = |file: PathBuf| invisible.contains(&file) || file.symlink_metadata().is_err();
+        let outdated = self.0.iter().find(|(root, changes)| {
+            (root.starts_with(path) || path.starts_with(root))
+                && (!changes.workspace.stage.path.is_dir()
+                    || changes.removed.keys().any(|file| is_gone(root.join(file))))
+        });
+        outdated.map(|(root, _)| root)
     }
 
     /// The declarations of a directory, as the transaction sees them.
@@ -272,6 +307,7 @@ impl Commit {
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
         }
         if !self.read.is_empty() {
+            changes.search_count += 1;
             let read = changes.read.get_or_insert_default();
             for (path, then) in self.read.iter().filter(|(path, _)| !changes.added.contains(path)) {
                 read.entry(path.clone()).or_insert_with(|| then.clone());

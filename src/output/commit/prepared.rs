@@ -59,11 +59,6 @@ impl PreparedDirectory {
         &self.commit.target
     }
 
-    /// Whether it depends on all rows that the transaction has seen in the directory.
-    pub(crate) fn is_exclusive(&self) -> bool {
-        self.changes.read_version.is_some()
-    }
-
     /// Publishes the changes. This step cannot be canceled.
     pub(crate) fn commit(mut self) -> Result<()> {
         self.commit.commit_point = CommitPoint::default();
@@ -106,14 +101,14 @@ impl Commit {
                 false
             }
             // A MERGE that only inserts replaces no file.
-            Some(read) => {
+            Some(read) if changes.search_count > 0 => {
                 let mut files = Vec::new();
                 collect_files(&self.target, Path::new(""), &mut files)?;
                 let names = files.iter().filter(|it| !read.contains_key(*it));
                 let mut names = names.filter_map(|path| path.file_name()?.to_str());
                 names.any(|name| name.contains(PATCH) || name.contains(COMPACTED))
             }
-            None => !changes
+            _ => !changes
                 .workspace
                 .schema
                 .allows_append(&DirectorySchema::read(&self.target, &self.disk.0)?, &changes.added),

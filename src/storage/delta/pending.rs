@@ -4,6 +4,8 @@
 //! Statements read and write such a log like any other, so each has a version of its own there.
 //! [`super::write::CombinedCommit`] turns them into one.
 
+mod isolation;
+
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,9 +14,10 @@ use bytes::Bytes;
 use delta_kernel::{FileMeta, KernelError, KernelResult};
 use parking_lot::Mutex;
 use swath_common::commit_point::transaction_ended;
-use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::error::Result;
 use url::Url;
 
+pub use self::isolation::{ReadTable, Removals};
 use super::io::{Storage, to_kernel};
 use super::write::{DeltaTable, now_ms};
 use super::{DeltaLog, LogEngine, commit_version, paths};
@@ -40,7 +43,8 @@ pub struct PendingLog {
     hint: Option<Bytes>,
     pub(super) commits: Mutex<Commits>,
     /// The data files that the transaction has written, by their paths in the log.
-    pub(super) new_files: Mutex<HashMap<String, NewDataFile>>,
+    pub(super) new_files: Arc<Mutex<HashMap<String, NewDataFile>>>,
+    copied: Arc<Mutex<Option<isolation::Copied>>>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -49,6 +53,8 @@ pub(super) struct Commits {
     pub(super) strings: Vec<(Bytes, i64)>,
     /// Whether any other commit is a conflict.
     pub(super) is_exclusive: bool,
+    /// How many are upserts, which depend only on their keys and on the files that they replace.
+    pub(super) upsert_count: usize,
     has_ended: bool,
 }
 
@@ -91,20 +97,6 @@ impl PendingLogs {
         self.all().get(table).is_some_and(|log| !log.commits.lock().strings.is_empty())
     }
 
-    /// Moves a table that was only read to its latest version, if only maintenance has led to that.
-    pub fn follow_maintenance(&self, location: &str, log: DeltaLog) -> Result<()> {
-        let url = log.url.clone();
-        let Some(read) = self.all().remove(&url) else { return Ok(()) };
-        let latest = PendingLog::new(location, log)?;
-        if latest.base.is_maintained_version_of(&read.base)?
-            && !self.has_commits(&url)
-            && let Some(all) = self.0.lock().as_mut()
-        {
-            all.insert(url, Arc::new(latest));
-        }
-        Ok(())
-    }
-
     pub fn save(&self) -> SavedLogs {
         let all = self.all().into_iter();
         SavedLogs(all.map(|(url, log)| (url, Commits::clone(&log.commits.lock()))).collect())
@@ -122,19 +114,6 @@ impl PendingLogs {
         all.values().for_each(|log| log.commits.lock().has_ended = true);
         all
     }
-
-    /// Fails if a table has a later version than the one that was read.
-    pub fn check_unchanged(&self) -> Result<()> {
-        for log in self.all().values() {
-            let (mut latest, name) = (log.base.clone(), log.base.shown());
-            latest.refresh()?;
-            if latest.version() != log.base.version() {
-                let message = format!("another writer has changed {name} after it was read");
-                return Err(Error::data(message).with_code(ErrorCode::SerializationFailure));
-            }
-        }
-        Ok(())
-    }
 }
 
 impl PendingLog {
@@ -142,9 +121,9 @@ impl PendingLog {
         let join = |url: &Url, name: &str| url.join(name).map_err(|error| log.error(error.into()));
         let directory = join(&log.url, &format!("{}/", TableFormat::Delta.log_directory()))?;
         let hint = log.engine.storage.read(&join(&directory, CHECKPOINT_HINT)?, None).ok();
-        let (commits, new_files) = Default::default();
+        let (commits, new_files, copied) = Default::default();
         let base = DeltaTable::from_log(location, log)?;
-        Ok(PendingLog { base, directory, hint, commits, new_files })
+        Ok(PendingLog { base, directory, hint, commits, new_files, copied })
     }
 
     /// Records a data file that a statement writes.

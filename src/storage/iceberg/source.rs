@@ -136,6 +136,10 @@ impl PinnedTables {
         Ok(Arc::clone(&self.0.lock().entry(key).or_insert((source.clone(), state)).1))
     }
 
+    pub fn count(&self) -> usize {
+        self.0.lock().len()
+    }
+
     /// Fails if one of the tables has a new commit.
     pub fn check_unchanged(&self) -> Result<()> {
         let pinned = Vec::from_iter(self.0.lock().values().cloned());

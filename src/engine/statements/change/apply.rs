@@ -16,7 +16,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{Note, NoteTag};
 use swath_common::row_edits::{ColumnEdits, RowEdits, split_row_id};
 use swath_exec::spool::Spool;
-use swath_sql::statement::change::{Action, ChangeKind, Verb};
+use swath_sql::statement::change::{Action, Change, ChangeKind, Verb};
 
 use super::BoundChange;
 use super::collect::{Changes, Layout};
@@ -25,6 +25,7 @@ use crate::planner::{Planned, Planner};
 use crate::runtime::batches::Batches;
 use crate::runtime::shared::blocking;
 use crate::statements::changed_table::{ReturnedRows, inserted_count, row_count};
+use crate::statements::isolation::record_empty_change;
 use crate::table::change::{ChangeWriter, lossy_move_error};
 use crate::table::unique::OldRows;
 use crate::table::validator::{Validator, check_not_null, conform};
@@ -48,9 +49,16 @@ struct Applier {
     count: u64,
 }
 
-pub(super) async fn truncate(mut writer: Box<dyn ChangeWriter>) -> Result<Planned> {
+pub(super) async fn truncate(
+    planner: &Planner<'_>,
+    statement: &Change,
+    mut writer: Box<dyn ChangeWriter>,
+) -> Result<Planned> {
     let (count, staged) = blocking(move || Ok((writer.truncate()?, writer.stage()?))).await?;
     staged.commit().await?;
+    if count == 0 {
+        record_empty_change(planner, statement);
+    }
     row_count(count)
 }
 
@@ -97,6 +105,11 @@ pub(super) async fn apply(
             writer.stage()
         };
         blocking(stage).await?.commit().await?;
+        if verb == Verb::Insert && !table.declared.keys.is_empty() {
+            planner.executor.storage.record_upsert();
+        }
+    } else {
+        record_empty_change(planner, statement);
     }
     Ok(result)
 }

@@ -64,7 +64,7 @@ pub(super) async fn run_change(
     Inheritance::watch(planner);
     let changes = match &statement.kind {
         ChangeKind::Filtered(filtered) if filtered.deletes_all_rows() && !change.returns_rows() => {
-            return apply::truncate(writer).await;
+            return apply::truncate(planner, statement, writer).await;
         }
         ChangeKind::Filtered(filtered) => {
             let mut changes = Changes::new(planner, &change, vec![filtered.clause.clone()])?;

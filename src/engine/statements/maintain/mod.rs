@@ -77,7 +77,8 @@ async fn run_command(
         return count_row(command, &counts);
     }
     #[cfg(feature = "delta")]
-    if let Some(table) = delta::open_table(planner, &path).await? {
+    if let Some(mut table) = delta::open_table(planner, &path).await? {
+        table.kept_version = inside.executor.storage.needed_version(&table).map(Arc::new);
         let deletes_files = matches!(command, Command::Vacuum { is_dry_run: false, .. });
         if deletes_files && !table.is_remote() {
             let Executor { storage, cancellation, .. } = &planner.executor;

@@ -68,7 +68,9 @@ pub(crate) async fn stage_checked(
     let mut validator = Validator::compile(planner, &definition).await?;
     let mut old = OldRows::None;
     if validator.keys.has_keys() && target.if_exists().keeps_existing_files() {
-        target.depend_on_rows()?;
+        if planner.inherited.deferred_keys.is_none() || target.if_exists() != IfExists::Append {
+            target.depend_on_rows()?;
+        }
         let kept = if target.if_exists() == IfExists::Append {
             OldRows::All
         } else {

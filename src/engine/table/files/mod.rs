@@ -138,7 +138,7 @@ impl FileAppender {
         definition: Definition,
         mut target: Target,
     ) -> Result<AppendTarget> {
-        if !definition.declared.keys.is_empty() {
+        if !definition.declared.keys.is_empty() && planner.inherited.deferred_keys.is_none() {
             target.depend_on_rows()?;
         }
         let writer = Box::new(FileAppender { target, types: definition.logical_types() });
@@ -238,7 +238,7 @@ fn is_whole_table(planner: &Planner<'_>, name: &ObjectName) -> bool {
 }
 
 /// Opens all files of a source, from a new listing.
-async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable> {
+pub(super) async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable> {
     let mut planner = planner.clone();
     planner.executor.files = FileSelection::default();
     planner.executor.files.select_all();
@@ -254,7 +254,7 @@ type IsReopened = Box<dyn Fn() -> bool + Send>;
 
 /// Appended rows may also have the keys of new ones.
 fn watch_reads(planner: &Planner<'_>, path: PathBuf, table: &Definition) -> IsReopened {
-    let has_keys = !table.declared.keys.is_empty();
+    let has_keys = !table.declared.keys.is_empty() && planner.inherited.deferred_keys.is_none();
     let (reads, storage) = (planner.inherited.read_set.clone(), planner.executor.storage.clone());
     Box::new(move || {
         has_keys || reads.as_ref().is_some_and(|reads| reads.includes(&path, &storage))

@@ -23,6 +23,8 @@ pub struct CombinedCommit {
     /// The names of the data files that the transaction has written and not removed again.
     new_files: Vec<String>,
     is_exclusive: bool,
+    /// Whether it conflicts with any change of rows by another writer.
+    searches_rows: bool,
 }
 
 impl CombinedCommit {
@@ -54,8 +56,11 @@ impl CombinedCommit {
         let new_files =
             actions.iter().filter_map(|it| Some(find_written(&it["add"])?.name.clone()));
         let (new_files, details) = (new_files.collect(), describe(&infos, &actions));
+        let searches_rows = infos.iter().filter(|info| info["isBlindAppend"] != true).count()
+            > commits.upsert_count;
         let is_exclusive = commits.is_exclusive;
-        let commit = CombinedCommit { base, details, actions, new_files, is_exclusive };
+        let commit =
+            CombinedCommit { base, details, actions, new_files, is_exclusive, searches_rows };
         let mut latest = commit.base.clone();
         latest.refresh()?;
         commit.check_conflict(&latest).map(|()| Some(commit))
@@ -84,7 +89,7 @@ impl CombinedCommit {
         let Some((read, newest)) = versions.filter(|(read, newest)| read < newest) else {
             return Ok(());
         };
-        if self.details.get("isBlindAppend") != Some(&Value::Bool(true)) {
+        if self.searches_rows {
             latest.check_commits_after(Some(read))?;
         }
         let removed_file = |action: &Value| {

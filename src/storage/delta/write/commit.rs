@@ -64,7 +64,7 @@ impl DeltaTable {
             {
                 return Ok(Outcome::Duplicate);
             }
-            self.check_conflict(&latest, transaction.reads_table)?;
+            self.check_conflict(&latest, transaction.reads_table || self.checks_keys)?;
             let version = latest.version().map_or(0, |version| version.saturating_add(1));
             // A checkpoint would keep a superseded file for longer than the record of its removal.
             let lists_files =
@@ -92,6 +92,7 @@ impl DeltaTable {
             match self.race(&url, (text + &record).into()).inspect_err(|_| commit_point.reopen())? {
                 Race::Won => {
                     if transaction.reads_table
+                        || self.checks_keys
                         || matches!(
                             transaction.operation,
                             Operation::Overwrite | Operation::ReplacePartitions

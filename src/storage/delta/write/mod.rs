@@ -64,6 +64,10 @@ pub struct DeltaTable {
     zone: String,
     /// The source files that the next commit records as loaded.
     pub pending_load: Option<Arc<Load>>,
+    /// Whether the next commit has checked its keys against this version, and can follow no other.
+    pub checks_keys: bool,
+    /// An older version whose files VACUUM keeps.
+    pub kept_version: Option<Arc<DeltaTable>>,
     /// Set if the next commit changes the columns.
     pending_layout: Option<Arc<Layout>>,
 }
@@ -138,6 +142,8 @@ impl DeltaTable {
             snapshot: None,
             zone,
             pending_load: None,
+            checks_keys: false,
+            kept_version: None,
             pending_layout: None,
         };
         table.snapshot = table.load()?;

@@ -53,6 +53,13 @@ impl DeltaTable {
         let uses = self.find_last_uses(notes)?;
         let mut expired = self.take_inventory()?;
         keep_expired(&mut expired, &uses, retention, notes);
+        if let Some(kept) = &self.kept_version {
+            for file in kept.files()?.live {
+                for url in self.referenced_files(&file_fields(&file, false))? {
+                    expired.remove(&identify(&url)?);
+                }
+            }
+        }
         if is_dry_run || expired.is_empty() {
             return Ok(expired.into_values().map(|file| (file.name, file.size)).collect());
         }
