@@ -204,3 +204,28 @@ fn a_period_is_null_unless_bad_rows_are_rejected() {
         Gives("SELECT sum(id) FROM '@/lake' WHERE x IS NULL", "6"),
     ]);
 }
+
+#[test]
+fn digits_that_real_cannot_hold_are_reported() {
+    check_all_kinds(
+        "x REAL",
+        &[
+            Run("COPY (SELECT 1::REAL AS x) TO '@/raw/'"),
+            Run(LOAD),
+            Write("raw/a.csv", "x\n0.1\n19.99\n"),
+            Notes(LOAD, ""),
+            Write("raw/b.csv", "x\n16777217.5\n"),
+            Notes(LOAD, "rounded"),
+            Write("raw/c.jsonl", "{\"x\":1234567.89}\n"),
+            Notes(LOAD, "rounded"),
+        ],
+    );
+    for (columns, export, note) in [
+        ("x REAL", "COPY (SELECT '16777217.5' AS x) TO '@/raw/'", "rounded"),
+        ("x DOUBLE", "COPY (SELECT '9007199254740993' AS x) TO '@/raw/'", "rounded"),
+        ("x REAL[]", "COPY (SELECT [16777217.5::DOUBLE] AS x) TO '@/raw/'", "rounded"),
+        ("x REAL[]", "COPY (SELECT [0.1::DOUBLE] AS x) TO '@/raw/'", ""),
+    ] {
+        check_kind("memory", columns, &[Run(export), Notes(LOAD, note)]);
+    }
+}

@@ -182,7 +182,7 @@ impl TargetColumn {
     }
 
     /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a
-    /// time.
+    /// time. A string or an element that becomes a floating-point number is rounded with a warning.
     pub fn assign_exactly(
         &self,
         value: Expr,
@@ -192,6 +192,10 @@ impl TargetColumn {
     ) -> Result<Expr> {
         let value = convert_json(value, source, self.sql_type(), schema)?;
         let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
+        let value = match contains_type(wanted, DataType::is_floating) && !given.is_numeric() {
+            true => rounding_check::call(value, &given, &self.field)?,
+            false => value,
+        };
         let mut converted = self.convert(value.clone(), schema, state.config())?;
         if wanted.is_nested() && !self.is_inferred {
             converted = self.check_elements(value, converted, &given)?;
