@@ -10,6 +10,7 @@ use swath::Engine;
 use super::Step::{self, Do, Fails, Gives, Notes, Run, Write};
 use super::changed_files::{LOAD_NAMED, NAMED_COLUMNS};
 use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds};
+use crate::formats::archives::zip;
 use crate::support::{scratch_copy, with_slashes};
 
 const COLUMNS: &str = "id BIGINT, code VARCHAR";
@@ -286,4 +287,25 @@ fn a_stored_record_of_version_2_identifies_its_files_and_their_notation() {
         let rows = crate::slt::rows(&Engine::open().expect("opens").query(&sql).expect("loads"));
         assert_eq!(rows.concat(), ["3", "2024-02-15", "3.5", "4", "2024-03-02", "1500.0"]);
     }
+}
+
+#[test]
+fn a_checksum_proves_no_move() {
+    fn write_archive(path: &Path) {
+        fs::write(path, zip(&[("a.csv", &b"id,code\n1,x\n"[..])])).expect("writes");
+    }
+    let load = "COPY INTO '@/lake' FROM '@/*.zip' (#)";
+    check_all_kinds(
+        COLUMNS,
+        &[
+            Do(|dir| write_archive(&dir.join("1.zip"))),
+            Gives(load, "1"),
+            Do(|dir| rename(dir, "1.zip", "2.zip")),
+            Notes(load, ""),
+            Do(|dir| write_archive(&dir.join("3.zip"))),
+            Do(|dir| touch(&dir.join("3.zip"))),
+            Do(|dir| fs::remove_file(dir.join("2.zip")).expect("removes")),
+            Notes(load, "same content"),
+        ],
+    );
 }
