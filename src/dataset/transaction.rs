@@ -17,6 +17,7 @@ use swath_storage::delta::{DeltaLog, write::DeltaTable};
 use swath_storage::iceberg::{PinnedTables, TableSource, TableState};
 use swath_storage::object_store;
 use swath_storage::sandbox::resolve_links;
+use swath_storage::two_phase;
 
 use super::listing::{FirstListings, SeenFiles, StorageContext, changed};
 
@@ -104,6 +105,15 @@ impl FileTransaction {
 }
 
 impl StorageContext {
+    /// The locations that a commit or its recovery may use.
+    pub fn commit_access(&self) -> two_phase::Access {
+        two_phase::Access {
+            sandbox: self.sandbox.clone(),
+            objects: Some(self.objects.clone()),
+            catalog: None,
+        }
+    }
+
     pub fn pending_writes(&self) -> Option<Arc<PendingWrites>> {
         self.transaction.as_ref().map(|transaction| Arc::clone(&transaction.writes))
     }

@@ -11,6 +11,7 @@ pub mod commit;
 pub mod delta;
 mod encode;
 pub(crate) mod format;
+pub mod locked_writes;
 pub mod partition;
 pub mod patch;
 mod terminal;

@@ -2,17 +2,12 @@
 
 use std::path::Path;
 
-use swath_common::commit_point::CommitPoint;
-use swath_common::error::Result;
-use swath_common::notes::Notes;
-use swath_common::platform::paths::path_text;
 #[cfg(feature = "delta")]
 use swath_storage::delta::pending::SavedLogs;
-use swath_storage::sandbox::Sandbox;
 
-use super::commit::{DirectoryChanges, PendingDirectories, PreparedDirectory};
+use super::commit::{DirectoryChanges, PendingDirectories};
 #[cfg(feature = "delta")]
-use super::delta::pending::{PendingTables, PreparedTable};
+use super::delta::pending::PendingTables;
 
 /// The uncommitted writes of a transaction. Dropping it undoes them.
 #[derive(Debug, Default)]
@@ -28,13 +23,6 @@ pub struct SavedWrites {
     directories: DirectoryChanges,
     #[cfg(feature = "delta")]
     tables: SavedLogs,
-}
-
-/// The commit of one location, which had no conflict when it was prepared.
-pub enum PreparedWrite {
-    Directory(Box<PreparedDirectory>),
-    #[cfg(feature = "delta")]
-    Table(Box<PreparedTable>),
 }
 
 impl PendingWrites {
@@ -62,41 +50,5 @@ impl PendingWrites {
         self.directories.end();
         #[cfg(feature = "delta")]
         self.tables.roll_back();
-    }
-
-    /// Ends the transaction, and checks all its locations for conflicts.
-    pub fn prepare(
-        &self,
-        sandbox: &Sandbox,
-        commit_point: &CommitPoint,
-    ) -> Result<Vec<PreparedWrite>> {
-        let directories = self.directories.end().prepare(sandbox, commit_point)?.into_iter();
-        let writes = directories.map(|it| PreparedWrite::Directory(Box::new(it)));
-        // Delta writers take no locks, so these commit first, soon after their conflict check.
-        #[cfg(feature = "delta")]
-        let writes = (self.tables.prepare()?.into_iter())
-            .map(|it| PreparedWrite::Table(Box::new(it)))
-            .chain(writes);
-        Ok(writes.collect())
-    }
-}
-
-impl PreparedWrite {
-    /// Its location, for messages.
-    pub fn shown(&self) -> String {
-        match self {
-            PreparedWrite::Directory(directory) => path_text(directory.path()),
-            #[cfg(feature = "delta")]
-            PreparedWrite::Table(table) => table.shown().to_string(),
-        }
-    }
-
-    #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
-    pub fn commit(self, notes: &Notes) -> Result<()> {
-        match self {
-            PreparedWrite::Directory(directory) => directory.commit(),
-            #[cfg(feature = "delta")]
-            PreparedWrite::Table(table) => table.commit(notes),
-        }
     }
 }

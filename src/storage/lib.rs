@@ -17,3 +17,4 @@ pub mod load_record;
 pub mod object_store;
 pub mod sandbox;
 pub mod table_format;
+pub mod two_phase;

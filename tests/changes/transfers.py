@@ -1,8 +1,8 @@
 """Clients move money between rows in transactions, and some are killed at random.
 
 No reader may see another sum. Each transfer also adds rows to a journal, which must explain every
-balance and have every confirmed transfer once. A catalog has three tables for that. A directory or a
-Delta table holds all rows itself, because only one location commits atomically.
+balance and have every confirmed transfer once. The accounts and the journal are tables of one catalog,
+partitions of one directory or Delta table, or three locations.
 """
 
 import argparse
@@ -20,27 +20,34 @@ from concurrent.futures import ThreadPoolExecutor
 from .writers import HANG_SECONDS, require
 
 ACCOUNTS = 8
-KINDS = ["catalog", "parquet", "delta"]
+PARTS = ["checking", "savings", "journal"]
+# One kind of table for all parts, or one for each.
+KINDS = ["catalog", "parquet", "delta", "catalog-parquet-delta", "parquet-parquet-catalog", "delta-delta-parquet"]
 CONFLICT = b'"serialization_failure"'
 
 
 class Bank:
     def __init__(self, arguments: argparse.Namespace, kind: str, directory: pathlib.Path) -> None:
-        self.arguments, self.kind, self.directory = arguments, kind, directory
+        self.arguments, self.directory = arguments, directory
+        self.is_split = "-" in kind
+        self.kinds = dict(zip(PARTS, kind.split("-") if self.is_split else [kind] * len(PARTS), strict=True))
+        self.is_one_table = kind in ("parquet", "delta")
         self.outcomes: dict[int, str] = {}
         self.durations = [0.5]
         self.read_count = 0
         self.stop = threading.Event()
 
     def table(self, part: str) -> str:
-        return part if self.kind == "catalog" else "'bank'"
+        if self.is_one_table:
+            return "'bank/'"
+        return part if self.kinds[part] == "catalog" else f"'{part}/'"
 
     def rows(self, part: str) -> str:
         return f"{self.table(part)} WHERE part = '{part}'"
 
     def execute(self, sql: str, lifetime: float = HANG_SECONDS) -> subprocess.CompletedProcess[bytes]:
         command = [str(self.arguments.swath.resolve()), "--format", "jsonl", "--notes", "json", sql]
-        command += ["--catalog", "bank"] * (self.kind == "catalog")
+        command += ["--catalog", "bank"] * ("catalog" in self.kinds.values())
         environment = {"HOME": str(self.directory)}
         return subprocess.run(command, cwd=self.directory, env=environment, capture_output=True, timeout=lifetime, check=False)
 
@@ -73,18 +80,20 @@ class Bank:
         self.outcomes[key] = "conflicts" if done.returncode else "commits"
         if done.returncode:
             time.sleep(chance.uniform(0, self.arguments.clients) * self.durations[-1])
-        elif self.kind != "catalog" and key % 20 == 0:
-            self.query("OPTIMIZE 'bank'", may_conflict=True)
+        elif self.kinds["journal"] != "catalog" and key % 20 == 0:
+            self.query(f"OPTIMIZE {self.table('journal')}", may_conflict=True)
 
     def read(self) -> None:
         """Reads both kinds of account in two statements of a transaction, and then in one statement."""
         checking, savings = (f"SELECT sum(n) AS n FROM {self.rows(part)}" for part in ("checking", "savings"))
-        scripts = [f"BEGIN; {checking}; {savings}; COMMIT"]
-        if self.kind != "catalog":
+        # At other levels, each location has a snapshot of its own.
+        level = "ISOLATION LEVEL SERIALIZABLE" * self.is_split
+        scripts = [f"BEGIN {level}; {checking}; {savings}; COMMIT"]
+        if self.is_one_table:
             scripts.append("SELECT sum(n) AS n FROM 'bank' WHERE part <> 'journal' GROUP BY part")
         for sql in scripts:
             # A directory keeps no old versions.
-            if (sums := self.query(sql, may_conflict=self.kind == "parquet")) is not None:
+            if (sums := self.query(sql, may_conflict=self.is_split or "parquet" in self.kinds.values())) is not None:
                 require(len(sums) == 2 and not sum(row["n"] for row in sums), f"a reader saw {sums}")
                 self.read_count += 1
 
@@ -100,12 +109,14 @@ class Bank:
     def create(self) -> None:
         part = "if(id % 2 = 1, 'savings', 'checking') AS part"
         accounts = f"SELECT id, 0::BIGINT AS n, 0::BIGINT AS key, {part} FROM range({ACCOUNTS}) t(id)"
-        if self.kind != "catalog":
-            self.query(f"COPY ({accounts}) TO 'bank/' (FORMAT {self.kind}, PARTITION_BY (part))")
+        if self.is_one_table:
+            self.query(f"COPY ({accounts}) TO 'bank/' (FORMAT {self.kinds['journal']}, PARTITION_BY (part))")
             return
-        for name in ("checking", "savings", "journal"):
-            self.query(f"CREATE TABLE {name} AS FROM ({accounts}) WHERE part = '{name}'")
-        self.query("ALTER TABLE savings ADD PRIMARY KEY (id)")
+        for name, kind in self.kinds.items():
+            rows = f"FROM ({accounts}) WHERE part = '{name}'"
+            copy = f"COPY ({rows}) TO {self.table(name)} (FORMAT {kind})"
+            self.query(f"CREATE TABLE {name} AS {rows}" if kind == "catalog" else copy)
+        self.query(f"ALTER TABLE {self.table('savings')} ADD PRIMARY KEY (id)")
 
     def run(self) -> str:
         self.create()

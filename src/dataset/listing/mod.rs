@@ -357,6 +357,9 @@ fn list_consistently(
         let mut listing = Listing { sandbox, remote, staged, keeps_all, ..Listing::default() };
         listing.streams.clone_from(&storage.streams);
         let listed = list_once(locations, storage, &mut listing);
+        for (directory, state) in &listing.directories.journals {
+            state.recover_transactions(directory, &storage.commit_access())?;
+        }
         if !listing.directories.are_unchanged() {
             continue;
         }

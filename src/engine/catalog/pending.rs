@@ -12,7 +12,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use swath_common::commit_point::transaction_ended;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_storage::catalog::{Change, FileId, Kind, Lease, StagedFile, overlay, with_data_files};
+use swath_storage::catalog::{
+    Change, CommitLock, FileId, Kind, Lease, StagedFile, overlay, with_data_files,
+};
 
 use super::definitions::{Definitions, Object};
 use super::reads::Reads;
@@ -168,10 +170,15 @@ impl Prepared {
 
     /// Requires the locks of [`Self::table_keys`]. If it `is_serializable`, any change by others is
     /// a conflict, because it may have read that object.
-    pub(crate) fn commit(self, executor: &Executor, is_serializable: bool) -> Result<()> {
+    pub(crate) fn commit(
+        self,
+        executor: &Executor,
+        is_serializable: bool,
+        lock: &mut CommitLock,
+    ) -> Result<()> {
         let Prepared { committed, base, pending, staged, .. } = self;
         let changed = changed_files(&base, &pending);
-        committed.commit_files(staged, executor, |now| {
+        committed.commit_files(lock, staged, executor, |now| {
             let others = changed_by_others(&base, now);
             let is_taken = |(key, file): &(&String, &FileId)| {
                 changed.contains(file)

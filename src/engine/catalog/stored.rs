@@ -15,6 +15,7 @@ use datafusion::catalog::{SchemaProvider, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::datasource::empty::EmptyTable;
 use parking_lot::Mutex;
+use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_dataset::provider::DatasetTable;
@@ -24,7 +25,7 @@ use swath_sql::binder::identifiers;
 use swath_sql::macros::Macros;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::table_names::as_location;
-use swath_storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
+use swath_storage::catalog::{Change, CommitLock, Files, Kind, Lease, StagedFile, Store};
 
 use super::ddl::needs_version_2;
 use super::definitions::{Definitions, Object};
@@ -121,24 +122,27 @@ impl Catalog {
         executor: &Executor,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
-        self.commit_files(staged.into_iter().map(Arc::new).collect(), executor, decide)
-    }
-
-    pub(super) fn commit_files(
-        &self,
-        staged: Vec<Arc<StagedFile>>,
-        executor: &Executor,
-        decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
-    ) -> Result<()> {
+        let staged = staged.into_iter().map(Arc::new).collect();
         executor.files.check_confirmed()?;
         if let Some(pending) = &self.pending {
             return pending
                 .apply(staged, |now| decide(now).and_then(|it| executor.commit().map(|()| it)));
         }
+        let mut lock = self.store.lock_commits(&executor.cancellation.commit_point)?;
+        self.commit_files(&mut lock, staged, executor, decide)
+    }
+
+    pub(super) fn commit_files(
+        &self,
+        lock: &mut CommitLock,
+        staged: Vec<Arc<StagedFile>>,
+        executor: &Executor,
+        decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
+    ) -> Result<()> {
         if let Some(lease) = &executor.catalog_lease {
             lease.release();
         }
-        self.store.commit(staged, |files| {
+        self.store.commit(lock, staged, |files| {
             let changes = decide(&self.definitions(files))?;
             executor.commit()?;
             if changes.iter().any(|change| needs_version_2(change, &self.store)) {
@@ -162,7 +166,8 @@ impl Catalog {
             Some(pending) => &pending.committed,
             None => self,
         };
-        committed.store.commit(Vec::new(), |files| decide(&committed.definitions(files)))
+        let mut lock = committed.store.lock_commits(&CommitPoint::default())?;
+        committed.store.commit(&mut lock, Vec::new(), |files| decide(&committed.definitions(files)))
     }
 }
 
@@ -275,9 +280,22 @@ impl SessionCatalog {
     }
 }
 
+/// Reads the definitions. An interrupted commit whose decision is in an object store needs the
+/// credentials of a session.
+fn read_and_recover(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
+    let mut lease = catalog.refresh_catalog()?;
+    if let Some(snapshot) = catalog.snapshot()
+        && snapshot.catalog.store.recover_with(&executor.storage.objects)?
+    {
+        lease = catalog.refresh_catalog()?;
+    }
+    executor.catalog_lease = lease.map(Arc::new);
+    Ok(())
+}
+
 /// Brings the catalog up to date for a statement.
 pub(crate) fn enter_catalog(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
-    executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
+    read_and_recover(catalog, executor)?;
     let Some(snapshot) = catalog.snapshot() else { return Ok(()) };
     // A built-in function of the same name would be called in its place.
     for entry in &snapshot.definitions.broken_macros {
@@ -322,7 +340,7 @@ pub(crate) async fn lock_table(
     let started = std::time::Instant::now();
     loop {
         if let Some(lock) = snapshot.catalog.store.try_lock_table(key)? {
-            executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
+            read_and_recover(catalog, executor)?;
             return Ok(lock);
         }
         executor.cancellation.commit_point.check_lock_wait(started)?;

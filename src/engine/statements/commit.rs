@@ -1,7 +1,13 @@
 //! The end of a transaction: COMMIT and ROLLBACK.
+//!
+//! Invariant: a commit validates its transaction after it has taken all locks, in this order: the
+//! tables of the catalog, the locations, the catalog.
+
+use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::notes::{NoteKind, NoteTag};
+use swath_output::locked_writes::{CommitContext, Failure};
+use swath_storage::two_phase::{self, Access};
 
 use super::validate::Validation;
 use crate::catalog::pending::Prepared;
@@ -23,31 +29,22 @@ pub(super) async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> 
         return catalog.undo(ended).await;
     }
     let changes = ended.changes.take();
-    let (keys, mut committed) = (changes.as_ref().map(Prepared::table_keys), Vec::new());
-    let result =
-        match ended.is_failed {
-            true => Err(Error::sql("a write of the transaction failed")
-                .with_code(ErrorCode::FailedTransaction)),
-            false => commit(planner, changes, &ended, &mut committed),
-        };
-    let Err(error) = result else {
-        if committed.len() > 1 {
-            let parts = committed.join(", then ");
-            let message = format!("the transaction was committed in separate steps: {parts}");
-            planner.executor.notes.add_tagged(NoteKind::Committed, NoteTag::Routine, message);
-        }
+    let keys = changes.as_ref().map(Prepared::table_keys);
+    let result = match ended.is_failed {
+        true => Err(Failure::from(
+            Error::sql("a write of the transaction failed").with_code(ErrorCode::FailedTransaction),
+        )),
+        false => commit(planner, changes, &ended),
+    };
+    let Err(Failure { error, keeps_memory }) = result else {
         for key in keys.iter().flatten() {
             // The commit has taken effect, and the next write merges what this one leaves.
             let _ = merge_small_files(planner, key).await;
         }
         return Ok(());
     };
-    if !committed.is_empty() {
-        // Not a serialization failure, after which clients would repeat all statements.
-        let (parts, cause) = (committed.join(", "), error.message());
-        return Err(Error::data(format!("only the changes to {parts} were committed: {cause}"))
-            .with_code(ErrorCode::IoError)
-            .hint("the other locations are unchanged; repeat only their statements"));
+    if keeps_memory {
+        return Err(error.permanent());
     }
     let error = match error.code() {
         ErrorCode::FailedTransaction => rolled_back(&error, "the transaction was rolled back"),
@@ -68,36 +65,53 @@ fn rolled_back(cause: &Error, hint: &str) -> Error {
     error.reworded(format!("cannot commit: {}", cause.message()), str::to_string).hint(hint)
 }
 
-/// Commits the catalog and then each location, after checking all for conflicts. Those that have
-/// taken effect are added to `committed`.
-fn commit(
-    planner: &Planner<'_>,
-    changes: Option<Prepared>,
-    ended: &Ended,
-    committed: &mut Vec<String>,
-) -> Result<()> {
-    let executor = &planner.executor;
-    let (validation, modes) = (Validation::new(planner, ended, changes.as_ref()), ended.modes);
+/// Locks, validates, and publishes the changes to the catalog and to all locations.
+fn commit(planner: &Planner<'_>, changes: Option<Prepared>, ended: &Ended) -> Result<(), Failure> {
+    let (executor, is_serializable) = (&planner.executor, ended.modes.is_serializable());
+    let commit_point = &executor.cancellation.commit_point;
+    let validation = Validation::new(planner, ended, changes.as_ref());
+    let store = changes.as_ref().map(|changes| Arc::clone(&changes.committed.store));
     let changes = changes.filter(|changes| !changes.is_empty());
+    let catalog = store.as_ref().map(|store| store.directory().to_path_buf());
+    let access = &Access { catalog, ..executor.storage.commit_access() };
+
     let lock =
         |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
-    let _locks = changes.as_ref().map(lock).transpose()?;
-    let writes = ended
-        .files
-        .writes
-        .prepare(&executor.storage.sandbox, &executor.cancellation.commit_point)?;
-    validation.check(changes.is_some() || !writes.is_empty())?;
-    match changes {
-        Some(changes) => {
-            changes.commit(executor, modes.is_serializable())?;
-            committed.push("the catalog".to_string());
+    let _table_locks = changes.as_ref().map(lock).transpose()?;
+    let writes = ended.files.writes.lock(validation.read_locations(), access, commit_point)?;
+    let has_writes = changes.is_some() || !writes.is_empty();
+    let store = store.filter(|_| changes.is_some() || has_writes && validation.reads_catalog());
+    let mut catalog_lock = match store.as_ref().map(|store| store.lock_commits(commit_point)) {
+        // A catalog that cannot be written can still be read.
+        Some(Err(error))
+            if changes.is_none()
+                && matches!(
+                    error.code(),
+                    ErrorCode::InsufficientPrivilege | ErrorCode::IoError
+                ) =>
+        {
+            None
+        }
+        locked => locked.transpose()?,
+    };
+    let validate = &|| validation.check(has_writes);
+    validate()?;
+
+    let (id, mut prepared) = (two_phase::new_id(), None);
+    match changes.zip(catalog_lock.as_mut()) {
+        Some((changes, lock)) => {
+            lock.two_phase_id = (!writes.is_empty()).then(|| id.clone());
+            changes.commit(executor, is_serializable, lock)?;
+            prepared = lock.prepared.take();
         }
         None => executor.commit()?,
     }
-    for write in writes {
-        let shown = write.shown();
-        write.commit(&executor.notes)?;
-        committed.push(shown);
+    let context = CommitContext { access, notes: &executor.notes, validate, is_serializable };
+    let committed = writes.commit(&id, prepared, &context);
+    if let Some((store, lock)) = store.zip(catalog_lock)
+        && lock.two_phase_id.is_some()
+    {
+        store.end_two_phase(lock);
     }
-    Ok(())
+    committed
 }

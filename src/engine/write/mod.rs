@@ -33,7 +33,7 @@ use swath_dataset::{Dataset, hive_partitions};
 use swath_formats::InputFormat;
 use swath_output::commit::{
     DeclarationsChange, DirectoryChanges, DirectorySchema, DirectoryVersion, IfExists, JOURNAL,
-    check_outside_declared, contains_files,
+    check_outside_declared, contains_files, recover_target,
 };
 #[cfg(feature = "delta")]
 use swath_output::delta::DeltaWrite;
@@ -276,6 +276,7 @@ impl Target {
         options::check_keys(options.if_exists, &written.partition_by)?;
         // Objects are checked only when the file is created, because that takes requests.
         if !is_object && !is_stdout(&path) {
+            recover_target(&path, &storage.commit_access())?;
             table_format::check_outside_table(&path, &storage.objects, &storage.sandbox)?;
             if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions) {
                 table_format::check_no_table_below(&path, &storage.sandbox)?;

@@ -3,6 +3,7 @@
 //! Invariant: the commit fails with a transient error if a file that the statement has read was
 //! changed or removed. Files that were appended concurrently are kept.
 
+use std::collections::BTreeSet;
 use std::fs::{self, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,8 +21,8 @@ use super::journal::Journal;
 use super::origins::{FROM, PATCH, origin_key_from_metadata};
 use super::publish::bump_versions;
 use super::replace::STEM_LEN_MAX_BYTES;
-use super::row_change_lock::{RowChangeLock, dataset_root};
-use super::{Commit, DirectoryVersion, JOURNAL};
+use super::row_change_lock::RowChangeLock;
+use super::{Commit, DirectoryVersion, Journals, LockSet};
 use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::record_varchar_keys;
 use crate::{
@@ -152,24 +153,29 @@ impl Destination for DirectoryChange {
 }
 
 impl Commit {
-    pub(super) fn publish_change(&self) -> io::Result<()> {
-        let directories = self.parent_directories(self.replaced.iter().map(|(path, _)| path));
-        // The writers of a subdirectory that is not a partition lock only its own journal.
-        let mut journals = Vec::new();
-        for directory in directories.iter().rev() {
-            if dataset_root(directory) == directory.as_path() && directory.join(JOURNAL).is_dir() {
-                journals.push(Journal::lock(directory, &self.disk, &self.commit_point)?);
-            }
-        }
-        let datasets = self.lock_parent_datasets()?;
-        self.publish_through_journal()?;
-        bump_versions(&datasets);
-        // The name of an empty partition directory would still show a deleted value. The lock keeps
-        // other commits from moving files into it meanwhile.
-        if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.commit_point) {
-            self.remove_empty_directories(&directories);
-        }
-        drop((journals, datasets));
+    fn publish_change(&self) -> io::Result<()> {
+        let mut locks = LockSet::default();
+        locks.add_change(self);
+        let journals = locks.acquire(&self.disk, &self.commit_point).map_err(io::Error::other)?;
+        self.check_change(&journals)?;
+        self.publish_locked(journals.get(&self.target))?;
+        self.complete_change(&journals);
         Ok(())
+    }
+
+    pub(super) fn replaced_directories(&self) -> BTreeSet<PathBuf> {
+        self.parent_directories(self.replaced.iter().map(|(path, _)| path))
+    }
+
+    /// Recovers interrupted commits, and checks for conflicts.
+    pub(super) fn check_change(&self, journals: &Journals) -> io::Result<()> {
+        journals.parents(&self.target).try_for_each(Journal::recover)?;
+        self.recover_and_check(journals.get(&self.target))
+    }
+
+    pub(super) fn complete_change(&self, journals: &Journals) {
+        bump_versions(journals.parents(&self.target));
+        // The name of an empty partition directory would still show a deleted value.
+        self.remove_empty_directories(&self.replaced_directories());
     }
 }

@@ -14,6 +14,7 @@
 //!        loaded/PART  names files that COPY INTO has loaded
 //!        origins/     lists the source files of each compacted file
 //!        declared/    stores the constraints and defaults of the directory
+//!        tx-ID.*      belong to a commit to several locations ([`swath_storage::two_phase`])
 //! ```
 //!
 //! A reader checks the journal before and after it lists a directory, and lists again if it changed
@@ -38,13 +39,13 @@ use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode};
 use swath_common::platform::identity::Inode;
 use swath_storage::sandbox::resolve_links;
+pub use swath_storage::two_phase::JOURNAL;
+use swath_storage::two_phase::{Access, BEGIN, COMMIT, Kind, Location, is_decision_marker};
 
 use super::fs_ops::Disk;
 use super::load_record::{list_load_parts, load_part_path};
 use super::new_id;
 
-/// The name of the journal directory.
-pub const JOURNAL: &str = ".swath";
 /// The directory of the version file. It is small enough to be listed in one atomic call.
 const VERSIONS: &str = "versions";
 /// The file in which writers of the first release keep the version.
@@ -68,8 +69,13 @@ pub(super) struct Journal {
 
 impl Journal {
     /// Acquires the commit lock. Fails if the statement is canceled or its lock timeout expires.
+    /// Afterwards, no `begin` entry belongs to a two-phase commit that can still take effect.
     pub(super) fn lock(target: &Path, disk: &Disk, commit_point: &CommitPoint) -> io::Result<Self> {
-        Journal::lock_named("lock", target, disk, commit_point)
+        let journal = Journal::lock_named("lock", target, disk, commit_point)?;
+        let access = &Access { sandbox: disk.0.clone(), ..Access::default() };
+        let location = Location { kind: Kind::Directory, path: target, access };
+        location.recover_locked(commit_point).map_err(io::Error::other)?;
+        Ok(journal)
     }
 
     /// Like [`Journal::lock`], for any lock file in the journal.
@@ -141,7 +147,7 @@ impl Journal {
     pub(super) fn recover(&self) -> io::Result<()> {
         for (name, change) in read_entries(&self.directory)? {
             let path = self.file_path(&name);
-            if name.starts_with("begin-") {
+            if name.starts_with(BEGIN) {
                 self.roll_back(&path, &change)?;
             } else {
                 self.finish(&path, &change)?;
@@ -174,9 +180,20 @@ impl Journal {
     pub(super) fn list_batch_and_load_markers(&self) -> io::Result<Vec<PathBuf>> {
         let mut files: Vec<_> =
             list_load_parts(&self.target)?.into_iter().map(load_part_path).collect();
+        files.extend(self.list_files(|name| name.starts_with(&batch_marker_name("")))?);
+        Ok(files)
+    }
+
+    /// The decisions that other locations may still need, relative to the target.
+    pub(super) fn list_decision_markers(&self) -> io::Result<Vec<PathBuf>> {
+        self.list_files(is_decision_marker)
+    }
+
+    fn list_files(&self, is_wanted: impl Fn(&str) -> bool) -> io::Result<Vec<PathBuf>> {
+        let mut files = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
-            if name.to_string_lossy().starts_with(&batch_marker_name("")) {
+            if is_wanted(&name.to_string_lossy()) {
                 files.push(Path::new(JOURNAL).join(name));
             }
         }
@@ -267,7 +284,7 @@ impl JournalState {
     /// The state that recovery leaves. It changes with each commit, but not when the entry of a
     /// crashed writer is rolled back or completed.
     pub fn after_recovery(&self) -> Self {
-        match self.changes.iter().rfind(|(name, _)| name.starts_with("commit-")) {
+        match self.changes.iter().rfind(|(name, _)| name.starts_with(COMMIT)) {
             Some((name, _)) => JournalState { versions: [name.into()].into(), ..Self::default() },
             None => JournalState { changes: Vec::new(), ..self.clone() },
         }
@@ -277,7 +294,7 @@ impl JournalState {
     /// a committed one. Paths are relative to the directory.
     pub fn invisible_files(&self) -> impl Iterator<Item = &Path> {
         self.changes.iter().flat_map(|(name, change)| {
-            let paths = if name.starts_with("begin-") { &change.add } else { &change.remove };
+            let paths = if name.starts_with(BEGIN) { &change.add } else { &change.remove };
             paths.iter().map(PathBuf::as_path)
         })
     }
@@ -300,7 +317,7 @@ fn read_entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
     let mut changes = Vec::new();
     for entry in fs::read_dir(journal)? {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        if !name.starts_with("begin-") && !name.starts_with("commit-") {
+        if !name.starts_with(BEGIN) && !name.starts_with(COMMIT) {
             continue;
         }
         let path = journal.join(&name);
@@ -321,4 +338,13 @@ fn read_entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
 pub(super) fn batch_marker_name(batch: &str) -> String {
     let name: String = batch.bytes().map(|byte| format!("{byte:02x}")).collect();
     format!("done-{name}")
+}
+
+/// A transaction creates the marker of its batch before it commits.
+pub(super) fn has_committed_batch(target: &Path, batch: &str) -> bool {
+    let marker = Path::new(JOURNAL).join(batch_marker_name(batch));
+    let is_visible = |state: JournalState| state.invisible_files().all(|path| path != marker);
+    // A rollback deletes the marker before its entry.
+    let exists = || target.join(&marker).exists();
+    exists() && JournalState::read(target).ok().flatten().is_some_and(is_visible) && exists()
 }

@@ -25,6 +25,7 @@ pub(super) mod fs_ops;
 mod journal;
 mod listing;
 mod load_record;
+mod locks;
 mod markers;
 mod origins;
 mod overwrite_guard;
@@ -60,10 +61,12 @@ pub use self::declarations::{
 };
 pub use self::directory_schema::DirectorySchema;
 use self::fs_ops::Disk;
-use self::journal::batch_marker_name;
+use self::journal::has_committed_batch;
 pub use self::journal::{JOURNAL, JournalState, JournalStep};
 pub(super) use self::journal::{check_journal, check_within};
 pub use self::listing::{DirectoryVersion, contains_files};
+pub use self::locks::recover_target;
+pub(crate) use self::locks::{Journals, LockSet};
 pub use self::origins::{Origin, OriginFinder, origin_key};
 use self::overwrite_guard::check_safe_to_overwrite;
 pub use self::overwrite_guard::find_foreign_directory;
@@ -174,7 +177,7 @@ impl Commit {
         let has_batch = |batch: &str| {
             earlier.is_some_and(|changes| changes.batches.contains(batch))
                 || earlier.is_none_or(|changes| !changes.resets_markers)
-                    && target.join(JOURNAL).join(batch_marker_name(batch)).exists()
+                    && has_committed_batch(&target, batch)
         };
         if batch.is_some_and(has_batch) {
             return Ok(None);
@@ -299,16 +302,18 @@ impl Commit {
     }
 
     fn to_error(&self, error: &io::Error) -> Error {
-        let failed = Error::cannot_write(&self.target, error);
-        match error.kind() {
-            // Another writer has created, changed or replaced the directory, or swept the stage.
-            io::ErrorKind::DirectoryNotEmpty
-            | io::ErrorKind::ResourceBusy
-            | io::ErrorKind::NotFound => {
-                failed.with_code(ErrorCode::SerializationFailure).transient()
-            }
-            _ => failed,
-        }
+        write_error(&self.target, error)
+    }
+}
+
+fn write_error(target: &Path, error: &io::Error) -> Error {
+    let failed = Error::cannot_write(target, error);
+    match error.kind() {
+        // Another writer has created, changed or replaced the directory, or swept the stage.
+        io::ErrorKind::DirectoryNotEmpty
+        | io::ErrorKind::ResourceBusy
+        | io::ErrorKind::NotFound => failed.with_code(ErrorCode::SerializationFailure).transient(),
+        _ => failed,
     }
 }
 

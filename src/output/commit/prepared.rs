@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use swath_common::commit_point::CommitPoint;
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
 use swath_common::platform::paths::path_text;
 use swath_storage::sandbox::Sandbox;
 use swath_storage::table_format::TableFormat;
+use swath_storage::two_phase::{Effect, Kind, Participant};
 
 use super::directory_schema::DirectorySchema;
 use super::journal::batch_marker_name;
@@ -21,22 +22,26 @@ use super::listing::collect_files;
 use super::load_record::list_load_parts;
 use super::origins::{COMPACTED, PATCH};
 use super::pending::{DirectoryChanges, PendingChanges};
+use super::publish::Entry;
 use super::row_change_lock::dataset_root;
-use super::{Commit, DirectoryVersion, JOURNAL, Replacement, RowChangeLock};
+use super::{Commit, JOURNAL, Journals, LockSet, Replacement, RowChangeLock};
 
-/// Changes that had no conflict when they were checked.
-pub struct PreparedDirectory {
+/// The staged changes of a transaction to one directory.
+pub(crate) struct PreparedDirectory {
     commit: Commit,
+    /// Set once a two-phase commit has prepared it.
+    entry: Option<Entry>,
     _row_lock: Option<RowChangeLock>,
     changes: Arc<PendingChanges>,
 }
 
 impl DirectoryChanges {
-    /// Waits for concurrent row changes in these directories, and checks for conflicts.
-    pub(crate) fn prepare(
+    /// Waits for concurrent row changes in these directories, and adds their journals to `locks`.
+    pub(crate) fn stage(
         self,
         sandbox: &Sandbox,
         commit_point: &CommitPoint,
+        locks: &mut LockSet,
     ) -> Result<Vec<PreparedDirectory>> {
         // All transactions lock in the order of paths. The partitions of a dataset share one lock.
         let mut locked = BTreeSet::new();
@@ -48,26 +53,65 @@ impl DirectoryChanges {
                 .transpose()?;
             let mut commit = Replacement::begin(&root, sandbox, commit_point)?.commit;
             commit.adopt_changes(&changes).map_err(|error| commit.to_error(&error))?;
-            Ok(PreparedDirectory { commit, _row_lock: row_lock, changes })
+            locks.add_change(&commit);
+            Ok(PreparedDirectory { commit, entry: None, _row_lock: row_lock, changes })
         };
         self.0.into_iter().map(prepare).collect()
     }
 }
 
 impl PreparedDirectory {
-    pub(crate) fn path(&self) -> &Path {
-        &self.commit.target
+    pub(crate) fn participant(&self) -> Participant {
+        let effect = if self.changes.removed.is_empty() { Effect::Adds } else { Effect::Changes };
+        Participant::new(Kind::Directory, effect, self.commit.target.clone())
     }
 
-    /// Publishes the changes. This step cannot be canceled.
-    pub(crate) fn commit(mut self) -> Result<()> {
+    /// Checks for conflicts. The later steps cannot be canceled.
+    pub(crate) fn check(&mut self, journals: &Journals) -> Result<()> {
         self.commit.commit_point = CommitPoint::default();
-        self.commit.publish_change().map_err(|error| self.commit.to_error(&error))
+        self.commit
+            .check_conflicts(&self.changes, journals)
+            .map_err(|error| self.commit.to_error(&error))
+    }
+
+    /// Publishes the changes of a transaction that has no other location.
+    pub(crate) fn commit(&self, journals: &Journals) -> Result<()> {
+        let commit = &self.commit;
+        commit
+            .publish_locked(journals.get(&commit.target))
+            .map_err(|error| commit.to_error(&error))?;
+        commit.complete_change(journals);
+        Ok(())
+    }
+
+    /// Writes the journal entry of the two-phase commit `id`.
+    pub(crate) fn prepare(&mut self, id: &str, journals: &Journals) -> Result<()> {
+        let entry = self.commit.begin_entry(journals.get(&self.commit.target), id);
+        self.entry = Some(entry.map_err(|error| self.commit.to_error(&error))?);
+        Ok(())
+    }
+
+    /// Cleans up after that entry was committed.
+    pub(crate) fn complete(&mut self, journals: &Journals) -> Result<()> {
+        let (commit, Some(entry)) = (&self.commit, self.entry.take()) else { return Ok(()) };
+        let completed = commit.complete_entry(journals.get(&commit.target), entry);
+        commit.complete_change(journals);
+        completed.map_err(|error| Error::cannot_write(&commit.target, &error))
+    }
+
+    /// If this fails, readers skip the added files and the next writer deletes them.
+    pub(crate) fn roll_back(&self, journals: &Journals) {
+        if let Some(Entry { begin, change, .. }) = &self.entry {
+            let _ = journals.get(&self.commit.target).roll_back(begin, change);
+            self.commit.remove_empty_directories(
+                &self.commit.parent_directories(self.changes.added.iter()),
+            );
+        }
     }
 }
 
 impl Commit {
-    /// Moves the changes of a transaction into this commit, and fails if they conflict.
+    /// Moves the changes of a transaction into this commit.
     fn adopt_changes(&mut self, changes: &PendingChanges) -> io::Result<()> {
         for path in &changes.added {
             let directory = path_text(path.parent().unwrap_or(Path::new("")));
@@ -89,17 +133,16 @@ impl Commit {
         (self.load, self.declarations) = (changes.load.clone(), changes.declarations.clone());
         (self.read_version, self.resets_markers) =
             (changes.read_version.clone(), changes.resets_markers);
+        Ok(())
+    }
 
-        let _journal = self.lock_journal()?;
+    fn check_conflicts(&self, changes: &PendingChanges, journals: &Journals) -> io::Result<()> {
+        self.check_change(journals)?;
         self.check_replaced()?;
         self.load_markers(&list_load_parts(&self.target)?)?;
         self.new_batch_markers()?;
         let is_conflict = match &changes.read {
-            // Recovery from a crashed writer may have changed the version.
-            _ if self.read_version.is_some() => {
-                self.read_version = Some(DirectoryVersion::read(&self.target)?);
-                false
-            }
+            _ if self.read_version.is_some() => false,
             // A MERGE that only inserts replaces no file.
             Some(read) if changes.search_count > 0 => {
                 let mut files = Vec::new();

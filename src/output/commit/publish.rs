@@ -11,14 +11,21 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::open_files::OpenFiles;
 use swath_common::platform::paths::portable_path;
 use swath_common::platform::rename::REPLACES_DIRECTORIES;
+use swath_storage::two_phase::{BEGIN, COMMIT};
 
 use super::journal::{Change, Journal, batch_marker_name};
 use super::listing::{collect_files, contains_files};
 use super::{
-    Commit, DirectoryVersion, IfExists, JOURNAL, check_within, load_record, origins,
+    Commit, DirectoryVersion, IfExists, JOURNAL, LockSet, check_within, load_record, origins,
     parent_and_name,
 };
-use crate::key_and_value;
+
+/// A journal entry that is written, and whose new files are at their final paths.
+pub(super) struct Entry {
+    pub(super) begin: PathBuf,
+    committed: PathBuf,
+    pub(super) change: Change,
+}
 
 impl Commit {
     /// Makes all files visible. Returns false if another writer committed the same batch first.
@@ -52,23 +59,9 @@ impl Commit {
     /// If the target is a partition, locks the journals of the directories that contain it,
     /// outermost first, and recovers their interrupted commits.
     pub(super) fn lock_parent_datasets(&self) -> io::Result<Vec<Journal>> {
-        use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
-        let is_partition = |directory: &&Path| {
-            parent_and_name(directory).is_ok_and(|(_, name)| key_and_value(&name).is_some())
-        };
-        let parents: Vec<_> =
-            self.target.ancestors().take_while(is_partition).filter_map(Path::parent).collect();
-        let mut journals = Vec::new();
-        for directory in parents.into_iter().rev() {
-            if journals.is_empty() || directory.join(JOURNAL).is_dir() {
-                match Journal::lock(directory, &self.disk, &self.commit_point) {
-                    // The user may have write access to the partition only.
-                    Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
-                    }
-                    locked => journals.push(locked?),
-                }
-            }
-        }
+        let mut locks = LockSet::default();
+        locks.add_parents(&self.target);
+        let journals = locks.acquire(&self.disk, &self.commit_point).map_err(io::Error::other)?.0;
         journals.iter().try_for_each(Journal::recover)?;
         Ok(journals)
     }
@@ -89,6 +82,15 @@ impl Commit {
     /// the batch is already committed.
     pub(super) fn lock_journal(&self) -> io::Result<Option<Journal>> {
         let journal = Journal::lock(&self.target, &self.disk, &self.commit_point)?;
+        self.recover_and_check(&journal)?;
+        let is_committed = self
+            .batch
+            .as_deref()
+            .is_some_and(|batch| journal.file_path(&batch_marker_name(batch)).exists());
+        Ok((!is_committed).then_some(journal))
+    }
+
+    pub(super) fn recover_and_check(&self, journal: &Journal) -> io::Result<()> {
         if let Some(read) = &self.read_version
             && *read != DirectoryVersion::read(&self.target)?
         {
@@ -96,12 +98,7 @@ impl Commit {
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
         }
         journal.recover()?;
-        self.check_declarations()?;
-        let is_committed = self
-            .batch
-            .as_deref()
-            .is_some_and(|batch| journal.file_path(&batch_marker_name(batch)).exists());
-        Ok((!is_committed).then_some(journal))
+        self.check_declarations()
     }
 
     /// Renames the staging directory to the target.
@@ -126,6 +123,7 @@ impl Commit {
             if self.read_version.is_some() {
                 self.write_markers(&self.stage.path, &journal.list_batch_and_load_markers()?)?;
             }
+            self.write_markers(&self.stage.path, &journal.list_decision_markers()?)?;
             let mut replaced = Vec::new();
             collect_files(&self.target, Path::new(""), &mut replaced)?;
             self.notify_removal(&replaced);
@@ -176,13 +174,25 @@ impl Commit {
     }
 
     /// Moves the staged files to their final paths under a journal entry.
-    pub(super) fn publish_through_journal(&self) -> io::Result<bool> {
+    fn publish_through_journal(&self) -> io::Result<bool> {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
         self.publish_locked(&journal).map(|()| true)
     }
 
     /// Like [`Commit::publish_through_journal`], for a caller that holds the lock.
     pub(super) fn publish_locked(&self, journal: &Journal) -> io::Result<()> {
+        let entry = self.begin_entry(journal, &self.id)?;
+        let passed = self.commit_point.pass().map_err(io::Error::other);
+        if let Err(error) = passed.and_then(|()| self.disk.rename(&entry.begin, &entry.committed)) {
+            let _ = journal.roll_back(&entry.begin, &entry.change);
+            return Err(error);
+        }
+        let _ = self.disk.sync_directory(&journal.directory);
+        self.complete_entry(journal, entry)
+    }
+
+    /// Does all that can fail before the commit point, which is the rename of the entry.
+    pub(super) fn begin_entry(&self, journal: &Journal, id: &str) -> io::Result<Entry> {
         self.check_staged()?;
         self.check_replaced()?;
         let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
@@ -227,10 +237,10 @@ impl Commit {
         self.check_not_open_for_writing(&remove)?;
         let [add, remove] =
             [add, remove].map(|paths| paths.into_iter().map(portable_path).collect::<Vec<_>>());
-        let mut change = Change { add, remove, batch: self.batch.clone() };
-        let begin = journal.file_path(&format!("begin-{}", self.id));
-        let committed = journal.file_path(&format!("commit-{}", self.id));
-        let published = (|| {
+        let change = Change { add, remove, batch: self.batch.clone() };
+        let begin = journal.file_path(&format!("{BEGIN}{id}"));
+        let committed = journal.file_path(&format!("{COMMIT}{id}"));
+        let begun = (|| {
             let json = serde_json::to_vec(&change).map_err(io::Error::other)?;
             journal.write(&begin, &json)?;
             journal.bump_version()?;
@@ -242,17 +252,19 @@ impl Commit {
             self.sync_directories(&self.target)?;
             self.write_markers(&self.target, &markers)?;
             // Other programs take no lock, so this check comes as late as possible.
-            self.check_replaced_idle()?;
-            self.commit_point.pass().map_err(io::Error::other)?;
-            self.disk.rename(&begin, &committed)
+            self.check_replaced_idle()
         })();
-        if let Err(error) = published {
+        if let Err(error) = begun {
             // If the rollback fails, readers skip the added files and the next writer deletes them.
             let _ = journal.roll_back(&begin, &change);
             return Err(error);
         }
-        // The commit has taken effect. If a later step fails, the next writer completes it.
-        let _ = self.disk.sync_directory(&journal.directory);
+        Ok(Entry { begin, committed, change })
+    }
+
+    /// Deletes the files that a committed entry removes. If a step fails, the next writer completes it.
+    pub(super) fn complete_entry(&self, journal: &Journal, entry: Entry) -> io::Result<()> {
+        let Entry { committed, mut change, .. } = entry;
         let moved = self.move_replaced_to_stage();
         change.remove.retain(|path| !moved.contains_key(path));
         let _ = journal.finish(&committed, &change);
@@ -282,7 +294,7 @@ impl Commit {
 
 /// Changes the versions of the enclosing datasets, so that transactions that have read them detect
 /// a commit to one of their partitions.
-pub(super) fn bump_versions(datasets: &[Journal]) {
+pub(super) fn bump_versions<'a>(datasets: impl IntoIterator<Item = &'a Journal>) {
     for journal in datasets {
         // The commit has taken effect, so it must not report an error.
         let _ = journal.bump_version();

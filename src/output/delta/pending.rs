@@ -1,18 +1,23 @@
 //! The Delta tables of a transaction: their logs, and the data files that wait for its commit.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
+use std::fs::File;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
-use swath_common::notes::Notes;
+use swath_storage::delta::lock_table;
 use swath_storage::delta::pending::{PendingLogs, SavedLogs};
 use swath_storage::delta::write::{CombinedCommit, DeltaTable};
 use swath_storage::object_store::Objects;
 use swath_storage::sandbox::Sandbox;
+use swath_storage::two_phase::Access;
 use url::Url;
 
 use super::data_files::DataFiles;
+use crate::locked_writes::CommitContext;
 
 #[derive(Debug, Default)]
 pub struct PendingTables {
@@ -21,8 +26,8 @@ pub struct PendingTables {
 }
 
 /// A commit that had no conflict when it was checked, and its data files.
-pub struct PreparedTable {
-    commit: CombinedCommit,
+pub(crate) struct PreparedTable {
+    pub(crate) commit: CombinedCommit,
     files: Option<Arc<DataFiles>>,
 }
 
@@ -54,30 +59,53 @@ impl PendingTables {
         self.files.lock().clear();
     }
 
-    /// Ends the transaction, and checks its tables for conflicts.
-    pub(crate) fn prepare(&self) -> Result<Vec<PreparedTable>> {
-        let (mut files, mut prepared) = (std::mem::take(&mut *self.files.lock()), Vec::new());
-        for (url, log) in self.logs.end() {
-            let Some(commit) = CombinedCommit::prepare(&log)? else { continue };
+    /// Ends the transaction, locks its local tables and the `read` ones, and checks for conflicts.
+    pub(crate) fn lock(
+        &self,
+        read: Vec<PathBuf>,
+        access: &Access,
+        commit_point: &CommitPoint,
+    ) -> Result<(Vec<PreparedTable>, Vec<File>)> {
+        let (mut files, logs) = (std::mem::take(&mut *self.files.lock()), self.logs.end());
+        let written = logs.iter().filter(|(url, log)| url.scheme() == "file" && log.has_commits());
+        let paths = written.filter_map(|(url, _)| url.to_file_path().ok()).chain(read);
+        let (mut prepared, mut locks) = (Vec::new(), Vec::new());
+        for path in BTreeSet::from_iter(paths) {
+            locks.extend(lock_table(&path, access, commit_point)?);
+        }
+        for (url, log) in logs {
+            let Some(commit) = CombinedCommit::prepare_locked(&log)? else { continue };
             prepared.push(PreparedTable { commit, files: files.remove(&url) });
         }
-        Ok(prepared)
+        Ok((prepared, locks))
     }
 }
 
 impl PreparedTable {
-    pub(crate) fn shown(&self) -> &str {
-        self.commit.shown()
+    /// Gives the data files their final names. Only the log makes them visible.
+    pub(crate) fn publish_files(&self) -> Result<()> {
+        self.files.iter().try_for_each(|files| files.publish_staged(self.commit.new_files()))
     }
 
-    pub(crate) fn commit(self, notes: &Notes) -> Result<()> {
-        let Some(files) = &self.files else { return self.commit.commit(notes) };
-        files.publish_staged(self.commit.new_files())?;
-        let committed = self.commit.commit(notes);
-        // After any other error, the commit may be in the log.
-        if !committed.as_ref().is_err_and(Error::is_conflict) {
-            files.keep();
-        }
-        committed
+    pub(crate) fn keep_files(&self) {
+        self.files.iter().for_each(|files| files.keep());
+    }
+
+    /// Decides the transaction as [`CombinedCommit::commit`] does, provided that the `later` tables
+    /// would still accept their steps.
+    pub(crate) fn commit(
+        &self,
+        id: Option<&str>,
+        later: &[&PreparedTable],
+        context: &CommitContext<'_>,
+    ) -> Result<Option<Error>> {
+        let unknown = self.commit.commit(id, context.notes, |_, is_new| {
+            if is_new {
+                (context.validate)()?;
+            }
+            later.iter().try_for_each(|table| table.commit.check_record(context.is_serializable))
+        })?;
+        self.keep_files();
+        Ok(unknown)
     }
 }

@@ -13,6 +13,7 @@
 //! exclusive one; neither is held while rows are read or written.
 
 mod names;
+mod participant;
 mod protect;
 mod sweep;
 
@@ -21,6 +22,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
@@ -32,17 +34,20 @@ use swath_common::platform::paths::{canonicalize, has_drive};
 use swath_common::platform::rename::rename;
 
 pub use self::names::{FileId, Kind, listed_data_files, with_data_files};
+pub use self::participant::CommitLock;
+use self::participant::InDoubt;
 pub(crate) use self::protect::check_outside_catalog;
 pub use self::protect::{check_no_catalog_below, holds_catalog_files};
 pub use self::sweep::{Lease, StagedFile};
 use super::sandbox::Sandbox;
+use super::two_phase::{COMMIT, Effect};
 
 /// That of a new catalog, which every release can open.
 const FIRST_VERSION: u64 = 1;
 const FORMAT_VERSION: u64 = 2;
 const VERSION_FILE: &str = "format-version";
 const DATA: &str = "data";
-const WORK: &str = ".work";
+pub(crate) const WORK: &str = ".work";
 const CACHE: &str = ".cache";
 const JOURNAL: &str = "journal";
 /// A file that changed more recently could change again without getting new timestamps.
@@ -91,6 +96,10 @@ pub struct Store {
     sandbox: Sandbox,
     /// The content of the definitions that have not changed recently.
     known: Mutex<HashMap<FileId, (FileState, Arc<str>)>>,
+    /// Whether the last read has found the record of a two-phase commit.
+    has_records: AtomicBool,
+    /// Why the last recovery with access to object stores has failed.
+    store_failures: Mutex<InDoubt>,
 }
 
 impl Store {
@@ -108,7 +117,8 @@ impl Store {
             true => Sandbox::new(std::slice::from_ref(&directory))?,
             false => Sandbox::default(),
         };
-        let store = Store { directory, sandbox, known: Mutex::default() };
+        let (known, has_records, store_failures) = Default::default();
+        let store = Store { directory, sandbox, known, has_records, store_failures };
         if !store.directory.join(VERSION_FILE).exists() {
             store.initialize()?;
         }
@@ -142,29 +152,42 @@ impl Store {
     /// Passes the committed definitions to `load`. Their data files, and those of all later
     /// commits, exist for as long as the lease does.
     pub fn read(&self, load: impl FnOnce(&Files)) -> Result<Lease> {
+        let in_doubt = self.recover(None)?;
         let lock = self.open_work_file("lock").ok();
         if let Some(lock) = &lock {
             lock.lock_shared().map_err(|error| self.cannot_read(&error))?;
         }
-        load(&self.read_files()?);
+        let mut files = self.read_files()?;
+        self.mark_in_doubt(&mut files, &in_doubt)?;
+        load(&files);
         Ok(self.lease())
     }
 
     /// Makes the changes that `decide` derives from the latest definitions, all or none of them.
     pub fn commit(
         &self,
+        lock: &mut CommitLock,
         staged: Vec<Arc<StagedFile>>,
         decide: impl FnOnce(&Files) -> Result<Vec<Change>>,
     ) -> Result<()> {
         let failed = |error: io::Error| self.cannot_write(&error);
         let _lock = self.lock_exclusive().map_err(failed)?;
+        // Before the definitions are read, because an entry can be published at any time.
+        self.replay_entries().map_err(failed)?;
         let before = self.read_files()?;
         self.replay_journal().map_err(failed)?;
         self.sweep(&before).map_err(failed)?;
         let changes = decide(&before)?;
+        self.check_not_in_doubt(&changes, &lock.in_doubt)?;
         let mut after = before.clone();
         overlay(&mut after, &changes);
         staged.into_iter().for_each(|file| file.leave_to_sweep());
+        if let Some(id) = &lock.two_phase_id {
+            let keeps_files = sweep::retired_files(&before, &after).is_empty();
+            let effect = if keeps_files { Effect::Adds } else { Effect::Changes };
+            lock.prepared = Some(self.prepare(id, &changes, effect).map_err(failed)?);
+            return Ok(());
+        }
         self.retire(&before, &after).map_err(failed)?;
         self.publish(&changes).map_err(failed)?;
         // The commit has taken effect, and the next one sweeps what this leaves.
@@ -242,7 +265,19 @@ impl Store {
         Err(error.at(Place::file(name)))
     }
 
+    /// The definitions, with the committed changes that are not yet applied to them.
     fn read_files(&self) -> Result<Files> {
+        let (mut files, failed) =
+            (self.read_definitions()?, |error: io::Error| self.cannot_read(&error));
+        for name in
+            self.list_entries(COMMIT).map_err(failed)?.iter().map(String::as_str).chain([JOURNAL])
+        {
+            overlay(&mut files, &self.read_journal(name).map_err(failed)?);
+        }
+        Ok(files)
+    }
+
+    fn read_definitions(&self) -> Result<Files> {
         self.check_version()?;
         let mut files = Files::new();
         for kind in Kind::ALL {
@@ -256,7 +291,6 @@ impl Store {
                 }
             }
         }
-        overlay(&mut files, &self.read_journal().map_err(|error| self.cannot_read(&error))?);
         Ok(files)
     }
 
@@ -279,9 +313,9 @@ impl Store {
         Ok(text)
     }
 
-    /// The changes of a commit whose process died before it had applied all of them.
-    fn read_journal(&self) -> io::Result<Vec<Change>> {
-        let Some(text) = unless_missing(self.read_text(&self.work_path(JOURNAL)))? else {
+    /// The changes in the journal or in an entry of a two-phase commit, which may be missing.
+    fn read_journal(&self, name: &str) -> io::Result<Vec<Change>> {
+        let Some(text) = unless_missing(self.read_text(&self.work_path(name)))? else {
             return Ok(Vec::new());
         };
         let changes: Vec<Change> = serde_json::from_str(&text)?;
@@ -301,7 +335,7 @@ impl Store {
     }
 
     fn replay_journal(&self) -> io::Result<()> {
-        let changes = self.read_journal()?;
+        let changes = self.read_journal(JOURNAL)?;
         if changes.is_empty() {
             return Ok(());
         }
@@ -387,12 +421,12 @@ pub fn overlay(files: &mut Files, changes: &[Change]) {
 }
 
 /// The names in a directory, which may be missing.
-fn list(directory: &Path) -> io::Result<Vec<String>> {
+pub(crate) fn list(directory: &Path) -> io::Result<Vec<String>> {
     let entries = unless_missing(fs::read_dir(directory))?.into_iter().flatten();
     entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
 }
 
-fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         other => other.map(Some),

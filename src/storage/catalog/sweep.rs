@@ -17,7 +17,9 @@ use parking_lot::Mutex;
 use swath_common::platform::files::sync_directory;
 
 use super::names::{is_data_file, listed_data_files, mentioned_data_files, new_data_file};
+use super::participant::is_entry;
 use super::{DATA, Files, JOURNAL, Kind, Store, WORK, list, try_lock};
+use crate::two_phase::{BEGIN, COMMIT, id_of_record};
 
 const EPOCH: &str = "epoch-";
 const STAGED: &str = ".staged";
@@ -103,10 +105,7 @@ impl Store {
 
     /// Begins a new epoch if a commit removes data files from the tables.
     pub(super) fn retire(&self, before: &Files, after: &Files) -> io::Result<()> {
-        let kept: HashSet<&str> = table_strings(after).flat_map(mentioned_data_files).collect();
-        let listed = table_strings(before).filter_map(|text| listed_data_files(text).ok());
-        let mut retired: Vec<String> = listed.flat_map(|(_, files)| files).collect();
-        retired.retain(|name| !kept.contains(name.as_str()));
+        let retired = retired_files(before, after);
         if retired.is_empty() {
             return Ok(());
         }
@@ -116,13 +115,18 @@ impl Store {
 
     /// Completes and sweeps what earlier processes left, unless the catalog is busy.
     pub(super) fn clean_up(&self) -> io::Result<()> {
-        let is_leftover =
-            |name: &String| name == JOURNAL || name.ends_with(STAGED) || name.ends_with(".tmp");
+        let is_leftover = |name: &String| {
+            name == JOURNAL
+                || is_entry(name, COMMIT)
+                || name.ends_with(STAGED)
+                || name.ends_with(".tmp")
+        };
         let names = list(&self.directory.join(WORK))?;
         if !names.iter().any(is_leftover) && self.epochs()?.len() < 2 {
             return Ok(());
         }
         let Some(_lock) = try_lock(self.open_work_file("lock")?)? else { return Ok(()) };
+        self.replay_entries()?;
         self.replay_journal()?;
         self.sweep(&self.read_files().map_err(io::Error::other)?)
     }
@@ -130,6 +134,12 @@ impl Store {
     /// Deletes the garbage that nobody uses. Requires the exclusive lock.
     pub(super) fn sweep(&self, files: &Files) -> io::Result<()> {
         if files.iter().any(|(file, text)| file.kind == Kind::Table && text.is_err()) {
+            return Ok(());
+        }
+        // No definition lists the data files of a two-phase commit yet.
+        if list(&self.directory.join(WORK))?.iter().any(|name| {
+            id_of_record(name).is_some() || is_entry(name, BEGIN) || is_entry(name, COMMIT)
+        }) {
             return Ok(());
         }
         let epochs: Vec<String> =
@@ -177,6 +187,13 @@ impl Store {
         numbers.sort_unstable();
         Ok(numbers)
     }
+}
+
+/// The data files that a commit removes from the tables.
+pub(super) fn retired_files(before: &Files, after: &Files) -> Vec<String> {
+    let kept: HashSet<&str> = table_strings(after).flat_map(mentioned_data_files).collect();
+    let listed = table_strings(before).filter_map(|text| listed_data_files(text).ok());
+    listed.flat_map(|(_, files)| files).filter(|name| !kept.contains(name.as_str())).collect()
 }
 
 fn table_strings(files: &Files) -> impl Iterator<Item = &str> {

@@ -49,6 +49,8 @@ pub(super) struct Storage {
     pub sandbox: Sandbox,
     /// Set in a transaction.
     pub pending: Option<Arc<PendingLog>>,
+    /// Whether the caller does the locking and the recovery itself.
+    pub is_committing: bool,
 }
 
 /// Wraps one of our errors, so that it comes back unchanged through the kernel.
@@ -172,7 +174,12 @@ impl StorageHandler for Storage {
     fn list_from(&self, start: &Url) -> KernelResult<KernelResultIteratorStatic<FileMeta>> {
         let directory = start.join("./")?;
         let after = start.path().rsplit('/').next().unwrap_or_default();
-        let mut files: Vec<FileMeta> = match self.locate(&directory)? {
+        let (root, is_local) = (start.join("../")?, start.scheme() == "file");
+        let location = self.locate(&directory)?;
+        if is_local {
+            self.recover_local(&root).map_err(to_kernel)?;
+        }
+        let mut files: Vec<FileMeta> = match location {
             FileLocation::Local(path) => list_local(&path, after)
                 .map_err(|error| io_error("list the directory", &path, &error))?
                 .iter()
@@ -188,6 +195,12 @@ impl StorageHandler for Storage {
                 objects.iter().filter_map(meta).collect()
             }
         };
+        if is_local {
+            // The listing may have the version that has decided a commit to other tables.
+            self.recover_local(&root).map_err(to_kernel)?;
+        } else if self.recover_in_store(&root, &files).map_err(to_kernel)? {
+            return Storage { is_committing: true, ..self.clone() }.list_from(start);
+        }
         if let Some(log) = &self.pending {
             log.amend_listing(start, &mut files)?;
         }

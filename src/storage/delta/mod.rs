@@ -6,6 +6,7 @@
 //! version   the columns and data files of one version
 //! paths     one data file under several spellings of its path
 //! pending   the log as a transaction sees it
+//! lock      the commit lock, and the recovery of transactions
 //! history   the list of commits
 //! write     new commits and checkpoints
 //! ```
@@ -15,6 +16,7 @@
 mod engine;
 mod history;
 mod io;
+mod lock;
 mod partition_values;
 mod paths;
 pub mod pending;
@@ -33,6 +35,7 @@ use url::Url;
 
 use self::engine::LogEngine;
 use self::io::Storage;
+pub use self::lock::lock_table;
 use self::pending::PendingLog;
 pub use self::version::{DataFile, TableColumn, TableVersion};
 use super::object_store::{self, Objects};
@@ -52,6 +55,11 @@ pub struct DeltaLog {
 impl DeltaLog {
     /// `location` is a local path, with `~` resolved, or the URL of a directory in an object store.
     pub fn new(location: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+        DeltaLog::at(Path::new(location), objects, sandbox)
+    }
+
+    fn at(path: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+        let location: &str = &path.to_string_lossy();
         let name = object_store::shown(location);
         let invalid = || {
             Error::sql("invalid location of a Delta Lake table")
@@ -65,13 +73,14 @@ impl DeltaLog {
             url.path_segments_mut().map_err(|()| invalid())?.pop_if_empty().extend(segments);
             url
         } else {
-            sandbox.check(Path::new(location))?;
+            sandbox.check(path)?;
             // URLs resolve `..` without regard to symbolic links.
-            let path = super::sandbox::resolve_links(Path::new(location)).ok_or_else(invalid)?;
+            let path = super::sandbox::resolve_links(path).ok_or_else(invalid)?;
             Url::from_directory_path(path).map_err(|()| invalid())?
         };
         let (objects, sandbox) = (objects.clone(), sandbox.clone());
-        let engine = LogEngine::new(Storage { objects, sandbox, pending: None });
+        let engine =
+            LogEngine::new(Storage { objects, sandbox, pending: None, is_committing: false });
         Ok(DeltaLog { name, url, engine })
     }
 

@@ -94,7 +94,7 @@ impl PendingLogs {
     }
 
     pub fn has_commits(&self, table: &Url) -> bool {
-        self.all().get(table).is_some_and(|log| !log.commits.lock().strings.is_empty())
+        self.all().get(table).is_some_and(|log| log.has_commits())
     }
 
     pub fn save(&self) -> SavedLogs {
@@ -124,6 +124,10 @@ impl PendingLog {
         let (commits, new_files, copied) = Default::default();
         let base = DeltaTable::from_log(location, log)?;
         Ok(PendingLog { base, directory, hint, commits, new_files, copied })
+    }
+
+    pub fn has_commits(&self) -> bool {
+        !self.commits.lock().strings.is_empty()
     }
 
     /// Records a data file that a statement writes.

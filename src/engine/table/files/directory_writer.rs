@@ -20,7 +20,7 @@ use swath_formats::parquet::viewed;
 use swath_formats::source_file::Identity;
 use swath_output::commit::{
     CreateFile, DeclarationsChange, DirectoryChange, DirectoryVersion, NewFiles, RowChangeLock,
-    check_outside_declared,
+    check_outside_declared, recover_target,
 };
 use swath_output::partition::names;
 use swath_output::{ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds};
@@ -85,6 +85,7 @@ impl ChangedDirectory {
             takes_turn.then(|| RowChangeLock::acquire(&top, &sandbox, &commit_point)).transpose()
         };
         let turn = blocking(take).await?;
+        recover_target(path, &storage.commit_access())?;
         let failed = |error| Error::cannot_write(path, &error).transient();
         let version = DirectoryVersion::read(path).map_err(failed)?;
         let text = storage.directory_changes().read_declarations(path).map_err(failed)?;

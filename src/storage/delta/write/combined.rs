@@ -3,20 +3,28 @@
 //! It can follow the same commits of other writers as each of those could.
 
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
+use delta_kernel::KernelError;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swath_common::commit_point::CommitPoint;
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
 
-use super::DeltaTable;
 use super::loads::is_load_or_batch;
 use super::maintain::Change;
-use crate::delta::paths::file_id;
+use super::{DECLARATIONS, DeltaTable};
+use crate::delta::lock::root_path;
+use crate::delta::paths::{encode, file_id};
 use crate::delta::pending::PendingLog;
+use crate::two_phase::{Effect, Kind, Participant};
 
 pub struct CombinedCommit {
     base: DeltaTable,
+    /// The latest version at the check for conflicts.
+    checked: DeltaTable,
+    effect: Effect,
     /// The fields of `commitInfo` that describe the change.
     details: Map<String, Value>,
     actions: Vec<Value>,
@@ -27,13 +35,37 @@ pub struct CombinedCommit {
     searches_rows: bool,
 }
 
+/// A commit in the record of a two-phase commit. Its JSON form is a stored format.
+#[derive(Serialize, Deserialize)]
+struct RecordedCommit {
+    effect: Effect,
+    details: Map<String, Value>,
+    actions: Vec<Value>,
+    new_files: Vec<String>,
+    is_exclusive: bool,
+    searches_rows: bool,
+}
+
 impl CombinedCommit {
     /// `None` if the transaction has only read the table.
     ///
     /// # Errors
     /// When another writer has made a conflicting commit.
     pub fn prepare(log: &PendingLog) -> Result<Option<Self>> {
-        let (base, commits) = (log.base.clone(), log.commits.lock().clone());
+        CombinedCommit::combine(log, log.base.clone())
+    }
+
+    /// Like [`CombinedCommit::prepare`], for a caller that holds the commit lock of a local table.
+    pub fn prepare_locked(log: &PendingLog) -> Result<Option<Self>> {
+        let mut base = log.base.clone();
+        if !base.is_remote() {
+            base.log = Arc::new(base.log.for_commit());
+        }
+        CombinedCommit::combine(log, base)
+    }
+
+    fn combine(log: &PendingLog, base: DeltaTable) -> Result<Option<Self>> {
+        let commits = log.commits.lock().clone();
         let (mut infos, mut latest) = (Vec::new(), BTreeMap::new());
         for (text, _) in &commits.strings {
             for action in serde_json::Deserializer::from_slice(text).into_iter::<Value>() {
@@ -59,28 +91,112 @@ impl CombinedCommit {
         let searches_rows = infos.iter().filter(|info| info["isBlindAppend"] != true).count()
             > commits.upsert_count;
         let is_exclusive = commits.is_exclusive;
-        let commit =
-            CombinedCommit { base, details, actions, new_files, is_exclusive, searches_rows };
-        let mut latest = commit.base.clone();
-        latest.refresh()?;
-        commit.check_conflict(&latest).map(|()| Some(commit))
+        let (mut checked, effect) = (base.clone(), find_effect(&infos, &actions));
+        checked.refresh()?;
+        let commit = CombinedCommit {
+            base,
+            checked,
+            effect,
+            details,
+            actions,
+            new_files,
+            is_exclusive,
+            searches_rows,
+        };
+        commit.check_conflict(&commit.checked).map(|()| Some(commit))
     }
 
-    pub fn shown(&self) -> &str {
-        self.base.shown()
+    pub fn participant(&self) -> Result<Participant> {
+        let participant = Participant::new(Kind::Delta, self.effect, root_path(self.base.url())?);
+        Ok(Participant { base: self.checked.id_and_version(), ..participant })
+    }
+
+    /// The commit as a step after the decision, when reads and keys can no longer be validated. In a
+    /// store, any commit that could break them is therefore a conflict. A local table has a lock.
+    pub fn to_record(&self, is_serializable: bool) -> Value {
+        let may_add_keys =
+            self.effect != Effect::Removes && self.base.property(DECLARATIONS).is_some();
+        let is_exclusive =
+            self.base.is_remote() && (self.is_exclusive || is_serializable || may_add_keys);
+        let (details, actions, new_files) =
+            (self.details.clone(), self.actions.clone(), self.new_files.clone());
+        let recorded = RecordedCommit {
+            effect: self.effect,
+            details,
+            actions,
+            new_files,
+            is_exclusive,
+            searches_rows: self.searches_rows,
+        };
+        json!(recorded)
+    }
+
+    pub(super) fn from_record(base: DeltaTable, record: Value) -> Result<Self> {
+        let RecordedCommit { effect, details, actions, new_files, is_exclusive, searches_rows } =
+            serde_json::from_value(record).map_err(|error| base.invalid(error))?;
+        Ok(CombinedCommit {
+            checked: base.clone(),
+            base,
+            effect,
+            details,
+            actions,
+            new_files,
+            is_exclusive,
+            searches_rows,
+        })
+    }
+
+    /// Fails if the table would already refuse the commit as a step after the decision.
+    pub fn check_record(&self, is_serializable: bool) -> Result<()> {
+        let mut latest = self.checked.clone();
+        latest.refresh()?;
+        CombinedCommit::from_record(self.checked.clone(), self.to_record(is_serializable))?
+            .check_conflict(&latest)
+    }
+
+    /// Fails if VACUUM has deleted a data file while the commit waited for recovery.
+    pub(super) fn check_new_files(&self) -> Result<()> {
+        let (base, storage) = (&self.base, self.base.log.engine().storage_handler());
+        for name in &self.new_files {
+            let url = base
+                .url()
+                .join(&format!("./{}", encode(name)))
+                .map_err(|error| base.invalid(error))?;
+            storage.head(&url).map_err(|error| match error {
+                KernelError::FileNotFound(_) => base.conflict("another writer deleted a new file"),
+                error => base.log.error(error),
+            })?;
+        }
+        Ok(())
     }
 
     pub fn new_files(&self) -> &[String] {
         &self.new_files
     }
 
-    /// It cannot be canceled.
-    pub fn commit(&self, notes: &Notes) -> Result<()> {
-        self.base.commit_change(&CommitPoint::default(), notes, |latest, _| {
+    /// Commits, as the two-phase commit `id` if there is one. Each attempt first calls `validate` with
+    /// the latest version, and with whether that is new since the check for conflicts.
+    ///
+    /// It cannot be canceled. An error means that nothing is committed; if that is unknown, the cause is
+    /// returned.
+    pub fn commit(
+        &self,
+        id: Option<&str>,
+        notes: &Notes,
+        mut validate: impl FnMut(&DeltaTable, bool) -> Result<()>,
+    ) -> Result<Option<Error>> {
+        let commit_point = CommitPoint::default();
+        let committed = self.checked.commit_change(&commit_point, notes, |latest, _| {
+            validate(latest, latest.version() != self.checked.version())?;
             self.check_conflict(latest)?;
-            let (details, actions) = (self.details.clone(), self.actions.clone());
+            let (mut details, actions) = (self.details.clone(), self.actions.clone());
+            details.extend(id.map(|id| ("txnId".to_string(), Value::from(id))));
             Ok(Change { details, actions, ..Change::default() })
-        })
+        });
+        match committed {
+            Err(cause) if commit_point.is_passed() => Ok(Some(cause)),
+            committed => committed.map(|()| None),
+        }
     }
 
     fn check_conflict(&self, latest: &DeltaTable) -> Result<()> {
@@ -106,6 +222,17 @@ impl CombinedCommit {
                 false => Ok(()),
             }
         })
+    }
+}
+
+fn find_effect(infos: &[Value], actions: &[Value]) -> Effect {
+    let has = |kind: &str| actions.iter().any(|action| action.get(kind).is_some());
+    // A DELETE adds files with the rows that stay.
+    let has_new_rows = has("add") && infos.iter().any(|info| info["operation"] != "DELETE");
+    match (has("remove"), has_new_rows) {
+        (false, _) => Effect::Adds,
+        (true, true) => Effect::Changes,
+        (true, false) => Effect::Removes,
     }
 }
 

@@ -88,8 +88,7 @@ impl DeltaTable {
             let timestamp = latest.next_timestamp()?;
             let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
             let url = self.commit_url(version)?;
-            commit_point.pass()?;
-            match self.race(&url, (text + &record).into()).inspect_err(|_| commit_point.reopen())? {
+            match self.race(&url, (text + &record).into(), commit_point)? {
                 Race::Won => {
                     if transaction.reads_table
                         || self.checks_keys
@@ -134,8 +133,11 @@ impl DeltaTable {
             return Err(self.conflict("another writer changed its schema, properties or protocol"));
         }
         if is_newer && reads_table {
-            // Writers that keep conflicting must not restart at the same moment.
-            back_off(u32::MAX);
+            // Writers that keep conflicting must not restart at the same moment. One that holds
+            // locks would delay all others.
+            if !self.log.engine.storage.is_committing {
+                back_off(u32::MAX);
+            }
             return Err(self.conflict("another writer changed it after the statement read it"));
         }
         Ok(())
@@ -181,7 +183,13 @@ impl DeltaTable {
     }
 
     /// Tries to create a commit file, and finds out who did.
-    pub(super) fn race(&self, url: &Url, bytes: Bytes) -> Result<Race> {
+    pub(super) fn race(&self, url: &Url, bytes: Bytes, commit_point: &CommitPoint) -> Result<Race> {
+        let _lock = self.log.lock(commit_point)?;
+        commit_point.pass()?;
+        self.put_commit(url, bytes).inspect_err(|_| commit_point.reopen())
+    }
+
+    fn put_commit(&self, url: &Url, bytes: Bytes) -> Result<Race> {
         let storage = self.log.engine().storage_handler();
         let mut sent_count = 0;
         loop {

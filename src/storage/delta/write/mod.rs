@@ -9,6 +9,7 @@
 //! commit     put-if-absent and conflicts
 //! checkpoint the state of a version in one file
 //! combined   the one commit of a transaction
+//! participant  that commit as a step of a two-phase commit
 //! maintain   ALTER TABLE, RESTORE and VACUUM
 //! conflicts  which concurrent commits a row change can follow
 //! ```
@@ -25,6 +26,7 @@ mod features;
 mod layout;
 mod loads;
 mod maintain;
+mod participant;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -73,8 +73,7 @@ impl DeltaTable {
             let text: String = actions.iter().map(|action| format!("{action}\n")).collect();
             let version = latest.next_version();
             let url = self.commit_url(version)?;
-            commit_point.pass()?;
-            match self.race(&url, text.into()).inspect_err(|_| commit_point.reopen())? {
+            match self.race(&url, text.into(), commit_point)? {
                 Race::Won => {
                     self.set_exclusive();
                     if let Err(error) = latest.checkpoint_if_due(version) {

@@ -1,0 +1,138 @@
+//! A Delta table in a two-phase commit. The `txnId` of its version is the ID of that commit, so the
+//! log shows whether the step has happened, and no step happens twice.
+
+use serde_json::{Map, Value, json};
+use swath_common::commit_point::CommitPoint;
+use swath_common::error::{Error, Result};
+use swath_common::notes::Notes;
+
+use super::maintain::Change;
+use super::{CombinedCommit, DeltaTable};
+use crate::delta::DeltaLog;
+use crate::two_phase::{Access, Effect, Outcome, Participant};
+
+/// The operation of an empty version that keeps a delayed request from committing.
+const ROLLBACK: &str = "ROLLBACK";
+/// How many data files a hint names.
+const SHOWN_FILES_MAX: usize = 10;
+
+impl Participant {
+    fn open_table(&self, access: &Access) -> Result<DeltaTable> {
+        let objects = access.objects.clone().unwrap_or_default();
+        let log = DeltaLog::at(&self.path, &objects, &access.sandbox)?.for_commit();
+        let table = DeltaTable::from_log(&self.name, log)?;
+        let is_same = match (&self.base, table.id_and_version()) {
+            (Some((id, version)), Some(now)) => *id == now.0 && *version <= now.1,
+            (Some(_), None) => false,
+            (None, _) => self.is_remote() || self.path.is_dir(),
+        };
+        match is_same {
+            true => Ok(table),
+            false => Err(Error::data(format!("{} was deleted or replaced", self.name))),
+        }
+    }
+
+    /// Whether the log has committed or rolled back the transaction; `None` if it has done neither.
+    fn find_decision(&self, latest: &DeltaTable, id: &str) -> Result<Option<bool>> {
+        let next = |version: u64| version.saturating_add(1);
+        for version in
+            self.base.as_ref().map_or(0, |it| next(it.1))..latest.version().map_or(0, next)
+        {
+            let commit = latest.read_commit(&latest.commit_url(version)?);
+            let commit = commit.map_err(|error| latest.log.error(error))?.ok_or_else(|| {
+                Error::data(format!("version {version} was removed from the log of {}", self.name))
+            })?;
+            let first = serde_json::Deserializer::from_slice(&commit).into_iter::<Value>().next();
+            if let Some(Ok(action)) = first
+                && action["commitInfo"]["txnId"] == id
+            {
+                return Ok(Some(action["commitInfo"]["operation"] != ROLLBACK));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the table has the version of a transaction. The last request of one that
+    /// `is_abandoned` may still reach a store, so an empty commit takes its version.
+    pub(crate) fn has_version(
+        &self,
+        id: &str,
+        is_abandoned: bool,
+        access: &Access,
+    ) -> Result<bool> {
+        let table = self.open_table(access)?;
+        let mut decision = self.find_decision(&table, id)?;
+        if decision.is_none() && is_abandoned && self.is_remote() && self.base.is_some() {
+            let fenced =
+                table.commit_change(&CommitPoint::default(), &Notes::default(), |latest, _| {
+                    decision = self.find_decision(latest, id)?;
+                    if decision.is_some() {
+                        return Err(latest.conflict("the transaction has ended"));
+                    }
+                    let details = Map::from_iter([("txnId".to_string(), id.into())]);
+                    Ok(Change {
+                        operation: ROLLBACK,
+                        parameters: json!({}),
+                        details,
+                        ..Change::default()
+                    })
+                });
+            // A late version that only adds rows loses none.
+            if decision.is_none() && self.effect != Effect::Adds {
+                fenced?;
+            }
+        }
+        Ok(decision == Some(true))
+    }
+
+    /// Commits the `change` from the record of this table, if nobody has done so.
+    pub(crate) fn publish_version(
+        &self,
+        id: &str,
+        change: Option<Value>,
+        access: &Access,
+        notes: &Notes,
+    ) -> Result<Outcome> {
+        let mut table = self.open_table(access)?;
+        if self.find_decision(&table, id)? == Some(true) {
+            return Ok(Outcome::Committed);
+        }
+        let refusal = Error::data(format!("another writer has changed {}", self.name));
+        let Some(change) = change else { return Ok(Outcome::Refused(refusal)) };
+        match &self.base {
+            Some((_, version)) => table.rewind_to(*version)?,
+            None => table.snapshot = None,
+        }
+        let (commit, mut is_done) = (CombinedCommit::from_record(table, change)?, false);
+        let committed = commit.commit(Some(id), notes, |latest, is_new| {
+            is_done = self.find_decision(latest, id)?.is_some();
+            if is_done {
+                return Err(latest.conflict("the transaction has ended"));
+            }
+            if is_new { commit.check_new_files() } else { Ok(()) }
+        });
+        match committed {
+            Err(_) if is_done => Ok(Outcome::Committed),
+            Err(error) if error.is_conflict() => {
+                let hint = describe_kept_files(commit.new_files());
+                Ok(Outcome::Refused(hint.into_iter().fold(refusal, Error::hint)))
+            }
+            committed => Ok(committed?.map_or(Outcome::Committed, Outcome::Pending)),
+        }
+    }
+}
+
+fn describe_kept_files(names: &[String]) -> Option<String> {
+    let shown = names.chunks(SHOWN_FILES_MAX).next()?.join(", ");
+    let rest = if names.len() > SHOWN_FILES_MAX { " and others" } else { "" };
+    Some(format!(
+        "VACUUM keeps the files that were written to that table for a week: {shown}{rest}"
+    ))
+}
+
+impl DeltaTable {
+    pub(super) fn id_and_version(&self) -> Option<(String, u64)> {
+        let snapshot = self.snapshot.as_ref()?;
+        Some((snapshot.table_configuration().metadata().id().to_string(), snapshot.version()))
+    }
+}
