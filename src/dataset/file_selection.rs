@@ -214,10 +214,10 @@ impl FileSelection {
             let may_skip = !inner.all && !inner.is_quick_sample;
             let is_remote = locations.iter().all(|one| is_url(one));
             let limit = request.hints.limit.filter(|_| may_skip && is_remote);
-            // A transaction compares each listing of a local directory with its first one.
+            let transaction = request.storage.transaction.as_ref();
             let may_defer = may_skip
                 && !inner.lists_all
-                && (is_remote || request.storage.transaction.is_none());
+                && (is_remote || !transaction.is_some_and(|it| it.needs_whole_listings()));
             let deferral = choose_deferral(request, limit).filter(|_| may_defer);
             let reused = inner.reusable_listings.remove(locations);
             let reused = reused.filter(|known| known.unlisted.is_empty() || deferral.is_some());

@@ -59,6 +59,13 @@ impl FileTransaction {
         self.reads_latest.load(Ordering::Relaxed)
     }
 
+    /// Whether a listing may be compared with another one, or must show staged files.
+    pub(crate) fn needs_whole_listings(&self) -> bool {
+        !self.reads_latest()
+            || self.access.copies_rows
+            || !self.writes.directories.changes().is_empty()
+    }
+
     pub fn for_statement(&self, access: Access) -> Arc<Self> {
         Arc::new(FileTransaction {
             #[cfg(feature = "iceberg")]
@@ -123,14 +130,14 @@ impl StorageContext {
         self.transaction.as_ref().map(|it| it.writes.directories.changes()).unwrap_or_default()
     }
 
-    /// Records that the statement was an upsert, and has changed its target.
-    pub fn record_upsert(&self) {
+    /// Records that the statement has changed rows, and conflicts only over its keys and files.
+    pub fn record_keyed_change(&self) {
         let Some(transaction) = &self.transaction else { return };
         let Some(target) = &transaction.access.target else { return };
-        transaction.writes.directories.record_upsert(Path::new(target));
+        transaction.writes.directories.record_keyed_change(Path::new(target));
         #[cfg(feature = "delta")]
         if let Ok(log) = DeltaLog::new(target, &self.objects, &self.sandbox) {
-            transaction.writes.tables.logs.record_upsert(log.url());
+            transaction.writes.tables.logs.record_keyed_change(log.url());
         }
     }
 

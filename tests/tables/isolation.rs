@@ -132,7 +132,11 @@ fn check_keys(writes: &[(&str, &str)], outcomes: [&str; 3]) {
 fn transactions_that_add_different_keys_both_commit() {
     const OTHER: &str = "INSERT INTO $k VALUES (3, 0)";
     let writes = [
-        ("INSERT INTO $k VALUES (2, 0)", "BEGIN; INSERT INTO $k VALUES (3, 0); COMMIT"),
+        ("INSERT INTO $k VALUES (2, 0)", OTHER),
+        (
+            "INSERT INTO $k VALUES (2, 0); UPDATE $k SET n = 1 WHERE id = 2",
+            "BEGIN; INSERT INTO $k VALUES (3, 0); UPDATE $k SET n = 1 WHERE id = 3; COMMIT",
+        ),
         ("INSERT OR REPLACE INTO $k VALUES (2, 0)", "INSERT OR IGNORE INTO $k VALUES (3, 0)"),
         (
             "INSERT INTO $k VALUES (2, 0); DELETE FROM $k; INSERT INTO $k VALUES (1, 0), (2, 0)",

@@ -43,7 +43,7 @@ pub(super) struct PendingChanges {
     pub(super) removed: BTreeMap<PathBuf, Metadata>,
     /// The committed files on which row changes depend; `None` without a row change.
     pub(super) read: Option<BTreeMap<PathBuf, Metadata>>,
-    /// The number of row changes other than upserts, which depend only on their keys and files.
+    /// The number of row changes that depend on more than their keys and files.
     pub(super) search_count: usize,
     /// The version that was read. If it is set, any later commit of another writer is a conflict.
     pub(super) read_version: Option<DirectoryVersion>,
@@ -111,8 +111,8 @@ impl PendingDirectories {
         self.0.lock().clone().unwrap_or_default()
     }
 
-    /// Records that the last row change of a directory was an upsert.
-    pub fn record_upsert(&self, root: &Path) {
+    /// Records that the last row change of a directory depends only on its keys and files.
+    pub fn record_keyed_change(&self, root: &Path) {
         if let Some(changes) = self.0.lock().as_mut().and_then(|all| all.0.get_mut(root)) {
             let changes = Arc::make_mut(changes);
             changes.search_count = changes.search_count.saturating_sub(1);
@@ -170,7 +170,7 @@ impl PendingDirectories {
 }
 
 impl DirectoryChanges {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

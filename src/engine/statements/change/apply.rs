@@ -105,8 +105,9 @@ pub(super) async fn apply(
             writer.stage()
         };
         blocking(stage).await?.commit().await?;
-        if verb == Verb::Insert && !table.declared.keys.is_empty() {
-            planner.executor.storage.record_upsert();
+        // A MERGE may insert a row because it has found no match on other columns.
+        if verb != Verb::Merge && !table.declared.keys.is_empty() {
+            planner.executor.storage.record_keyed_change();
         }
     } else {
         record_empty_change(planner, statement);

@@ -73,10 +73,10 @@ impl PendingLogs {
         if reads_latest { copied.map(|it| it.base) } else { Some(log.base.clone()) }
     }
 
-    /// Records that the last commit to an open table was an upsert.
-    pub fn record_upsert(&self, table: &Url) {
+    /// Records that the last commit to an open table depends only on its keys and files.
+    pub fn record_keyed_change(&self, table: &Url) {
         if let Some(log) = self.get(table) {
-            log.commits.lock().upsert_count += 1;
+            log.commits.lock().keyed_change_count += 1;
         }
     }
 

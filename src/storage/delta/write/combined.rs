@@ -89,7 +89,7 @@ impl CombinedCommit {
             actions.iter().filter_map(|it| Some(find_written(&it["add"])?.name.clone()));
         let (new_files, details) = (new_files.collect(), describe(&infos, &actions));
         let searches_rows = infos.iter().filter(|info| info["isBlindAppend"] != true).count()
-            > commits.upsert_count;
+            > commits.keyed_change_count;
         let is_exclusive = commits.is_exclusive;
         let (mut checked, effect) = (base.clone(), find_effect(&infos, &actions));
         checked.refresh()?;

@@ -53,8 +53,8 @@ pub(super) struct Commits {
     pub(super) strings: Vec<(Bytes, i64)>,
     /// Whether any other commit is a conflict.
     pub(super) is_exclusive: bool,
-    /// How many are upserts, which depend only on their keys and on the files that they replace.
-    pub(super) upsert_count: usize,
+    /// How many are row changes that depend only on their keys and on the files that they replace.
+    pub(super) keyed_change_count: usize,
     has_ended: bool,
 }
 
