@@ -91,7 +91,7 @@ fn add_id_parts(
     Dataset { schema: append_column(&schema, POSITION, DataType::Int64), ..dataset }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct RowIdTable {
     pub(super) table: Arc<dyn TableProvider>,
     schema: SchemaRef,

@@ -8,6 +8,7 @@
 //!
 //! The log declares the schema, so no data file is opened until a scan needs it.
 
+mod key_search;
 mod provider;
 mod statistics;
 mod subset;
@@ -29,6 +30,7 @@ use swath_storage::delta::{DataFile, DeltaLog, TableVersion};
 use swath_storage::file_location::FileLocation;
 use swath_storage::table_format::TableFormat;
 
+pub use self::key_search::KeySearch;
 use super::data_files::{DataFileOpener, UntimedRunner, spell_column};
 use super::layout_cache::Layouts;
 use super::options::AsOf;
@@ -38,7 +40,11 @@ use super::{Dataset, DatasetFile, OpenRequest};
 
 /// One version of a Delta Lake table. Cheap to clone.
 #[derive(Clone)]
-pub struct DeltaTable(Arc<Inner>);
+pub struct DeltaTable(
+    Arc<Inner>,
+    /// If set, scans read only the flagged files.
+    Option<Arc<[bool]>>,
+);
 
 struct Inner {
     version: TableVersion,
@@ -139,7 +145,10 @@ impl DeltaTable {
         let counts = request.notes.counts();
         Counts::bump(&counts.files_total, files.len() as u64);
         Counts::bump(&counts.partitions_total, count_partitions(&files) as u64);
-        Ok(DeltaTable(Arc::new(Inner { version, files, statistics: OnceLock::new(), opener })))
+        Ok(DeltaTable(
+            Arc::new(Inner { version, files, statistics: OnceLock::new(), opener }),
+            None,
+        ))
     }
 
     pub fn version(&self) -> &TableVersion {

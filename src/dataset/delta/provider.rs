@@ -37,6 +37,9 @@ impl DeltaTable {
         let (on_partitions, on_rows): (Vec<Expr>, Vec<Expr>) =
             filters.iter().cloned().partition(|filter| self.is_partition_filter(filter));
         let mut positions: Vec<usize> = (0..table.files.len()).collect();
+        if let Some(is_scanned) = &self.1 {
+            positions.retain(|idx| is_scanned[*idx]);
+        }
         if !on_partitions.is_empty() {
             let values: Vec<_> =
                 table.files.iter().map(|file| file.partition_values.clone()).collect();
@@ -66,7 +69,11 @@ impl DeltaTable {
     }
 
     /// The statistics of some files over the columns of the table.
-    fn logged_statistics(&self, positions: &[usize], wanted: &[usize]) -> Vec<Statistics> {
+    pub(super) fn logged_statistics(
+        &self,
+        positions: &[usize],
+        wanted: &[usize],
+    ) -> Vec<Statistics> {
         let table = self.0.as_ref();
         let files: Vec<&DataFile> = positions.iter().map(|idx| &table.files[*idx]).collect();
         let mut all = file_statistics(&files, &table.version.columns, wanted);

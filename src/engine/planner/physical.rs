@@ -160,6 +160,11 @@ impl Planner<'_> {
         optimized: LogicalPlan,
         shared: &mut SharedPlans,
     ) -> Planning<LogicalPlan> {
+        #[cfg(feature = "delta")]
+        let optimized = match self.may_rewrite_inputs() {
+            true => super::dynamic_pruning::new_keys::skip_files(optimized, state, &self.executor)?,
+            false => optimized,
+        };
         if !self.may_rewrite_inputs() || self.load.is_some() || !reads_partitions(&optimized)? {
             return Ok(optimized);
         }

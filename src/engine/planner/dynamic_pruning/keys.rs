@@ -32,11 +32,23 @@ pub(super) fn partitioned_table(scan: &TableScan) -> Option<&DatasetTable> {
 
 /// The scans whose files decide the value of an expression over the output of a plan.
 pub(super) fn find_scan_keys<'a>(plan: &'a LogicalPlan, expr: &Expr) -> Vec<ScanKey<'a>> {
-    let (mut found, mut pending) = (Vec::new(), vec![(plan, expr.clone(), Vec::new())]);
+    let on_paths = trace_to_scans(plan, expr).into_iter().filter_map(|(scan, key, route)| {
+        let table = partitioned_table(scan).filter(|table| table.decides_by_path(&key))?;
+        Some(ScanKey { scan, table, key, route })
+    });
+    on_paths.collect()
+}
+
+/// The scans from which an expression gets all its columns, each with the expression over its own
+/// columns and with its route.
+pub(super) fn trace_to_scans<'a>(
+    plan: &'a LogicalPlan,
+    expr: &Expr,
+) -> Vec<(&'a TableScan, Expr, Vec<usize>)> {
+    let (mut found, mut pending) = (Vec::new(), vec![(plan, expr.clone(), Vec::<usize>::new())]);
     while let Some((node, key, route)) = pending.pop() {
         if let LogicalPlan::TableScan(scan) = node {
-            let table = partitioned_table(scan).filter(|table| table.decides_by_path(&key));
-            found.extend(table.map(|table| ScanKey { scan, table, key, route }));
+            found.push((scan, key, route));
         } else if route.len() < DEPTH_MAX && key.any_column_refs() {
             for (idx, input) in node.inputs().into_iter().enumerate() {
                 let below = replace_columns(&key, &|column| input_value(node, idx, input, column));

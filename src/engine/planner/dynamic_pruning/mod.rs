@@ -13,6 +13,8 @@
 mod extremes;
 mod joins;
 mod keys;
+#[cfg(feature = "delta")]
+pub(super) mod new_keys;
 mod subplans;
 mod subqueries;
 
