@@ -125,7 +125,7 @@ impl DeltaTable {
 }
 
 /// The features that a protocol implies by its versions or lists.
-fn all_features(protocol: &Value) -> BTreeSet<&str> {
+pub(super) fn all_features(protocol: &Value) -> BTreeSet<&str> {
     let version = protocol["minWriterVersion"].as_i64().unwrap_or_default();
     let is_implied = |since: i64| (since..LISTING_WRITER_VERSION).contains(&version);
     let implied = IMPLIED_FEATURES.iter().filter(|(since, _)| is_implied(*since));
@@ -175,7 +175,7 @@ pub(super) fn writer_features(protocol: &Value) -> impl Iterator<Item = &str> {
     names(&protocol["writerFeatures"])
 }
 
-fn names(list: &Value) -> impl Iterator<Item = &str> {
+pub(super) fn names(list: &Value) -> impl Iterator<Item = &str> {
     list.as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
