@@ -154,13 +154,22 @@ impl DeltaLog {
         }
     }
 
+    /// The files of the log from a version on, in the order of their names.
+    fn list_files(&self, first: u64) -> Result<Vec<FileMeta>> {
+        let list = || -> Result<Vec<FileMeta>, KernelError> {
+            let start = format!("{}/{first:020}", TableFormat::Delta.log_directory());
+            self.engine.storage_handler().list_from(&self.url.join(&start)?)?.collect()
+        };
+        list().map_err(|error| self.error(error))
+    }
+
     /// The commit files with their versions, oldest first.
     fn list_commits(&self) -> Result<Vec<(u64, FileMeta)>> {
-        let list = || -> Result<Vec<FileMeta>, KernelError> {
-            let directory = self.url.join(&format!("{}/", TableFormat::Delta.log_directory()))?;
-            self.engine.storage_handler().list_from(&directory)?.collect()
-        };
-        let files: Vec<FileMeta> = list().map_err(|error| self.error(error))?;
+        self.list_commits_from(0)
+    }
+
+    fn list_commits_from(&self, first: u64) -> Result<Vec<(u64, FileMeta)>> {
+        let files = self.list_files(first)?;
         let numbered = |file: FileMeta| {
             Some((commit_version(file.location.path().rsplit('/').next()?)?, file))
         };

@@ -48,13 +48,13 @@ pub(super) fn encode(path: &str) -> String {
 }
 
 /// Whether a path is relative and has no character that programs escape differently.
-fn is_plain(path: &str) -> bool {
+pub(super) fn is_plain(path: &str) -> bool {
     let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b"/=-_.".contains(&byte);
     !path.starts_with('/') && path.bytes().all(is_safe)
 }
 
 /// Whether a path escapes a character that [`encode`] does not.
-fn has_needless_escape(path: &str) -> bool {
+pub(super) fn has_needless_escape(path: &str) -> bool {
     let mut codes = path.split('%').skip(1).filter_map(|rest| rest.get(..2));
     codes.any(|code| {
         u8::from_str_radix(code, 16)

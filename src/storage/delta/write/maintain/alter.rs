@@ -28,7 +28,7 @@ const CONSTRAINT_PREFIX: &str = "delta.constraints.";
 const CHANGE_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
 
 /// The `delta.` properties that can be changed, with the feature that the value `true` needs.
-const PROPERTIES: [(&str, Option<&str>); 8] = [
+const PROPERTIES: [(&str, Option<&str>); 9] = [
     ("delta.appendOnly", Some("appendOnly")),
     ("delta.checkpointInterval", None),
     (MAPPING_MODE, None),
@@ -36,6 +36,7 @@ const PROPERTIES: [(&str, Option<&str>); 8] = [
     ("delta.deletedFileRetentionDuration", None),
     (CHANGE_FEED, Some("changeDataFeed")),
     ("delta.enableDeletionVectors", Some("deletionVectors")),
+    (super::log_cleanup::LOG_CLEANUP, None),
     ("delta.logRetentionDuration", None),
 ];
 

@@ -35,10 +35,13 @@ pub(super) struct StoredFile {
 impl StoredFile {
     /// Whether a writer of the table would give a file this name and directory.
     pub(super) fn looks_like_data(&self) -> bool {
-        let mut parts = self.name.rsplit('/');
-        let name = parts.next().unwrap_or_default();
-        (name.ends_with(".parquet") || name.starts_with("deletion_vector_"))
-            && parts.all(is_data_directory)
+        self.has_data_name() && self.name.rsplit('/').skip(1).all(is_data_directory)
+    }
+
+    /// The same for the name alone.
+    pub(super) fn has_data_name(&self) -> bool {
+        let name = self.name.rsplit('/').next().unwrap_or_default();
+        name.ends_with(".parquet") || name.starts_with("deletion_vector_")
     }
 }
 
@@ -75,39 +78,58 @@ impl DeltaTable {
         Ok(urls)
     }
 
-    pub(super) fn take_inventory(&self) -> Result<Inventory> {
+    /// `is_wanted` is called once with the relative path of each file.
+    pub(super) fn take_inventory(
+        &self,
+        is_wanted: &mut dyn FnMut(&str) -> bool,
+    ) -> Result<Inventory> {
         let root = identify(self.log.url())?;
         let files = match FileLocation::from_url(self.log.url())? {
             FileLocation::Local(_) => self
-                .list_directory(&root)
+                .list_directory(&root, is_wanted)
                 .map_err(|error| Error::io("list the directory", self.shown(), &error))?,
-            FileLocation::Object(prefix) => self.list_objects(&prefix)?,
+            FileLocation::Object(prefix) => {
+                self.list_objects(&prefix)?.into_iter().filter(|it| is_wanted(&it.name)).collect()
+            }
         };
         Ok(files.into_iter().map(|file| (root.join(&file.name), file)).collect())
     }
 
-    fn list_directory(&self, root: &Path) -> io::Result<Vec<StoredFile>> {
+    fn list_directory(
+        &self,
+        root: &Path,
+        is_wanted: &mut dyn FnMut(&str) -> bool,
+    ) -> io::Result<Vec<StoredFile>> {
         let sandbox = &self.log.engine.storage.sandbox;
         let (mut files, mut pending) = (Vec::new(), vec![String::new()]);
         while let Some(prefix) = pending.pop() {
-            for entry in if_found(fs::read_dir(root.join(&prefix)))?.into_iter().flatten() {
+            let (directory, mut entries) = (root.join(&prefix), Vec::new());
+            for entry in if_found(fs::read_dir(&directory))?.into_iter().flatten() {
                 let entry = entry?;
-                let name = entry.file_name().into_string().ok();
-                let Some((name, metadata)) = name.zip(if_found(entry.metadata())?) else {
-                    continue;
-                };
-                let name = format!("{prefix}{name}{}", if metadata.is_dir() { "/" } else { "" });
+                entries.extend(if_found(entry.file_type())?.map(|kind| (entry, kind)));
+            }
+            // A directory that has only files has no log.
+            if !prefix.is_empty()
+                && entries.iter().any(|(_, kind)| !kind.is_file())
+                && TableFormat::from_root(&directory, sandbox).is_some()
+            {
+                continue;
+            }
+            for (entry, kind) in entries {
+                let Ok(name) = entry.file_name().into_string() else { continue };
+                let name = format!("{prefix}{name}{}", if kind.is_dir() { "/" } else { "" });
                 if is_hidden(&name) {
                     continue;
                 }
-                if metadata.is_file() {
+                if kind.is_dir() {
+                    pending.push(name);
+                } else if kind.is_file()
+                    && is_wanted(&name)
+                    && let Some(metadata) = if_found(entry.metadata())?
+                {
                     let since = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
                     let modified_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
                     files.push(StoredFile { name, size: metadata.len(), modified_ms });
-                } else if metadata.is_dir()
-                    && TableFormat::from_root(&entry.path(), sandbox).is_none()
-                {
-                    pending.push(name);
                 }
             }
         }

@@ -4,12 +4,15 @@
 
 mod alter;
 mod inventory;
+mod last_uses;
+mod log_cleanup;
 mod restore;
 mod retention;
 mod vacuum;
 
-use std::ops::RangeBounds;
+use std::ops::{Bound, RangeBounds};
 
+use delta_kernel::FileMeta;
 use serde_json::{Map, Value, json};
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::Result;
@@ -105,11 +108,21 @@ impl DeltaTable {
     pub(super) fn visit_commits(
         &self,
         versions: impl RangeBounds<u64>,
+        visit: impl FnMut(u64, i64, &Value) -> Result<()>,
+    ) -> Result<()> {
+        let first = if let Bound::Included(first) = versions.start_bound() { *first } else { 0 };
+        let mut commits = self.log.list_commits_from(first)?;
+        commits.retain(|(version, _)| versions.contains(version));
+        self.visit_listed(commits, visit)
+    }
+
+    /// The same for commits that are already listed.
+    fn visit_listed(
+        &self,
+        commits: Vec<(u64, FileMeta)>,
         mut visit: impl FnMut(u64, i64, &Value) -> Result<()>,
     ) -> Result<()> {
-        let commits = self.log.list_commits()?.into_iter();
-        let (versions, files): (Vec<_>, Vec<_>) =
-            commits.filter(|(version, _)| versions.contains(version)).unzip();
+        let (versions, files): (Vec<u64>, Vec<FileMeta>) = commits.into_iter().unzip();
         for (idx, read) in self.log.engine.read_each(&files).enumerate() {
             let (_, bytes) = read.map_err(|error| self.log.error(error))?;
             for action in serde_json::Deserializer::from_slice(&bytes).into_iter::<Value>() {

@@ -153,7 +153,8 @@ impl DeltaTable {
     }
 
     fn check_files_exist(&self, version: u64, added: &[Value]) -> Result<()> {
-        let (stored, storage) = (self.take_inventory()?, self.log.engine().storage_handler());
+        let (stored, storage) =
+            (self.take_inventory(&mut |_| true)?, self.log.engine().storage_handler());
         for action in added {
             for url in self.referenced_files(&action["add"])? {
                 if !stored.contains_key(&identify(&url)?) {

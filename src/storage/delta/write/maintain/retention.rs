@@ -14,6 +14,7 @@ use crate::delta::write::DeltaTable;
 const DELETED_FILES: &str = "delta.deletedFileRetentionDuration";
 const TRANSACTIONS: &str = "delta.setTransactionRetentionDuration";
 const DELETED_FILES_DEFAULT: Duration = Duration::from_millis(7 * DAY_MS.unsigned_abs());
+const LOG_DEFAULT: Duration = Duration::from_millis(30 * DAY_MS.unsigned_abs());
 
 /// Months and years have no fixed length, and Spark rejects them too.
 const UNITS: [(&str, u64); 7] = [
@@ -69,9 +70,17 @@ pub(super) fn normalize_duration(text: &str) -> Option<String> {
 impl DeltaTable {
     /// For how long the table keeps removed files.
     pub fn retention(&self) -> Result<Duration> {
-        let Some(text) = self.property(DELETED_FILES) else { return Ok(DELETED_FILES_DEFAULT) };
-        parse_duration(text)
-            .ok_or_else(|| self.unsupported(&format!("`{DELETED_FILES}` is '{text}'")))
+        self.duration(DELETED_FILES, DELETED_FILES_DEFAULT)
+    }
+
+    /// For how long the log keeps a version.
+    pub(super) fn log_retention(&self) -> Result<Duration> {
+        self.duration("delta.logRetentionDuration", LOG_DEFAULT)
+    }
+
+    fn duration(&self, key: &str, default: Duration) -> Result<Duration> {
+        let Some(text) = self.property(key) else { return Ok(default) };
+        parse_duration(text).ok_or_else(|| self.unsupported(&format!("`{key}` is '{text}'")))
     }
 
     /// Fails if the kernel would drop actions from a checkpoint that the table asks to keep.

@@ -4,41 +4,28 @@
 //! oldest version that stays complete, and RESTORE respects that. A file that the log does not know
 //! may belong to a running writer of any tool, and stays for a week whatever the retention is.
 
-use std::collections::{HashMap, HashSet};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::collections::HashSet;
+use std::path::Path;
 use std::time::Duration;
 
-use datafusion::arrow::json::ArrayWriter;
-use delta_kernel::KernelResult;
-use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
-use delta_kernel::engine::arrow_data::EngineDataArrowExt;
-use delta_kernel::schema::{DataType, StructField, StructType, ToSchema};
-use serde_json::{Value, json};
+use serde_json::json;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::Result;
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::units::format_counted;
 
 use super::inventory::{Inventory, identify};
+use super::last_uses::LastUses;
 use super::{Change, DAY_MS, file_fields};
+use crate::delta::paths::is_plain;
 use crate::delta::write::actions::now_ms;
-use crate::delta::write::{DeltaTable, Operation};
+use crate::delta::write::{DeltaTable, LiveFile, Operation};
 
 /// The parameter of a commit that says from which version on no file is deleted.
 pub(super) const OLDEST_VERSION: &str = "oldestCompleteVersion";
 const WEEK_MS: i64 = 7 * DAY_MS;
 /// How many files are deleted between two checks of the log.
 const BATCH_FILES: usize = 1000;
-
-/// When a file was last in use.
-#[derive(Default)]
-struct LastUse {
-    /// `i64::MAX` if it still is.
-    time_ms: i64,
-    /// The version that removed it; 0 if no version in the log reads it.
-    removed_in: u64,
-}
 
 impl DeltaTable {
     /// Returns the names and sizes of the files that were deleted, or would be.
@@ -50,9 +37,23 @@ impl DeltaTable {
         notes: &Notes,
     ) -> Result<Vec<(String, u64)>> {
         self.check_writable(&Operation::Optimize(Vec::new()))?;
-        let uses = self.find_last_uses(notes)?;
-        let mut expired = self.take_inventory()?;
-        keep_expired(&mut expired, &uses, retention, notes);
+        let cutoff_ms = match i64::try_from(retention.as_millis()).unwrap_or(i64::MAX) {
+            // Even if the clock of the store or of another writer is ahead.
+            0 => i64::MAX,
+            retention_ms => now_ms().saturating_sub(retention_ms),
+        };
+        let live = self.files()?.live;
+        report_deletion_vectors(&live, notes);
+        // Most files are listed under their path in the log, and need no closer inspection.
+        let is_simple = |file: &LiveFile| is_plain(&file.path) && file.deletion_vector.is_none();
+        let mut unseen: HashSet<&str> =
+            live.iter().filter(|file| is_simple(file)).map(|file| file.path.as_str()).collect();
+        let mut expired = self.take_inventory(&mut |name| !unseen.remove(name))?;
+        let others = Vec::from_iter(
+            live.iter().filter(|file| !is_simple(file) || unseen.contains(file.path.as_str())),
+        );
+        let uses = self.find_last_uses(&others, &expired, cutoff_ms)?;
+        keep_expired(&mut expired, &uses, cutoff_ms, notes);
         if let Some(kept) = &self.kept_version {
             for file in kept.files()?.live {
                 for url in self.referenced_files(&file_fields(&file, false))? {
@@ -60,14 +61,37 @@ impl DeltaTable {
                 }
             }
         }
-        if is_dry_run || expired.is_empty() {
-            return Ok(expired.into_values().map(|file| (file.name, file.size)).collect());
+        let old_log = self.find_expired_log(retention, &live, notes)?;
+        let mut deleted: Vec<(String, u64)> = match is_dry_run || expired.is_empty() {
+            true => expired.into_values().map(|file| (file.name, file.size)).collect(),
+            false => self.delete_expired(expired, &uses, retention, commit_point, notes)?,
+        };
+        // The log comes last, because it identifies the data files if VACUUM has to be repeated.
+        for files in old_log.chunks(BATCH_FILES).filter(|_| !is_dry_run) {
+            commit_point.check()?;
+            self.delete_stored(files)?;
         }
+        deleted.extend(old_log.into_iter().map(|file| (file.name, file.size)));
+        if !is_dry_run && !deleted.is_empty() {
+            commit_point.pass()?;
+        }
+        Ok(deleted)
+    }
+
+    /// Commits the oldest version that stays complete, and then deletes the files.
+    fn delete_expired(
+        &self,
+        mut expired: Inventory,
+        uses: &LastUses,
+        retention: Duration,
+        commit_point: &CommitPoint,
+        notes: &Notes,
+    ) -> Result<Vec<(String, u64)>> {
         let mut unread = self.next_version();
         self.commit_change(commit_point, notes, |latest, _| {
             latest.check_writable(&Operation::Optimize(Vec::new()))?;
             self.spare_added(&mut unread, &mut expired)?;
-            let oldest = expired.keys().filter_map(|id| Some(uses.get(id)?.removed_in)).max();
+            let oldest = expired.keys().filter_map(|id| uses.get(id)?.removed_in).max();
             let parameters = json!({
                 "retentionMillis": retention.as_millis().to_string(),
                 OLDEST_VERSION: oldest.unwrap_or(0).to_string(),
@@ -86,7 +110,7 @@ impl DeltaTable {
             self.delete_stored(&files)?;
             deleted.extend(files.into_iter().map(|file| (file.name, file.size)));
         }
-        commit_point.pass().map(|()| deleted)
+        Ok(deleted)
     }
 
     /// Takes the files that were added since the version `unread` out of `expired`.
@@ -99,72 +123,21 @@ impl DeltaTable {
             Ok(())
         })
     }
+}
 
-    fn find_last_uses(&self, notes: &Notes) -> Result<HashMap<PathBuf, LastUse>> {
-        let mut uses: HashMap<PathBuf, LastUse> = HashMap::new();
-        let mut record = |fields: &Value, time_ms: i64, version: u64| -> Result<()> {
-            let time_ms = time_ms.max(fields["deletionTimestamp"].as_i64().unwrap_or(0));
-            for url in self.referenced_files(fields)? {
-                let last = uses.entry(identify(&url)?).or_default();
-                last.time_ms = last.time_ms.max(time_ms);
-                last.removed_in = last.removed_in.max(version);
-            }
-            Ok(())
-        };
-        // A checkpoint drops old removals, and old commits are cleaned up, so both are needed.
-        for action in self.read_tombstones().map_err(|error| self.log.error(error))? {
-            record(&action["remove"], 0, 0)?;
-        }
-        self.visit_commits(..self.next_version(), |version, time_ms, action| {
-            record(&action["remove"], time_ms, version)?;
-            record(&action["cdc"], time_ms, 0)
-        })?;
-        let live = self.files()?.live;
-        live.iter().try_for_each(|file| record(&file_fields(file, false), i64::MAX, 0))?;
-        let marked_count = live.iter().filter(|file| file.deletion_vector.is_some()).count();
-        if marked_count > 0 {
-            let files = format_counted(marked_count as u64, "data file");
-            let message = format!(
-                "deleted rows remain in {files}, hidden by deletion vectors; to erase them, run OPTIMIZE before VACUUM"
-            );
-            notes.add(NoteKind::Skipped, message);
-        }
-        Ok(uses)
-    }
-
-    /// The `remove` actions of the checkpoint.
-    fn read_tombstones(&self) -> KernelResult<Vec<Value>> {
-        let Some(snapshot) = &self.snapshot else { return Ok(Vec::new()) };
-        let remove = DataType::try_struct_type([
-            StructField::nullable("path", DataType::STRING),
-            StructField::nullable("deletionTimestamp", DataType::LONG),
-            StructField::nullable("deletionVector", DeletionVectorDescriptor::to_schema()),
-        ])?;
-        let schema = Arc::new(StructType::try_new([StructField::nullable("remove", remove)])?);
-        let mut json = ArrayWriter::new(Vec::new());
-        for batch in snapshot.log_segment().read_actions(self.log.engine(), schema)? {
-            let batch = batch?;
-            if !batch.is_log_batch {
-                json.write(&batch.actions.try_into_record_batch()?)?;
-            }
-        }
-        json.finish()?;
-        Ok(serde_json::from_slice(&json.into_inner())?)
+fn report_deletion_vectors(live: &[LiveFile], notes: &Notes) {
+    let marked_count = live.iter().filter(|file| file.deletion_vector.is_some()).count();
+    if marked_count > 0 {
+        let files = format_counted(marked_count as u64, "data file");
+        let message = format!(
+            "deleted rows remain in {files}, hidden by deletion vectors; to erase them, run OPTIMIZE before VACUUM"
+        );
+        notes.add(NoteKind::Skipped, message);
     }
 }
 
 /// Reduces `files` to those that may be deleted.
-fn keep_expired(
-    files: &mut Inventory,
-    uses: &HashMap<PathBuf, LastUse>,
-    retention: Duration,
-    notes: &Notes,
-) {
-    let cutoff_ms = match i64::try_from(retention.as_millis()).unwrap_or(i64::MAX) {
-        // Even if the clock of the store or of another writer is ahead.
-        0 => i64::MAX,
-        retention_ms => now_ms().saturating_sub(retention_ms),
-    };
+fn keep_expired(files: &mut Inventory, uses: &LastUses, cutoff_ms: i64, notes: &Notes) {
     let untracked_cutoff_ms = cutoff_ms.min(now_ms() - WEEK_MS);
     // A needed file that is not listed may be here under another path, as after a move of the
     // table.
