@@ -1,7 +1,8 @@
 //! Writing to the log of a Delta table.
 //!
 //! ```text
-//! (here)     the table as a write finds it, and its live files
+//! (here)     the table as a write finds it
+//! files      its live files
 //! features   which table features a write honors, and which it rejects
 //! layout     the columns of the data files, and changes to the schema
 //! loads      the record of the files that COPY INTO has loaded
@@ -23,6 +24,7 @@ mod combined;
 mod commit;
 mod conflicts;
 mod features;
+mod files;
 mod layout;
 mod loads;
 mod maintain;
@@ -32,10 +34,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::json::WriterBuilder;
-use datafusion::arrow::json::writer::JsonArray;
 use delta_kernel::SnapshotRef;
-use delta_kernel::engine::arrow_data::ArrowEngineData;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, Place, Result};
 use swath_common::time_zone::UTC;
@@ -72,10 +72,12 @@ pub struct DeltaTable {
     pub kept_version: Option<Arc<DeltaTable>>,
     /// Set if the next commit changes the columns.
     pending_layout: Option<Arc<Layout>>,
+    /// A statement and its commit usually list the files of the same version.
+    last_replay: Arc<Mutex<Option<(SnapshotRef, Files)>>>,
 }
 
 /// The `add` actions of a version that no `remove` action with the same spelling has followed.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Files {
     pub live: Vec<LiveFile>,
     /// Those whose file was removed or added again under another spelling of its path.
@@ -106,31 +108,6 @@ pub(crate) struct DeletionVector {
     cardinality: i64,
 }
 
-/// A row of the kernel's list of files.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ScanRow {
-    path: String,
-    size: u64,
-    deletion_vector: Option<DeletionVector>,
-    stats: Option<String>,
-    file_constant_values: FileConstants,
-}
-
-impl ScanRow {
-    fn count_rows(&self) -> Option<u64> {
-        let statistics: serde_json::Value = serde_json::from_str(self.stats.as_deref()?).ok()?;
-        let deleted = self.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality);
-        statistics.get("numRecords")?.as_u64()?.checked_sub(deleted.try_into().ok()?)
-    }
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct FileConstants {
-    partition_values: Option<PartitionValues>,
-}
-
 impl DeltaTable {
     /// Loads the latest version of the table at a path or URL, whose log this is.
     ///
@@ -147,6 +124,7 @@ impl DeltaTable {
             checks_keys: false,
             kept_version: None,
             pending_layout: None,
+            last_replay: Arc::default(),
         };
         table.snapshot = table.load()?;
         Ok(table)
@@ -231,39 +209,6 @@ impl DeltaTable {
         let Some(snapshot) = &self.snapshot else { return Ok(false) };
         let found = snapshot.get_app_id_version(&actions::app_id(batch), self.log.engine());
         Ok(found.map_err(|error| self.log.error(error))?.is_some())
-    }
-
-    /// The data files of this version.
-    ///
-    /// # Errors
-    /// When the log cannot be read.
-    pub fn files(&self) -> Result<Files> {
-        let Some(snapshot) = &self.snapshot else { return Ok(Files::default()) };
-        let kernel = |error| self.log.error(error);
-        let scan = Arc::clone(snapshot).scan_builder().build();
-        let scan = scan.map_err(kernel)?;
-        let mut files: Vec<LiveFile> = Vec::new();
-        for part in scan.scan_metadata(self.log.engine()).map_err(kernel)? {
-            let rows = part.and_then(|part| part.scan_files.apply_selection_vector());
-            let rows = rows.and_then(ArrowEngineData::try_from_engine_data).map_err(kernel)?;
-            let builder = WriterBuilder::new().with_explicit_nulls(true);
-            let mut json = builder.build::<_, JsonArray>(Vec::new());
-            let written = json.write(rows.record_batch()).and_then(|()| json.finish());
-            written.map_err(|error| self.invalid(error))?;
-            let rows: Vec<ScanRow> =
-                serde_json::from_slice(&json.into_inner()).map_err(|error| self.invalid(error))?;
-            files.extend(rows.into_iter().map(|row| LiveFile {
-                row_count: row.count_rows(),
-                path: row.path,
-                size: row.size,
-                partition_values: row.file_constant_values.partition_values.unwrap_or_default(),
-                deletion_vector: row.deletion_vector,
-            }));
-        }
-        let paths = files.iter().map(|file| file.path.as_str());
-        let paths = self.log.find_superseded(snapshot, paths)?;
-        let (superseded, live) = files.into_iter().partition(|file| paths.contains(&file.path));
-        Ok(Files { live, superseded })
     }
 
     fn commit_url(&self, version: u64) -> Result<Url> {
