@@ -143,14 +143,7 @@ impl DataFileOpener {
             },
             FileLocation::Object(url) => objects.find(&url)?.map(SourceFile::object),
         };
-        Ok(source.map(Arc::new).map(|source| DatasetFile {
-            layout: layouts.get_or_inspect(&source, Depth::Head, false),
-            source,
-            is_seen: true,
-            partition_values: Arc::default(),
-            zone_map: None,
-            statistics: OnceLock::new(),
-        }))
+        Ok(source.map(|source| DatasetFile::from_source(source, layouts)))
     }
 
     /// A dataset of files that have the partition values `constants`, among the first
@@ -211,6 +204,19 @@ impl DataFileOpener {
 }
 
 impl DatasetFile {
+    /// A data file with its layout as stored. Blocks.
+    pub(super) fn from_source(source: SourceFile, layouts: &Layouts<'_>) -> Self {
+        let source = Arc::new(source);
+        DatasetFile {
+            layout: layouts.get_or_inspect(&source, Depth::Head, false),
+            source,
+            is_seen: true,
+            partition_values: Arc::default(),
+            zone_map: None,
+            statistics: OnceLock::new(),
+        }
+    }
+
     /// The file as its table sees it.
     pub(super) fn with_view(mut self, view: TableView) -> Self {
         let apply = |stored: Arc<_>| Arc::new(view).apply(&stored, &self.source);

@@ -144,7 +144,7 @@ pub(super) struct Layouts<'a> {
     session: &'a Mutex<Entries>,
     options: &'a FormatOptions,
     options_id: Digest,
-    parquet: SharedLayouts,
+    pub(super) parquet: SharedLayouts,
     /// The entries from the disk cache and those to be added, if it is worth using.
     stored: Option<Mutex<Entries>>,
 }

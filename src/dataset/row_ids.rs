@@ -111,7 +111,7 @@ impl RowIdTable {
         if let Some(table) = self.table.downcast_ref::<super::delta::DeltaTable>() {
             let indices = table.prune(state, filters)?;
             return Ok(add_id_parts(
-                table.open_untimed(indices.clone(), None).await?,
+                table.open_untimed(state, indices.clone(), None).await?,
                 indices,
                 self.has_filename,
             ));

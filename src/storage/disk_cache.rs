@@ -29,6 +29,9 @@ use swath_common::platform::files::create_private_directory;
 const WRITES_PER_SIZE_CHECK: u64 = 64;
 /// A flush of fewer entries writes one file for each.
 const PACK_ENTRIES_MIN: usize = 8;
+/// Single entries up to this size move into a pack once there are [`SINGLES_MAX`] of them.
+const SINGLE_LEN_SMALL_BYTES: u64 = 64 * 1024;
+const SINGLES_MAX: usize = 32;
 /// The buffer is flushed when it reaches this size.
 const BUFFER_LEN_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// The small packs are merged when there are this many.
@@ -136,13 +139,14 @@ impl DiskCache {
         if buffer.entries.is_empty() {
             return;
         }
-        let entries = buffer.entries.iter().map(|(key, body)| (hash(key), entry(key, body)));
-        let _ = if buffer.entries.len() < PACK_ENTRIES_MIN {
+        let mut entries = self.read_small_singles();
+        entries.extend(buffer.entries.iter().map(|(key, body)| (hash(key), entry(key, body))));
+        let _ = if entries.len() < PACK_ENTRIES_MIN {
             entries
                 .into_iter()
                 .try_for_each(|(hash, bytes)| self.write(&self.entry_path(hash), &[bytes]))
         } else {
-            self.write_pack(entries.collect())
+            self.write_pack(entries.into_iter().collect())
         };
     }
 
@@ -195,6 +199,28 @@ impl DiskCache {
             }
         }
         packs
+    }
+
+    /// The small single entries, if they are many. A job that adds a few in each run would otherwise
+    /// have ever more files to list and open.
+    fn read_small_singles(&self) -> HashMap<u128, Vec<u8>> {
+        let mut paths = Vec::from_iter(self.packs().singles.iter().cloned());
+        paths.retain(|path| {
+            path.symlink_metadata()
+                .is_ok_and(|it| it.is_file() && it.len() <= SINGLE_LEN_SMALL_BYTES)
+        });
+        if paths.len() < SINGLES_MAX {
+            return HashMap::new();
+        }
+        let read = |path: &PathBuf| {
+            let hash = u128::from_str_radix(path.file_name()?.to_str()?, 16).ok()?;
+            Some((hash, std::fs::read(path).ok()?))
+        };
+        paths
+            .iter()
+            .filter_map(read)
+            .take(BUFFER_LEN_MAX_BYTES / SINGLE_LEN_SMALL_BYTES as usize)
+            .collect()
     }
 
     fn write_pack(&self, mut entries: Vec<(u128, Vec<u8>)>) -> io::Result<()> {
@@ -452,6 +478,17 @@ mod tests {
             }
         }
         assert!(open().files().len() <= PACKS_MAX + PACK_ENTRIES_MIN + 5);
+    }
+
+    #[test]
+    fn entries_that_arrive_one_by_one_move_into_packs() {
+        let dir = tempfile::tempdir().expect("dir");
+        let (cache, all) = (DiskCache::new(dir.path(), 1 << 20), keys(0..3 * SINGLES_MAX));
+        for body in [b"old", b"new"] {
+            all.chunks(1).for_each(|key| insert_all(&cache, key, body));
+            assert!(all.iter().all(|key| cache.load(key) == Some(body.to_vec())));
+            assert!(cache.files().len() < 2 * SINGLES_MAX);
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ mod provider;
 mod statistics;
 mod subset;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
@@ -21,13 +21,17 @@ use datafusion::arrow::array::{RecordBatch, TimestampMillisecondArray};
 use datafusion::arrow::datatypes::Field;
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
+use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::logical_type::LogicalTypes;
 use swath_common::notes::Counts;
 use swath_common::time_zone::UTC;
 use swath_formats::parquet::{TableView, variant};
+use swath_formats::source_file::SourceFile;
 use swath_storage::delta::{DataFile, DeltaLog, TableVersion};
+use swath_storage::disk_cache::DiskCache;
 use swath_storage::file_location::FileLocation;
+use swath_storage::object_store::Object;
 use swath_storage::table_format::TableFormat;
 
 pub use self::key_search::KeySearch;
@@ -37,6 +41,18 @@ use super::options::AsOf;
 use super::table_functions::files::{numbers, strings};
 use super::table_log::{VersionedTable, parse_timestamp_ms};
 use super::{Dataset, DatasetFile, OpenRequest};
+
+/// A listing is given up beyond this many objects for each file that is wanted from it.
+const LISTED_PER_FILE_MAX: usize = 32;
+/// Fewer files are requested one by one.
+const LISTED_FILES_MIN: usize = 16;
+
+/// A session extension for a query that is repeated, and then reads few of its files. Its scans
+/// find remote files by a listing and keep their footers here, so an old file costs no request.
+pub struct FooterStore(pub DiskCache);
+
+/// Objects by their URL.
+type Listed = Mutex<HashMap<String, Object>>;
 
 /// One version of a Delta Lake table. Cheap to clone.
 #[derive(Clone)]
@@ -102,7 +118,7 @@ impl VersionedTable for DeltaTable {
 
     fn open_all_files(&self) -> Result<Dataset> {
         let all: Vec<usize> = (0..self.0.files.len()).collect();
-        self.open_files(&all).map_err(|error| self.retry_if_latest(error))
+        self.open_files(&all, None).map_err(|error| self.retry_if_latest(error))
     }
 }
 
@@ -175,11 +191,20 @@ impl DeltaTable {
     }
 
     /// Reads the footers and deletion vectors of the files at these positions. Blocks.
-    fn open_files(&self, positions: &[usize]) -> Result<Dataset> {
+    fn open_files(&self, positions: &[usize], footers: Option<&FooterStore>) -> Result<Dataset> {
         let Inner { version, files, opener, .. } = self.0.as_ref();
-        let (layouts, is_remote) = (opener.layouts(), version.log().url().scheme() != "file");
-        let opened =
-            opener.read_each(positions, is_remote, |idx| self.open_file(&files[*idx], &layouts))?;
+        let (mut layouts, is_remote) = (opener.layouts(), version.log().url().scheme() != "file");
+        let mut listed = Listed::default();
+        if let Some(FooterStore(store)) = footers.filter(|_| is_remote) {
+            layouts.parquet.store = Some(store.clone());
+            if positions.len() >= LISTED_FILES_MIN {
+                let objects = version.log().list_objects(positions.len() * LISTED_PER_FILE_MAX);
+                listed.get_mut().extend(objects.into_iter().map(|it| (it.url.clone(), it)));
+            }
+        }
+        let opened = opener.read_each(positions, is_remote, |idx| {
+            self.open_file(&files[*idx], &layouts, &listed)
+        })?;
         let opened = opened.into_iter().map(|(file, deleted_rows)| {
             file.with_view(TableView { mapping: version.mapping.clone(), deleted_rows })
         });
@@ -193,7 +218,12 @@ impl DeltaTable {
     }
 
     /// A file with its layout as stored, and its deleted rows.
-    fn open_file(&self, file: &DataFile, layouts: &Layouts<'_>) -> Result<(DatasetFile, Vec<u64>)> {
+    fn open_file(
+        &self,
+        file: &DataFile,
+        layouts: &Layouts<'_>,
+        listed: &Listed,
+    ) -> Result<(DatasetFile, Vec<u64>)> {
         let opener = &self.0.opener;
         let (mut location, name) = self.0.version.locate(file)?;
         let missing = || {
@@ -211,7 +241,14 @@ impl DeltaTable {
                 *path = staged;
             }
         }
-        let opened = opener.open_file((location, &name), &opener.storage.objects, layouts)?;
+        let object = match &location {
+            FileLocation::Object(url) => listed.lock().remove(url),
+            FileLocation::Local(_) => None,
+        };
+        let opened = match object {
+            Some(object) => Some(DatasetFile::from_source(SourceFile::object(object), layouts)),
+            None => opener.open_file((location, &name), &opener.storage.objects, layouts)?,
+        };
         let partition_values = file.partition_values.as_slice().into();
         let opened = DatasetFile { partition_values, ..opened.ok_or_else(missing)? };
         Ok((opened, self.0.version.deleted_rows(file)?))

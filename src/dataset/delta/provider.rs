@@ -13,8 +13,8 @@ use datafusion::physical_plan::ExecutionPlan;
 use swath_common::forward_scan;
 use swath_storage::delta::DataFile;
 
-use super::DeltaTable;
 use super::statistics::file_statistics;
+use super::{DeltaTable, FooterStore};
 use crate::Dataset;
 use crate::data_files::open_for_limit;
 use crate::provider::{DatasetTable, depends_only_on, matching_partitions};
@@ -118,12 +118,15 @@ impl DeltaTable {
     /// Runs [`Self::open_for_scan`] on a thread that may block.
     pub(crate) async fn open_untimed(
         &self,
+        state: &dyn Session,
         positions: Vec<usize>,
         limit: Option<usize>,
     ) -> swath_common::error::Result<Dataset> {
-        let table = self.clone();
+        let (table, footers) = (self.clone(), state.config().get_extension::<FooterStore>());
         let open = move || {
-            table.open_for_scan(&positions, limit).map_err(|error| table.retry_if_latest(error))
+            table
+                .open_for_scan(&positions, limit, footers.as_deref())
+                .map_err(|error| table.retry_if_latest(error))
         };
         self.0.opener.run_blocking(open).await
     }
@@ -133,10 +136,12 @@ impl DeltaTable {
         &self,
         positions: &[usize],
         limit: Option<usize>,
+        footers: Option<&FooterStore>,
     ) -> swath_common::error::Result<Dataset> {
         let row_counts =
             positions.iter().map(|idx| live_row_count(&self.0.files[*idx]).unwrap_or(1));
-        let open = |count: usize| self.open_files(&positions[..count]).map(|dataset| [dataset]);
+        let open =
+            |count: usize| self.open_files(&positions[..count], footers).map(|dataset| [dataset]);
         open_for_limit(row_counts, limit, open).map(|[dataset]| dataset)
     }
 }
@@ -185,7 +190,7 @@ impl DeltaTable {
         let mut filters = filters.to_vec();
         filters.retain(|filter| !self.is_partition_filter(filter));
         let row_limit = limit.filter(|_| filters.is_empty());
-        let dataset = self.open_untimed(positions, row_limit).await?;
+        let dataset = self.open_untimed(state, positions, row_limit).await?;
         let projection = self.0.opener.project(&dataset, projection)?;
         DatasetTable::new(Arc::new(dataset))
             .with_parquet_file_count(self.0.files.len())

@@ -15,12 +15,13 @@ impl DeltaTable {
     /// The files at these positions of [`DeltaTable::files`] as a dataset, in the given order and
     /// with the partition columns last. Blocks.
     pub fn open_subset(&self, positions: &[usize]) -> Result<Dataset> {
-        self.open_files(positions).map_err(|error| self.retry_if_superseded(error))
+        self.open_files(positions, None).map_err(|error| self.retry_if_superseded(error))
     }
 
     /// A file with its layout as stored, and its deleted rows. Blocks.
     pub fn open_stored(&self, file: &DataFile) -> Result<(DatasetFile, Vec<u64>)> {
         let layouts = self.0.opener.layouts();
-        self.open_file(file, &layouts).map_err(|error| self.retry_if_superseded(error))
+        self.open_file(file, &layouts, &Default::default())
+            .map_err(|error| self.retry_if_superseded(error))
     }
 }

@@ -194,6 +194,11 @@ impl Planner<'_> {
             true => PlanTarget::Plain,
             false => PlanTarget::Local,
         };
+        #[cfg(feature = "delta")]
+        if let Some(view) = self.views.aggregate_cache() {
+            let footers = swath_dataset::delta::FooterStore(view.store().clone());
+            state.config_mut().set_extension(Arc::new(footers));
+        }
         let passes = Passes { target, cache };
         passes.configure(&mut state);
         if target != PlanTarget::Cluster {

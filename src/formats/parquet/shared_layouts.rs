@@ -7,11 +7,13 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use datafusion::arrow::datatypes::Fields;
 use datafusion::arrow::ipc::convert::try_schema_from_ipc_buffer;
 use parking_lot::RwLock;
 use parquet::arrow::ARROW_SCHEMA_META_KEY;
 use swath_common::error::Result;
+use swath_storage::disk_cache::DiskCache;
 
 use super::footer_bytes::{self, after_head};
 use super::layout::Origin;
@@ -26,12 +28,16 @@ use crate::{FileFormat, FileLayout, FormatOptions, InputFormat};
 const LAYOUTS_MAX: usize = 64;
 /// A shorter end of a footer has no field, and would match any file.
 const TAIL_LEN_MIN_BYTES: usize = 4;
+/// Longer footers would displace more valuable entries from a store.
+const STORED_LEN_MAX_BYTES: usize = 32 * 1024;
 
 /// The distinct layouts of the Parquet files of a location.
 #[derive(Debug)]
 pub struct SharedLayouts {
     cache: FooterCache,
     known: RwLock<Vec<Known>>,
+    /// Keeps footers for later processes.
+    pub store: Option<DiskCache>,
 }
 
 struct Known {
@@ -50,7 +56,7 @@ impl std::fmt::Debug for Known {
 
 impl SharedLayouts {
     pub fn new(cache: FooterCache) -> Self {
-        SharedLayouts { cache, known: RwLock::default() }
+        SharedLayouts { cache, known: RwLock::default(), store: None }
     }
 
     /// The layout of a file. `inspect` handles the other formats, and words the errors.
@@ -79,9 +85,22 @@ impl SharedLayouts {
         if layout.parquet().is_some() { self.read(file, options) } else { Ok(layout) }
     }
 
-    fn read(&self, file: &Arc<SourceFile>, options: &FormatOptions) -> Result<Arc<FileLayout>> {
+    fn read_footer(&self, file: &Arc<SourceFile>) -> Result<Bytes> {
+        let entry = self.store.as_ref().filter(|_| file.is_settled());
+        let entry = entry.and_then(|store| Some((store, format!("footer\n{}", file.state_key()?))));
+        if let Some(stored) = entry.as_ref().and_then(|(store, key)| store.load(key)) {
+            return Ok(stored.into());
+        }
         let likely_len = self.known.read().last().map(|known| known.origin.footer_len);
         let footer = footer_bytes::read(file, likely_len)?;
+        if let Some((store, key)) = entry.filter(|_| footer.len() <= STORED_LEN_MAX_BYTES) {
+            store.insert(&key, footer.to_vec());
+        }
+        Ok(footer)
+    }
+
+    fn read(&self, file: &Arc<SourceFile>, options: &FormatOptions) -> Result<Arc<FileLayout>> {
+        let footer = self.read_footer(file)?;
         let reuse = |known: &Known| {
             self.cache.put_bytes(known.origin.id, file, &footer);
             Arc::clone(&known.layout)

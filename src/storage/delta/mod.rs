@@ -38,7 +38,8 @@ use self::io::Storage;
 pub use self::lock::lock_table;
 use self::pending::PendingLog;
 pub use self::version::{DataFile, TableColumn, TableVersion};
-use super::object_store::{self, Objects};
+use super::file_location::FileLocation;
+use super::object_store::{self, Object, Objects};
 use super::sandbox::Sandbox;
 use super::table_format::{TableFormat, time_travel_error};
 
@@ -152,6 +153,15 @@ impl DeltaLog {
             }
             Err(error) => Err(self.error(error)),
         }
+    }
+
+    /// The objects below the root of a remote table. Empty if they cannot be listed, or if there are
+    /// more than `count_max`.
+    pub fn list_objects(&self, count_max: usize) -> Vec<Object> {
+        let Ok(FileLocation::Object(root)) = FileLocation::from_url(&self.url) else {
+            return Vec::new();
+        };
+        self.engine.storage.objects.list(&root, count_max).unwrap_or_default()
     }
 
     /// The files of the log from a version on, in the order of their names.
