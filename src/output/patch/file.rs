@@ -18,6 +18,7 @@ use swath_common::row_edits::RowEdits;
 use swath_formats::parquet::original::Original;
 
 use super::Job;
+use super::dictionary::may_have_unused_strings;
 use super::metadata::{chunk_properties, file_properties};
 use super::plan::{Column, Origin, Plan};
 use super::shred::Shredder;
@@ -86,6 +87,7 @@ fn write_file(
             opened = Some((plan, writer));
         }
         let (plan, writer) = opened.as_mut().expect("the output was opened above");
+        let may_delete = plan.may_delete;
         let group = RowGroup { original: &original, index, rows, edits: own, deleted };
         let worker_count = (Arc::strong_count(is_stopped) - 1).max(1);
         let thread_count = (options.thread_count / worker_count).max(1);
@@ -95,7 +97,9 @@ fn write_file(
             // Copying alone is not worth a thread.
             let is_edited = group.edits.iter().any(|edits| !edits.positions.is_empty());
             let thread_count = if is_edited { thread_count } else { 1 };
-            let done = in_parallel(columns.len(), thread_count, |idx| group.patch(&columns[idx]));
+            let done = in_parallel(columns.len(), thread_count, |idx| {
+                group.patch(&columns[idx], may_delete)
+            });
             for (column, chunks) in columns.iter().zip(done) {
                 let fail =
                     |error| convert_error(error, &format!("column `{}`", column.field.name()));
@@ -141,8 +145,8 @@ struct RowGroup<'a> {
 }
 
 impl RowGroup<'_> {
-    /// The new chunks of a top-level column.
-    fn patch(&self, column: &Column) -> Result<Vec<(Chunk, ColumnCloseResult)>> {
+    /// The new chunks of a top-level column. `may_delete` is true if any row group may lose rows.
+    fn patch(&self, column: &Column, may_delete: bool) -> Result<Vec<(Chunk, ColumnCloseResult)>> {
         let runs = self.find_runs(column)?;
         let stored = self.original.footer.metadata.row_group(self.index);
         let mut converted = self.convert_old_values(column)?.leaves.into_iter();
@@ -161,7 +165,16 @@ impl RowGroup<'_> {
             let idx = first_leaf + idx;
             let bytes = self.original.read_chunk(self.index, idx)?;
             let old = OldValues::Stored(stored.column(idx), bytes.clone());
-            chunks.push(match splice(old, Some(idx), may_copy && self.deleted.is_empty())? {
+            let keeps_removed_values = || {
+                (may_delete || column.assignment.is_some())
+                    && may_have_unused_strings(
+                        stored.column(idx),
+                        &bytes,
+                        stored.num_rows() as usize,
+                    )
+            };
+            let may_copy = may_copy && self.deleted.is_empty() && !keeps_removed_values();
+            chunks.push(match splice(old, Some(idx), may_copy)? {
                 Some(encoded) => encoded,
                 None => (bytes.into(), self.original.describe_chunk(self.index, idx)?),
             });

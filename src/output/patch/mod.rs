@@ -8,6 +8,7 @@
 //! The edits of a file are collected before it is patched, because they decide whether its schema
 //! must change. If they are too many, the rest is streamed, and the schema allows for any value.
 
+mod dictionary;
 mod file;
 mod metadata;
 mod plan;

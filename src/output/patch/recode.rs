@@ -23,7 +23,7 @@ use crate::encode::parquet_concat::{PageCollector, open_pages};
 
 const NULL: u32 = u32::MAX;
 /// The codes of a whole chunk are in memory.
-const ROWS_MAX: usize = 1 << 21;
+pub(super) const ROWS_MAX: usize = 1 << 21;
 const DICTIONARY_MAX_BYTES: usize = 2 << 20;
 const PAGE_ROWS: usize = 20_000;
 /// The values of a bit-packed run. Some readers expect its header to be one byte.
@@ -141,12 +141,12 @@ fn read_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
     (codes.len() == row_count).then_some((values, codes))
 }
 
-fn split_off(bytes: &mut Bytes, len: usize) -> Option<Bytes> {
+pub(super) fn split_off(bytes: &mut Bytes, len: usize) -> Option<Bytes> {
     (len <= bytes.len()).then(|| bytes.split_to(len))
 }
 
 /// Consumes a length, and that many bytes.
-fn split_prefixed(bytes: &mut Bytes) -> Option<Bytes> {
+pub(super) fn split_prefixed(bytes: &mut Bytes) -> Option<Bytes> {
     let len = u32::from_le_bytes(*split_off(bytes, 4)?.first_chunk()?);
     split_off(bytes, len as usize)
 }

@@ -204,6 +204,32 @@ fn chunks_with_equal_values_are_copied_and_removed_values_leave_no_trace() {
 }
 
 #[test]
+fn a_removed_value_leaves_the_dictionaries_of_other_row_groups() {
+    let strings: ArrayRef = Arc::new(StringArray::from(["kept", "secret"].repeat(8)));
+    let rows = RecordBatch::try_from_iter_with_nullable([("s", strings, true)]).expect("a batch");
+    for version in [WriterVersion::PARQUET_1_0, WriterVersion::PARQUET_2_0] {
+        let properties = WriterProperties::builder()
+            .set_writer_version(version)
+            .set_max_row_group_row_count(Some(8));
+        let file = write(&rows, Some(properties.build()));
+        // The last byte of a chunk has its eight codes. Only the first row gets the second value.
+        let (mut bytes, footer) = (file.to_vec(), Arc::clone(open(&file).metadata()));
+        for (group, codes) in footer.row_groups().iter().zip([1, 0]) {
+            let (start, len) = group.column(0).byte_range();
+            let chunk = file.slice(start as usize..(start + len) as usize);
+            assert!(!dictionary::may_have_unused_strings(group.column(0), &chunk, 8));
+            bytes[(start + len - 1) as usize] = codes;
+        }
+        for is_deleted in [false, true] {
+            let patched = patch_row(&bytes.clone().into(), 0, &rows.slice(0, 1), is_deleted)
+                .expect("patched");
+            assert!(memchr::memmem::find(&patched, b"secret").is_none());
+            assert_eq!(read(&patched).num_rows(), 16 - usize::from(is_deleted));
+        }
+    }
+}
+
+#[test]
 fn int96_keeps_its_nanoseconds_when_it_becomes_optional() {
     let schema = parse_message_type("message m { required int96 at; }").expect("a schema");
     let mut writer =
