@@ -30,6 +30,8 @@ pub(crate) struct MockStore {
     store: Arc<InMemory>,
     hook: Hook,
     fetched_bytes: AtomicU64,
+    /// The GET and HEAD requests.
+    pub(crate) read_count: AtomicU64,
 }
 
 impl MockStore {
@@ -38,7 +40,12 @@ impl MockStore {
         store: Arc<InMemory>,
         hook: impl Fn(&str) -> Option<Fault> + Send + Sync + 'static,
     ) -> Self {
-        MockStore { store, hook: Box::new(hook), fetched_bytes: AtomicU64::new(0) }
+        MockStore {
+            store,
+            hook: Box::new(hook),
+            fetched_bytes: AtomicU64::new(0),
+            read_count: AtomicU64::new(0),
+        }
     }
 
     pub(crate) fn fetched_bytes(&self) -> u64 {
@@ -88,6 +95,7 @@ impl ObjectStore for MockStore {
     }
 
     async fn get_opts(&self, key: &Path, options: GetOptions) -> Result<GetResult> {
+        self.read_count.fetch_add(1, Ordering::Relaxed);
         let has_body = !options.head;
         let result = self.store.get_opts(key, options).await?;
         if has_body {

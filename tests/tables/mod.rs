@@ -4,6 +4,7 @@ mod assignments;
 mod catalog;
 mod change_files;
 mod copy_from;
+mod delta_aging;
 mod delta_create;
 mod delta_maintenance;
 mod delta_read;

@@ -3,6 +3,7 @@
 
 mod delta;
 mod plain;
+mod views;
 
 use std::sync::Arc;
 

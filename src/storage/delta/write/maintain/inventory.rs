@@ -35,13 +35,15 @@ pub(super) struct StoredFile {
 impl StoredFile {
     /// Whether a writer of the table would give a file this name and directory.
     pub(super) fn looks_like_data(&self) -> bool {
-        self.has_data_name() && self.name.rsplit('/').skip(1).all(is_data_directory)
+        let mut parts = self.name.rsplit('/');
+        let name = parts.next().unwrap_or_default();
+        (name.ends_with(".parquet") || name.starts_with("deletion_vector_"))
+            && parts.all(is_data_directory)
     }
 
-    /// The same for the name alone.
-    pub(super) fn has_data_name(&self) -> bool {
-        let name = self.name.rsplit('/').next().unwrap_or_default();
-        name.ends_with(".parquet") || name.starts_with("deletion_vector_")
+    /// Whether it is named like a document. A converted table has data files with any other name.
+    pub(super) fn looks_like_text(&self) -> bool {
+        [".csv", ".json", ".md", ".txt"].iter().any(|extension| self.name.ends_with(extension))
     }
 }
 

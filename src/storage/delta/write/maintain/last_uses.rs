@@ -67,7 +67,7 @@ impl DeltaTable {
                 Some(last) => last.time_ms < cutoff_ms && last.removed_in.is_none(),
                 // A file is written before it is removed, but clocks differ.
                 None => {
-                    file.has_data_name()
+                    !file.looks_like_text()
                         && file.modified_ms.saturating_sub(DAY_MS) <= next.last_modified
                 }
             });
