@@ -43,6 +43,7 @@ pub use swath_storage::two_phase::JOURNAL;
 use swath_storage::two_phase::{Access, BEGIN, COMMIT, Kind, Location, is_decision_marker};
 
 use super::fs_ops::Disk;
+use super::late_writes::{Stamps, keep_changed_files};
 use super::load_record::{list_load_parts, load_part_path};
 use super::new_id;
 
@@ -57,6 +58,9 @@ pub(super) struct Change {
     pub(super) add: Vec<PathBuf>,
     pub(super) remove: Vec<PathBuf>,
     pub(super) batch: Option<String>,
+    /// Those of the removed files. Earlier releases neither write nor read them.
+    #[serde(default, skip_serializing_if = "Stamps::is_empty")]
+    pub(super) stamps: Stamps,
 }
 
 /// The journal of a directory, locked for as long as this value exists.
@@ -150,6 +154,7 @@ impl Journal {
             if name.starts_with(BEGIN) {
                 self.roll_back(&path, &change)?;
             } else {
+                keep_changed_files(&self.target, &change.stamps, &self.disk)?;
                 self.finish(&path, &change)?;
             }
         }

@@ -17,6 +17,7 @@ use swath_storage::two_phase::{Access, ID_PREFIX, Kind, Location};
 
 use super::fs_ops::Disk;
 use super::journal::Journal;
+use super::late_writes::find_changed;
 use super::row_change_lock::dataset_root;
 use super::{Commit, JOURNAL, JournalState, write_error};
 
@@ -98,6 +99,10 @@ impl JournalState {
         }
         let path = &canonicalize(directory).map_err(|it| Error::cannot_write(directory, &it))?;
         Location { kind: Kind::Directory, path, access }.recover()?;
+        // The next writer must report these.
+        if self.changes.iter().any(|(_, change)| !find_changed(path, &change.stamps).is_empty()) {
+            return Ok(());
+        }
         // Only other programs see the files that this deletes, so it can be left to the next writer.
         let mut no_wait = CommitPoint::default();
         no_wait.lock_timeout = Some(Duration::ZERO);

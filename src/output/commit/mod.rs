@@ -23,6 +23,7 @@ pub(super) mod destination;
 mod directory_schema;
 pub(super) mod fs_ops;
 mod journal;
+mod late_writes;
 mod listing;
 mod load_record;
 mod locks;

@@ -14,6 +14,7 @@ use swath_common::platform::rename::REPLACES_DIRECTORIES;
 use swath_storage::two_phase::{BEGIN, COMMIT};
 
 use super::journal::{Change, Journal, batch_marker_name};
+use super::late_writes::read_stamps;
 use super::listing::{collect_files, contains_files};
 use super::{
     Commit, DirectoryVersion, IfExists, JOURNAL, LockSet, check_within, load_record, origins,
@@ -237,7 +238,8 @@ impl Commit {
         self.check_not_open_for_writing(&remove)?;
         let [add, remove] =
             [add, remove].map(|paths| paths.into_iter().map(portable_path).collect::<Vec<_>>());
-        let change = Change { add, remove, batch: self.batch.clone() };
+        let stamps = read_stamps(&self.target, &remove);
+        let change = Change { add, remove, batch: self.batch.clone(), stamps };
         let begin = journal.file_path(&format!("{BEGIN}{id}"));
         let committed = journal.file_path(&format!("{COMMIT}{id}"));
         let begun = (|| {

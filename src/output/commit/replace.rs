@@ -283,6 +283,35 @@ mod tests {
     }
 
     #[test]
+    fn what_is_appended_after_a_kill_survives_the_recovery() {
+        let mut reported_count = 0;
+        for steps in 0.. {
+            let (_dir, target) = dataset();
+            fs_ops::STEPS_LEFT.set(steps);
+            fs_ops::CRASHES.set(true);
+            let _ = merge(&target, || {});
+            let left = fs_ops::STEPS_LEFT.replace(usize::MAX);
+            let file = fs::File::options()
+                .create(true)
+                .append(true)
+                .open(target.join("k=2/part-00002.csv"));
+            file.and_then(|mut file| file.write_all(b"late")).expect("appended");
+            let recover =
+                || Replacement::recover(&target, &Sandbox::default(), &CommitPoint::default());
+            let is_reported = recover().is_err();
+            recover().expect("recovers");
+            let mut files = fs::read_dir(target.join("k=2")).expect("lists").flatten();
+            let kept = files.find(|it| fs::read(it.path()).expect("reads").ends_with(b"late"));
+            assert_eq!(kept.expect("kept").file_name() != "part-00002.csv", is_reported, "{steps}");
+            reported_count += usize::from(is_reported);
+            if left > 0 {
+                break;
+            }
+        }
+        assert!(reported_count > 0);
+    }
+
+    #[test]
     fn a_concurrent_append_is_kept() {
         let (_dir, target) = dataset();
         let append = || drop(write(&target, IfExists::Append, None, &[("k=2", "d")]));
