@@ -177,7 +177,7 @@ impl Connection {
 }
 
 /// The statement that runs for a query. Clients query keys with many functions and types that only
-/// PostgreSQL has. While there are no keys, the result is known without those.
+/// PostgreSQL has. If a query can find no key, its result is known without those.
 pub(super) async fn choose_statement<'a>(
     query: &'a Query,
     has_keys: bool,
@@ -195,9 +195,10 @@ pub(super) async fn choose_statement<'a>(
         }
         failure.get_or_init(|| described.err());
     }
+    let may_find_keys = has_keys && query.catalog.as_ref().is_some_and(|it| it.may_find_keys);
     match failure.get().and_then(Option::as_ref) {
         None => Ok(&query.statement),
-        Some(_) if !has_keys => Ok(keyless),
+        Some(_) if !may_find_keys => Ok(keyless),
         Some(error) => {
             Err(query.locate(error.clone()).hint("information_schema.key_column_usage lists keys"))
         }

@@ -42,6 +42,10 @@ def test_catalog_queries_find_keys_or_fail(keyed):
             WHERE i.indrelid = 's.orders'::regclass AND NOT i.indisprimary"""
         index = 'CREATE UNIQUE INDEX "One" ON s.orders USING btree (note)'
         assert (connection.execute(columns).fetchall(), notices) == ([("note", 1, index)], [])
+        options = "SELECT o & 1 FROM pg_index i, unnest(i.indkey, i.indoption) WITH ORDINALITY u(k, o, n)"
+        assert connection.execute(options).fetchall() == [(0,)] * 3
+        foreign = "SELECT pg_describe_object(0, oid, 0) FROM pg_constraint WHERE convalidated AND contype = 'f'"
+        assert connection.execute(foreign).fetchall() == []
         unsupported = "SELECT pg_indexam_has_property(indexrelid, '') FROM pg_index"
         with pytest.raises(psycopg.errors.UndefinedFunction):
             connection.execute(unsupported)

@@ -4,16 +4,16 @@ use std::ops::ControlFlow;
 
 use arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Query, Statement, TableFactor, Visit, Visitor,
+    BinaryOperator, Expr, Query, Select, Statement, TableFactor, Visit, Visitor,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use pgwire::api::Type;
 
-use super::definitions::{DEFINITIONS, words};
+use super::definitions::{DEFINITIONS, KEY_TABLES, words};
 use super::dialect::BoundedDialect;
 use super::syntax::{
     column_name, keyword_function, last_part, parameter_key, schema_of, string, string_argument,
-    system_name, type_name,
+    system_name, type_name, unnested,
 };
 use super::translate::{translate, without_keys};
 use crate::postgres::values::types;
@@ -34,6 +34,8 @@ pub(crate) struct CatalogQuery {
     pub sql: String,
     /// The translation for empty tables of keys, if it reads those.
     pub keyless_sql: Option<String>,
+    /// Whether a primary or unique key could affect its result.
+    pub may_find_keys: bool,
     /// The highest parameter number, which the translation may have lost.
     pub parameter_count: usize,
     /// The keys of the parameters that are cast, with the types of the casts.
@@ -64,6 +66,7 @@ impl CatalogQuery {
         Some(CatalogQuery {
             sql: query.to_string(),
             keyless_sql,
+            may_find_keys: usage.key_table_count > usage.filtered_count,
             parameter_count: usage.parameter_count,
             parameter_types: usage.parameter_types,
             variables: usage.variables,
@@ -93,6 +96,26 @@ fn may_be_system_name(word: &str) -> bool {
     prefixes.iter().any(|prefix| word.starts_with(prefix)) || names.contains(&word) || is_reg_type
 }
 
+/// Whether a condition holds only for another kind of constraint, such as a foreign key.
+fn excludes_keys(condition: &Expr) -> bool {
+    let mut conjuncts = vec![condition];
+    while let Some(conjunct) = conjuncts.pop() {
+        match unnested(conjunct) {
+            Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
+                conjuncts.extend([&**left, &**right]);
+            }
+            Expr::BinaryOp { left, op: BinaryOperator::Eq, right }
+                if column_name(left) == "contype"
+                    && ["'c'", "'f'", "'t'", "'x'"].contains(&right.to_string().as_str()) =>
+            {
+                return true;
+            }
+            _ => {}
+        }
+    }
+    false
+}
+
 /// Breaks at a table that is not a part of the system catalog.
 #[derive(Default)]
 struct Usage {
@@ -101,6 +124,9 @@ struct Usage {
     reads_types: bool,
     /// Whether it uses the engine's name of the database, or a variable of the client's session.
     needs_engine: bool,
+    /// The references to tables that list keys, and how many of them a filter leaves no rows.
+    key_table_count: usize,
+    filtered_count: usize,
     cte_names: Vec<String>,
     variables: Vec<String>,
     parameter_count: usize,
@@ -122,12 +148,24 @@ impl Visitor for Usage {
         ControlFlow::Continue(())
     }
 
+    fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+        let joined = select.from.iter().flat_map(|it| it.joins.iter().map(|join| &join.relation));
+        let has_constraints = select.from.iter().map(|it| &it.relation).chain(joined).any(|it| {
+            matches!(it, TableFactor::Table { name, .. } if last_part(name) == "pg_constraint")
+        });
+        if has_constraints && select.selection.as_ref().is_some_and(excludes_keys) {
+            self.filtered_count += 1;
+        }
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
         let TableFactor::Table { name, args, .. } = factor else {
             return ControlFlow::Continue(());
         };
         let table = last_part(name);
         self.reads_types |= table == "pg_type";
+        self.key_table_count += usize::from(KEY_TABLES.iter().any(|it| it.0 == table));
         let is_generator =
             ["generate_series", "unnest", "string_to_array"].contains(&table.as_str());
         match schema_of(name).as_deref() {

@@ -109,6 +109,13 @@ impl VisitorMut for Translator {
         if let TableFactor::Derived { subquery, .. } = factor {
             name_columns(&mut subquery.body);
         }
+        if let TableFactor::UNNEST { array_exprs, .. } = factor {
+            for list in array_exprs.iter_mut().filter(|it| column_name(it) == "indoption") {
+                let item = Box::new(DataType::SmallInt(None));
+                let items = call("string_to_array", [list.clone(), string(" ")]);
+                *list = cast(items, DataType::Array(ArrayElemTypeDef::SquareBracket(item, None)));
+            }
+        }
         if let TableFactor::Table { name, alias, args, .. } = factor {
             let table = Ident::new(last_part(name));
             if schema_of(name).as_deref() == Some("information_schema") {
