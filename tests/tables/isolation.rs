@@ -188,7 +188,10 @@ fn a_move_deletes_only_the_rows_that_it_has_copied() {
     check(&[CATALOG], &[(&schedule("DROP TABLE $t"), [failed; 3])]);
     check(
         &[DIRECTORY, DELTA],
-        &[(&schedule("COPY (SELECT 0 AS id, 0 AS n) TO $t (OVERWRITE)"), [failed; 3])],
+        &[(
+            &schedule("COPY (SELECT 0 AS id, 0 AS n) TO $t (APPEND false, OVERWRITE)"),
+            [failed; 3],
+        )],
     );
 }
 

@@ -12,7 +12,7 @@ use swath_common::platform::paths::path_text;
 use swath_dataset::listing;
 use swath_dataset::transaction::{Access, FileTransaction};
 use swath_dataset::transaction_reads::{KeptFiles, ReadVersions, table_id};
-use swath_sql::ast::{ObjectName, build};
+use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::change::{Change, ChangeKind, Verb};
@@ -22,10 +22,10 @@ use swath_storage::object_store::is_url;
 use swath_storage::sandbox::resolve_links;
 
 use super::effect::{Effect, effect_of};
+use super::targets::{find_locations, find_replaced};
 use crate::catalog::reads::{CatalogAccess, RunningWrite};
 use crate::catalog::transaction::TableId;
 use crate::planner::Planner;
-use crate::table::names_files;
 
 /// An outermost statement of a transaction.
 pub(super) struct IsolatedStatement {
@@ -47,16 +47,14 @@ pub(super) fn begin_statement(
         return Ok(None);
     }
     let Some(files) = planner.executor.storage.transaction.clone() else { return Ok(None) };
-    let (adds_rows, removes_rows) = match statement {
-        SqlStatement::Change(change) => match &change.kind {
-            ChangeKind::Insert(insert) => (true, insert.on_conflict.is_some()),
-            _ => (change.verb() == Verb::Merge, true),
-        },
-        SqlStatement::CopyTo(copy) => (true, copy.options.values.iter().all(|it| it.0 != "append")),
-        SqlStatement::CopyInto(_) => (true, false),
-        SqlStatement::CreateTable(_) => (true, true),
-        _ => (false, false),
+    let adds_rows = match statement {
+        SqlStatement::Change(change) => matches!(change.verb(), Verb::Insert | Verb::Merge),
+        SqlStatement::CopyInto(_) | SqlStatement::CopyTo(_) | SqlStatement::CreateTable(_) => true,
+        _ => false,
     };
+    // ALTER TABLE keeps all rows, and must convert or check those that have arrived since.
+    let removes_rows =
+        !find_replaced(statement).is_empty() && !matches!(statement, SqlStatement::AlterTable(_));
     let copies_rows =
         adds_rows || removes_rows || matches!(statement, SqlStatement::SetVariable(..));
     let target = find_location(planner, statement);
@@ -161,17 +159,16 @@ fn find_stored(planner: &Planner<'_>, name: &ObjectName) -> Option<FileId> {
 
 /// The canonical path or the URL that a statement writes to. It reports an invalid one itself.
 fn find_location(planner: &Planner<'_>, statement: &SqlStatement) -> Option<String> {
-    let location = match (statement, statement.written_table()) {
-        (SqlStatement::CopyTo(copy), _) => copy.target.clone(),
-        (_, Some(name)) if as_location(name).is_some() => as_location(name)?.to_string(),
-        (
-            SqlStatement::AlterTable(_) | SqlStatement::Change(_) | SqlStatement::CopyInto(_),
-            Some(name),
-        ) if names_files(planner, name) => {
-            let sources = planner.resolver().bind(&mut build::select_table(name.clone()).into());
-            sources.ok()?.first()?.locations.first()?.clone()
+    let location = match statement {
+        SqlStatement::CopyTo(copy) => copy.target.clone(),
+        // These replace a view, and leave its files alone.
+        SqlStatement::CreateTable(table) => as_location(&table.name)?.to_string(),
+        SqlStatement::Drop(_) | SqlStatement::Rename(_) => return None,
+        _ => {
+            let name =
+                statement.written_table().cloned().or_else(|| find_replaced(statement).pop())?;
+            find_locations(planner, &name).pop()?
         }
-        _ => return None,
     };
     if is_url(&location) {
         return Some(location);

@@ -28,6 +28,7 @@ pub(super) mod set;
 mod show;
 mod stored_definitions;
 mod summarize;
+mod targets;
 pub(super) mod transaction;
 mod validate;
 mod view;
