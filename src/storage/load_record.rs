@@ -383,6 +383,15 @@ impl Load {
     }
 }
 
+/// Whether the records `one` and `other` only add to `base`, and not the same file.
+pub fn are_independent([base, one, other]: &[HashSet<String>; 3]) -> bool {
+    let added = |parts: &HashSet<String>| -> Option<HashSet<u64>> {
+        let record = LoadRecord::decode(parts.difference(base)).ok()?;
+        base.is_subset(parts).then(|| record.identities().collect())
+    };
+    added(one).zip(added(other)).is_some_and(|(one, other)| one.is_disjoint(&other))
+}
+
 pub fn concurrent_load() -> Error {
     Error::data("another writer loaded files into the table at the same time")
         .with_code(ErrorCode::SerializationFailure)

@@ -1,7 +1,9 @@
 //! What a load does after other statements have filled its target.
 
+use swath::Engine;
+
 use super::Step::{self, Fails, Gives, Notes, Run, Write};
-use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds, check_kind};
+use super::{FIRST, FORMATS, LOAD, ROWS, SECOND, check, check_all_kinds, check_kind};
 
 const COLUMNS: &str = "id BIGINT, code VARCHAR";
 const WARNING: &str = "rows that no load has recorded";
@@ -135,4 +137,36 @@ fn a_load_reads_a_lookup_file_each_time() {
             Gives(ROWS, "1 ann, 2 bob"),
         ],
     );
+}
+
+#[test]
+fn overlapping_transactions_both_add_to_the_record() {
+    let files = FORMATS.iter().map(|format| ("'@/lake'", format!("(FORMAT {format})")));
+    for (table, options) in files.chain([("lake", String::new())]) {
+        let dir = tempfile::tempdir().expect("a directory");
+        let open = |()| Engine::builder().catalog(dir.path().join("db")).build().expect("opens");
+        let engines = [(); 2].map(open);
+        let run = |idx: usize, sql: &str| {
+            let sql = sql.replace("$t", table).replace('@', &dir.path().to_string_lossy());
+            crate::slt::rows(&engines[idx].query(&sql).expect(&sql)).concat()
+        };
+        for id in 0..6 {
+            std::fs::write(dir.path().join(format!("{id}.csv")), format!("id\n{id}\n"))
+                .expect("writes");
+        }
+        run(0, &format!("CREATE TABLE lake (id BIGINT); COPY INTO $t FROM '@/4.csv' {options}"));
+        for idx in 0..2 {
+            run(idx, &format!("COPY INTO '@/s{idx}' FROM '@/{}.csv'", idx + 2));
+            run(
+                idx,
+                &format!(
+                    "BEGIN; INSERT INTO $t FROM '@/{idx}.csv'; INSERT INTO $t FROM '@/s{idx}'"
+                ),
+            );
+        }
+        run(0, "COMMIT");
+        run(1, "COMMIT");
+        assert_eq!(run(0, "COPY INTO $t FROM '@/*.csv' (ON_UNRECORDED 'record')"), ["1"]);
+        assert_eq!(run(1, "SELECT count(*) FROM $t"), ["6"]);
+    }
 }

@@ -15,11 +15,12 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_storage::catalog::{
     Change, CommitLock, FileId, Kind, Lease, StagedFile, overlay, with_data_files,
 };
+use swath_storage::load_record::are_independent;
 
 use super::definitions::{Definitions, Object};
 use super::reads::Reads;
 use super::stored::Catalog;
-use super::table::StoredTable;
+use super::table::{StoredTable, with_load_record};
 use crate::runtime::executor::Executor;
 
 #[derive(Debug)]
@@ -257,15 +258,18 @@ fn find_table(version: &Definitions, file: &FileId) -> Option<Arc<StoredTable>> 
 /// files or add new ones. Both could have added the same key.
 pub(super) fn merge(versions: [&Definitions; 3], file: &FileId) -> Option<String> {
     let files = merge_files(versions, file)?;
-    Some(with_data_files(&find_table(versions[0], file)?.definition, &files))
+    let (pending, now) = (find_table(versions[1], file)?, find_table(versions[2], file)?);
+    let added = &pending.load_record() - &now.load_record();
+    Some(with_data_files(&with_load_record(&now.definition, &added), &files))
 }
 
 fn merge_files(versions: [&Definitions; 3], file: &FileId) -> Option<Vec<String>> {
     let table = |version: &Definitions| find_table(version, file);
     let [Some(base), Some(pending), Some(now)] = versions.map(table) else { return None };
     let is_removed = |name: &String| base.files.contains(name) && !pending.files.contains(name);
-    let is_independent = pending.definition == base.definition
-        && now.definition == base.definition
+    let is_independent = pending.is_defined_as(&base)
+        && now.is_defined_as(&base)
+        && are_independent(&[&base, &pending, &now].map(|it| it.load_record()))
         && base.files.iter().all(|name| !is_removed(name) || now.files.contains(name));
     let kept = now.files.iter().filter(|name| !is_removed(name));
     let added = pending.files.iter().filter(|name| !base.files.contains(name));

@@ -96,6 +96,13 @@ impl StoredTable {
         self.columns.iter().map(|(_, sql_type)| LogicalType::from_sql(sql_type)).collect()
     }
 
+    /// Whether the definitions are equal apart from their load records.
+    pub(super) fn is_defined_as(&self, other: &StoredTable) -> bool {
+        let [one, other] = [self, other].map(|it| it.definition.trim_end().lines());
+        let is_kept = |line: &&str| !line.starts_with(LOADED_LINE);
+        one.filter(is_kept).eq(other.filter(is_kept))
+    }
+
     /// The parts of the record of the files that COPY INTO has loaded.
     pub(crate) fn load_record(&self) -> HashSet<String> {
         let lines = self.definition.lines().rev().map(str::trim);
