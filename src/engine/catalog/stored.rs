@@ -282,20 +282,19 @@ impl SessionCatalog {
 
 /// Reads the definitions. An interrupted commit whose decision is in an object store needs the
 /// credentials of a session.
-fn read_and_recover(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
+fn read_and_recover(catalog: &SessionCatalog, executor: &Executor) -> Result<Option<Arc<Lease>>> {
     let mut lease = catalog.refresh_catalog()?;
     if let Some(snapshot) = catalog.snapshot()
         && snapshot.catalog.store.recover_with(&executor.storage.objects)?
     {
         lease = catalog.refresh_catalog()?;
     }
-    executor.catalog_lease = lease.map(Arc::new);
-    Ok(())
+    Ok(lease.map(Arc::new))
 }
 
 /// Brings the catalog up to date for a statement.
 pub(crate) fn enter_catalog(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
-    read_and_recover(catalog, executor)?;
+    executor.catalog_lease = read_and_recover(catalog, executor)?;
     let Some(snapshot) = catalog.snapshot() else { return Ok(()) };
     // A built-in function of the same name would be called in its place.
     for entry in &snapshot.definitions.broken_macros {
@@ -340,7 +339,7 @@ pub(crate) async fn lock_table(
     let started = std::time::Instant::now();
     loop {
         if let Some(lock) = snapshot.catalog.store.try_lock_table(key)? {
-            read_and_recover(catalog, executor)?;
+            executor.catalog_lease = read_and_recover(catalog, executor)?;
             return Ok(lock);
         }
         executor.cancellation.commit_point.check_lock_wait(started)?;
