@@ -315,6 +315,7 @@ def test_a_transaction_of_a_server_reads_one_snapshot(swath, start):
     table, port = numbers(swath.directory / "t"), free_port()
     log = start("serve", "--listen", f"127.0.0.1:{port}", ready=str(port))
     with psycopg.connect(f"postgresql://swath:secret@127.0.0.1:{port}/swath") as connection:
+        connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
         assert connection.execute(f"{SUM} t").fetchall() == [(6, 23)]
         table.write([{"id": 100}])
         table.commit()
