@@ -4,6 +4,7 @@
 use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
+use swath_common::interruption::check_interruption;
 
 use super::source_file::SourceFile;
 
@@ -71,12 +72,23 @@ impl Compression {
     /// # Errors
     /// When the decoder cannot be set up.
     pub fn decode(self, reader: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
-        Ok(match self {
-            Compression::None | Compression::Zip => reader,
+        let decoder: Box<dyn Read + Send> = match self {
+            Compression::None | Compression::Zip => return Ok(reader),
             Compression::Gzip => Box::new(flate2::read::MultiGzDecoder::new(reader)),
             Compression::Zstd => Box::new(zstd::Decoder::new(reader)?),
             Compression::Bzip2 => Box::new(bzip2::read::MultiBzDecoder::new(reader)),
             Compression::Xz => Box::new(liblzma::read::XzDecoder::new_multi_decoder(reader)),
-        })
+        };
+        Ok(Box::new(Interruptible(decoder)))
+    }
+}
+
+/// A decoder can return gigabytes between two reads of its file.
+struct Interruptible(Box<dyn Read + Send>);
+
+impl Read for Interruptible {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        check_interruption()?;
+        self.0.read(buffer)
     }
 }
