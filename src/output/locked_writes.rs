@@ -130,12 +130,13 @@ impl LockedWrites {
         let participants = Vec::from_iter(self.writes.iter().map(|it| it.0.clone()).chain(catalog));
         let mut commit = TwoPhaseCommit::new(id.to_string(), participants.clone(), context.access);
         let unknown =
-            self.prepare_and_decide(id, &mut commit, has_catalog, context).inspect_err(|_| {
+            self.prepare_and_decide(id, &mut commit, has_catalog, context).map_err(|error| {
                 commit.abort();
                 self.writes.iter().for_each(|(_, write)| write.roll_back(&self.journals));
+                error.hint("the transaction was rolled back in all locations")
             })?;
         self.writes.iter().for_each(|(_, write)| write.keep_files());
-        let names: Vec<&str> = participants.iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<&str> = participants.iter().map(Participant::shown).collect();
         if let Some(error) = unknown {
             let error = error.hint(format!(
                 "the changes to {} are kept; the next statement that opens them commits them if that version exists, and undoes them otherwise",

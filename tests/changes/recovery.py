@@ -79,10 +79,11 @@ def recovery_follows_a_compatible_commit(pair):
 
 
 def recovery_reports_a_conflicting_commit(pair):
-    move = Move(pair("delta", "delta"), r"source/_delta_log/\.")
-    move.commit_as_other_program("source")
-    move.expect_error("FROM 'source'", "only the changes to")
-    move.expect("only copied")
+    for sql in ["FROM 'source'", "COPY (SELECT 7 AS id, 7 AS part) TO 'source' (APPEND)"]:
+        move = Move(pair("delta", "delta"), r"source/_delta_log/\.")
+        move.commit_as_other_program("source")
+        move.expect_error(sql, "only the changes to")
+        require(all(move.pair.query(f"SELECT count(*) FROM '{role}'", role) == ["4"] for role in KEPT), "not copied")
 
 
 def a_late_request_cannot_commit_an_undone_move(pair):

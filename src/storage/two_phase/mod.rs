@@ -71,7 +71,7 @@ pub struct Participant {
     pub kind: Kind,
     pub effect: Effect,
     /// Its URL or canonical path at the time of the commit.
-    pub name: String,
+    pub(crate) name: String,
     /// The ID of a Delta table that exists, and the version against which the change was validated.
     pub(crate) base: Option<(String, u64)>,
     /// Where it is now.
@@ -82,6 +82,11 @@ pub struct Participant {
 impl Participant {
     pub fn new(kind: Kind, effect: Effect, path: PathBuf) -> Self {
         Participant { kind, effect, name: path_text(&path), base: None, path }
+    }
+
+    /// Its name in messages.
+    pub fn shown(&self) -> &str {
+        if self.kind == Kind::Catalog { "the catalog" } else { &self.name }
     }
 
     pub fn is_remote(&self) -> bool {
@@ -223,7 +228,7 @@ impl<'a> TwoPhaseCommit<'a> {
                 Outcome::Pending(cause) => (&mut pending, Some(cause)),
                 Outcome::Refused(cause) => (&mut refused, Some(cause)),
             };
-            names.push(name.as_str());
+            names.push(participant.shown());
             first_cause = first_cause.or(cause);
             if let (None, Some((_, version)), true) = (cause, base, *effect != Effect::Adds) {
                 old_rows.push(format!("version {version} of {name} has its earlier rows"));

@@ -136,6 +136,10 @@ impl DeltaTable {
     }
 
     fn load(&self) -> Result<Option<SnapshotRef>> {
+        // Recovery reports a refused commit only once, so the retry below would hide that.
+        if !self.is_remote() {
+            self.log.engine.storage.recover_local(self.url())?;
+        }
         match self.log.snapshot(None) {
             Ok(snapshot) => Ok(Some(snapshot)),
             // The first commit may have arrived in between.
