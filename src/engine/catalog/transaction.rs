@@ -70,15 +70,15 @@ impl Modes {
 pub(crate) struct Assumptions {
     pub(crate) keys: AddedKeys,
     /// The tables in which a DELETE or an UPDATE has found no rows.
-    pub(crate) searched: BTreeSet<TableId>,
+    pub(crate) searched: BTreeSet<SearchedTable>,
     /// Those of them to which rows were added afterwards. They must have no other commit.
-    pub(crate) unchanged: BTreeSet<TableId>,
+    pub(crate) unchanged: BTreeSet<SearchedTable>,
     /// The number of tables that had been read when all were last seen to be current.
     pub(crate) consistent_count: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum TableId {
+pub(crate) enum SearchedTable {
     Stored(FileId),
     /// See [`swath_dataset::transaction_reads::table_id`].
     Files(String),

@@ -24,7 +24,7 @@ use swath_storage::sandbox::resolve_links;
 use super::effect::{Effect, effect_of};
 use super::targets::{find_locations, find_replaced};
 use crate::catalog::reads::{CatalogAccess, RunningWrite};
-use crate::catalog::transaction::TableId;
+use crate::catalog::transaction::SearchedTable;
 use crate::planner::Planner;
 
 /// An outermost statement of a transaction.
@@ -144,10 +144,12 @@ fn check_consistent(planner: &Planner<'_>, files: &Arc<FileTransaction>) -> Resu
     Ok(())
 }
 
-fn identify_target(planner: &Planner<'_>, stored: Option<FileId>) -> Option<TableId> {
+fn identify_target(planner: &Planner<'_>, stored: Option<FileId>) -> Option<SearchedTable> {
     let storage = &planner.executor.storage;
     let location = storage.transaction.as_ref()?.access.target.as_ref();
-    location.map(|it| TableId::Files(table_id(it, storage))).or(stored.map(TableId::Stored))
+    location
+        .map(|it| SearchedTable::Files(table_id(it, storage)))
+        .or(stored.map(SearchedTable::Stored))
 }
 
 fn find_stored(planner: &Planner<'_>, name: &ObjectName) -> Option<FileId> {

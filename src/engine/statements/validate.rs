@@ -9,7 +9,7 @@ use swath_common::platform::paths::path_text;
 use swath_dataset::transaction_reads::ReadVersions;
 
 use crate::catalog::pending::Prepared;
-use crate::catalog::transaction::{Assumptions, Ended, TableId};
+use crate::catalog::transaction::{Assumptions, Ended, SearchedTable};
 use crate::planner::Planner;
 use crate::table::key_conflicts::{check_added, check_merged};
 
@@ -33,8 +33,8 @@ impl<'a> Validation<'a> {
     ) -> Self {
         let exclusive = ended.files.writes.directories.changes().exclusive_directories();
         let searched = ended.assumptions.unchanged.iter().filter_map(|table| match table {
-            TableId::Files(id) => Some(id.clone()),
-            TableId::Stored(_) => None,
+            SearchedTable::Files(id) => Some(id.clone()),
+            SearchedTable::Stored(_) => None,
         });
         Validation {
             planner,
@@ -87,8 +87,8 @@ impl<'a> Validation<'a> {
             return changes.check_unchanged();
         }
         let searched = self.assumptions.unchanged.iter().filter_map(|table| match table {
-            TableId::Stored(file) => Some(file.clone()),
-            TableId::Files(_) => None,
+            SearchedTable::Stored(file) => Some(file.clone()),
+            SearchedTable::Files(_) => None,
         });
         changes.check_tables(&searched.collect())?;
         for merged in changes.merged_tables()? {
