@@ -119,6 +119,14 @@ fn read_committed_sees_later_commits_and_its_own_changes() {
     );
 }
 
+#[test]
+fn a_conflict_between_writes_waits_for_the_commit() {
+    let steps = "INSERT INTO $t VALUES (2, 20); UPDATE $t SET n = 11 WHERE id = 1
+        | > UPDATE $t SET n = 12 | UPDATE $t SET n = n + 1 | > DELETE FROM $t
+        | SELECT sum(n) FROM $t | COMMIT";
+    check(&[CATALOG, DELTA], &[(steps, ["33 conflict"; 3])]);
+}
+
 /// Two writes to `$k`, of which the second commits first.
 fn check_keys(writes: &[(&str, &str)], outcomes: [&str; 3]) {
     let steps = writes

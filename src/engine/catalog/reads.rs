@@ -19,8 +19,8 @@ pub(super) struct Reads {
     /// The tables that statements have opened.
     pub(super) opened: BTreeSet<FileId>,
     copied: BTreeMap<FileId, Copied>,
-    /// The objects whose changes conflict with the version that the statement should see.
-    conflicts: BTreeSet<FileId>,
+    /// The objects that keep an old version because of a conflict, each with the lease of that.
+    conflicts: BTreeMap<FileId, Arc<Lease>>,
     /// The writes that are running.
     writes: Vec<Arc<CatalogAccess>>,
 }
@@ -71,13 +71,14 @@ impl Catalog {
         RunningWrite(Arc::clone(self), access)
     }
 
-    /// Records that a statement opens a table. Fails if it cannot get the version that it should see.
+    /// Records that a statement opens a table. Fails if it could remove rows that were not copied.
     pub(crate) fn record_read(&self, file: &FileId) -> Result<()> {
         let Some(pending) = &self.pending else { return Ok(()) };
         let (version, mut reads) = (pending.version()?, pending.reads.lock());
-        let is_ambiguous = reads.copied.get(file).is_some_and(|copied| copied.is_ambiguous)
-            && reads.writes.iter().any(|write| write.removes_from(file));
-        if is_ambiguous || reads.conflicts.contains(file) {
+        if let Some(copied) = reads.copied.get(file)
+            && (copied.is_ambiguous || reads.conflicts.contains_key(file))
+            && reads.writes.iter().any(|write| write.removes_from(file))
+        {
             return Err(conflict(file));
         }
         reads.opened.insert(file.clone());
@@ -125,8 +126,8 @@ impl Pending {
                 base.insert(file.clone(), copied.text.clone());
             }
         }
-        reads.conflicts.clear();
-        version.lease = Arc::new(lease);
+        let mut leases = std::mem::take(&mut reads.conflicts);
+        let old_lease = std::mem::replace(&mut version.lease, Arc::new(lease));
         if base == version.base.files {
             return Ok(());
         }
@@ -143,7 +144,8 @@ impl Pending {
                 version.has_merged = true;
             } else {
                 copy_file(&old.files, &mut base, file);
-                reads.conflicts.insert(file.clone());
+                let lease = leases.remove(file).unwrap_or_else(|| Arc::clone(&old_lease));
+                reads.conflicts.insert(file.clone(), lease);
             }
         }
         version.base = Arc::new(now.updated(&base, store));

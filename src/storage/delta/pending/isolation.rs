@@ -100,10 +100,12 @@ impl PendingLogs {
             None => PendingLog::new(location, log.clone()).map(|it| (it.base, it.hint))?,
         };
         if base.version() != known.base.version() {
-            // Running the statement again would not resolve a conflict of earlier ones.
-            CombinedCommit::prepare(&known)
-                .map_err(|error| if error.is_conflict() { changed(&base) } else { error })?;
-            self.replace_base(&known, base, hint);
+            match CombinedCommit::prepare(&known) {
+                Ok(_) => self.replace_base(&known, base, hint),
+                // The table keeps its version, and the commit reports the conflict.
+                Err(error) if error.is_conflict() => {}
+                Err(error) => return Err(error),
+            }
         }
         Ok(())
     }
