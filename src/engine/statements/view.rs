@@ -66,7 +66,9 @@ pub(super) async fn create_view(
     let query = view.renamed_query();
     // The view must be valid when it is created.
     planner.resolver().with_variables(query.clone())?;
-    if view.is_materialized && !keeps_existing {
+    if keeps_existing {
+        Box::pin(bind_query(planner, query.clone())).await?;
+    } else if view.is_materialized {
         populate_view(planner, &name, query.clone()).await?;
     } else {
         Box::pin(check_query(planner, query.clone())).await?;
@@ -91,6 +93,18 @@ pub(super) async fn create_view(
         planner.catalog.add_view(name, view);
     }
     Ok(Planned::done())
+}
+
+/// Checks the names and types of a query that is not kept. Planning it would open all its files.
+async fn bind_query(planner: &mut Planner<'_>, query: Query) -> Result<()> {
+    let mut statement = query.into();
+    planner.catalog.resolve_table_case(&mut statement);
+    planner
+        .plan_part(statement, async |planner, bound| {
+            planner.logical(&bound.statement).await?;
+            Ok(())
+        })
+        .await
 }
 
 /// Plans a query for its errors.

@@ -20,7 +20,9 @@ fn an_unchanged_file_costs_no_request() {
     run(
         "COPY (SELECT range AS n, range AS k FROM range(30)) TO 's3://b/t' (FORMAT delta, PARTITION_BY (k))",
     );
-    run("CREATE MATERIALIZED VIEW v AS SELECT k, sum(n) AS n FROM 's3://b/t' GROUP BY k");
+    let create = "CREATE MATERIALIZED VIEW IF NOT EXISTS v AS SELECT k, sum(n) AS n FROM 's3://b/t' GROUP BY k";
+    run(create);
+    assert!(run(create).1 < 15);
     run("UPDATE 's3://b/t' SET n = 1000 WHERE k = 0");
     let (total, read_count) = run("SELECT sum(n) FROM v");
     assert_eq!(total, "1435");
