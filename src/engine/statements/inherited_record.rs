@@ -33,9 +33,9 @@ use crate::table::definition::TableKind;
 use crate::table::has_rows;
 use crate::write::load::{path_of, read_record_at};
 
-/// A table that is never loaded gets no more traces once it has so many parts, because each of
-/// its statements reads them.
-const UNLOADED_PARTS_MAX: usize = 256;
+/// The most traces of a table without entries, each of whose statements reads them. Its own first
+/// load needs none: they are only passed on.
+const UNLOADED_TRACES_MAX: usize = 1024;
 
 /// The inputs of one write.
 pub(super) struct Inheritance(Vec<ReadTable>);
@@ -112,7 +112,7 @@ impl Inheritance {
         base: Option<HashSet<String>>,
     ) -> Result<Option<Load>> {
         let parts = base.clone().unwrap_or_default();
-        let needs_traces = kind != TableKind::Files && parts.len() < UNLOADED_PARTS_MAX;
+        let needs_traces = kind != TableKind::Files;
         let (mut added, was_loaded) = self.find_added(planner, &parts, needs_traces)?;
         if !was_loaded
             && added.has_files()
@@ -166,6 +166,11 @@ impl Inheritance {
         let loaded: Vec<Trace> = known.file_traces().chain(added.file_traces()).collect();
         known.traces.extend(loaded);
         added.remove_known(&known);
+        if !known.has_files() && !added.has_files() {
+            // The last files in path order are the most likely to be new to another table.
+            let room = UNLOADED_TRACES_MAX.saturating_sub(known.traces.len());
+            added.traces.drain(..added.traces.len().saturating_sub(room));
+        }
         Ok((added, known.has_files()))
     }
 }
