@@ -12,6 +12,7 @@ __all__ = [
     "Table",
     "UpdateCheck",
     "__version__",
+    "mask_secrets",
     "run_command",
 ]
 
