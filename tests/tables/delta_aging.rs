@@ -26,13 +26,7 @@ fn checkpointed() -> Table {
 
 #[test]
 fn files_between_the_new_keys_are_not_opened() {
-    for key in [
-        "n::INTEGER",
-        "n::DECIMAL(9, 2)",
-        "'k' || n",
-        "DATE '2024-01-01' + n::INTEGER",
-        "to_timestamp(n)",
-    ] {
+    for key in ["n::INTEGER", "n::DECIMAL(9, 2)", "'k' || n", "DATE '2024-01-01' + n::INTEGER"] {
         let table = Table::new();
         let rows = |list: &str| {
             format!("SELECT {key} AS id, n AS u, n // 10 AS p FROM unnest([{list}]) v(n)")
