@@ -175,14 +175,16 @@ async fn load_table(
     counted(count as i64).map(Planned::from_batch)
 }
 
-/// Plans the new rows with all columns of a table. Also returns those that the query assigns.
+/// The new rows with all columns of a table, and the positions of those that the query assigns.
+type AssignedRows = (Arc<dyn ExecutionPlan>, Vec<usize>);
+
 async fn plan_assigned(
     planner: &mut Planner<'_>,
     loader: Loader,
     copy: &CopyInto,
     (definition, widening): (&Definition, Widening),
     request: Request<'_>,
-) -> Result<(Loader, Option<(Arc<dyn ExecutionPlan>, Vec<usize>)>)> {
+) -> Result<(Loader, Option<AssignedRows>)> {
     let query = Query::clone(&copy.query).into();
     let stored: Vec<String> = definition.columns.iter().map(|it| it.field.name().clone()).collect();
     let columns = definition.columns.iter().map(|it| it.field.clone()).collect();
