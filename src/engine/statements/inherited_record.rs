@@ -33,10 +33,6 @@ use crate::table::definition::TableKind;
 use crate::table::has_rows;
 use crate::write::load::{path_of, read_record_at};
 
-/// The most traces of a table without entries, each of whose statements reads them. Its own first
-/// load needs none: they are only passed on.
-const UNLOADED_TRACES_MAX: usize = 1024;
-
 /// The inputs of one write.
 pub(super) struct Inheritance(Vec<ReadTable>);
 
@@ -166,11 +162,6 @@ impl Inheritance {
         let loaded: Vec<Trace> = known.file_traces().chain(added.file_traces()).collect();
         known.traces.extend(loaded);
         added.remove_known(&known);
-        if !known.has_files() && !added.has_files() {
-            // The last files in path order are the most likely to be new to another table.
-            let room = UNLOADED_TRACES_MAX.saturating_sub(known.traces.len());
-            added.traces.drain(..added.traces.len().saturating_sub(room));
-        }
         Ok((added, known.has_files()))
     }
 }
