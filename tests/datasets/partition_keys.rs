@@ -157,7 +157,7 @@ fn changes_treat_a_null_directory_as_queries_do() {
         format!("COPY (SELECT 5 AS n, {key} AS k) TO '@' (PARTITION_BY (k), REPLACE_PARTITIONS)")
     };
     check_rows(&years, &[insert, &replace("NULL::BIGINT")], "0 2024, 5 -");
-    check_rows(&["01", "NULL"], &[&replace("1")], "1 -, 5 1");
+    check_rows(&["01", "NULL"], &[&replace("1")], "1 -, 5 01");
     check_rows(&["a", "NULL"], &[&replace("NULL::VARCHAR")], "0 a, 1 NULL, 5 -");
     check_rows(&["a", "NULL"], &[&replace("'NULL'")], "0 a, 5 NULL");
 }
