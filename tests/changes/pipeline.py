@@ -215,13 +215,13 @@ class Project:
         self.run_job()
 
     def move_source(self):
-        """As if it were mounted elsewhere, perhaps with new times."""
+        """As if it were mounted elsewhere. With new times, its files could be new ones with equal content."""
         inbox = f"{self.new_name()}/raw"
         copy = self.chance.choice([shutil.copy2, shutil.copy])
         shutil.copytree(self.path / self.inbox, self.path / inbox, copy_function=copy)
         shutil.rmtree(self.path / self.inbox)
         self.inbox = inbox
-        self.run_job()
+        self.decide_on_duplicates(may_fail=copy is shutil.copy)
 
     def touch(self):
         os.utime(self.choose_file())
