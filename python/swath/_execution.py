@@ -69,7 +69,8 @@ class Execution:
 
     def start(self, session: Session, statement: Statement, params: dict[str, Any]) -> None:
         """Runs the statement until its first batch is ready."""
-        if self.is_write and (fatal_notes := FatalNotes()):
+        may_commit = self.is_write or statement.transaction_step() == "commit"
+        if may_commit and (fatal_notes := FatalNotes()):
             self._fatal_notes, statement = fatal_notes, statement.with_note_check(fatal_notes.accepts)
         try:
             with self._waiting() as on_tick:

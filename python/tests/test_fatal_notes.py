@@ -31,7 +31,7 @@ def test_a_raised_note_stops_the_write(con, table):
         f"INSERT INTO {table} SELECT a {ROWS}",
         f"UPDATE {table} SET a = (SELECT max(a) {ROWS})",
         f"PREPARE p AS DELETE FROM {table} WHERE a < (SELECT max(a) {ROWS}); EXECUTE p",
-        f"CREATE OR REPLACE TABLE {table} AS SELECT a {ROWS}",
+        f"COPY (SELECT a {ROWS}) TO {table} (OVERWRITE)" if "'" in table else f"CREATE OR REPLACE TABLE {table} AS {ROWS}",
     ):
         with pytest.raises(swath.Note):
             con.sql(write)
@@ -43,3 +43,9 @@ def test_a_filter_for_other_warnings_does_not(con, condition):
     warnings.simplefilter("ignore")
     warnings.filterwarnings("error", **condition)
     assert con.sql(f"CREATE TABLE t AS {ROWS}; FROM t").shape == (2, 2)
+
+
+def test_a_note_after_the_commit_is_only_shown(con):
+    with warnings.catch_warnings(record=True) as shown:
+        con.sql(f"BEGIN; {'; '.join(TABLES.values())}; COMMIT")
+    assert [each.message.kind for each in shown] == ["committed"]

@@ -218,7 +218,7 @@ def test_a_commit_counts_although_its_script_fails(engine):
             reader.exec_driver_sql("UPDATE t SET a = 3")
 
 
-LAKE = "COPY (SELECT 1 AS u) TO 'lake/'; COPY (SELECT 1 AS u) TO 'lake2/'; CREATE VIEW v AS FROM 'lake'"
+LAKE = "COPY (SELECT 1 AS u) TO 'lake/'; COMMIT; COPY (SELECT 1 AS u) TO 'lake2/'; CREATE VIEW v AS FROM 'lake'"
 
 
 def interleave(read, other_write, write, setup="SELECT 1"):

@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Iterator
 
 from .. import _connection, _sql, dbapi
-from .._errors import Error, TransactionException
+from .._errors import Error, NotSupportedError, TransactionException
 from .._execution import Outcome, Script
 from .._swath import Statement, UpdateCheck
 
@@ -165,7 +165,12 @@ class Connection(dbapi.Connection):
             return self._run_in_turn(script, statement, may_begin=False, waits=True)
         if (variable := statement.assigned_variable()) is not None:
             value = view.query(f"SELECT getvariable({_sql.literal(variable)})")
-            self.native._run(f"SET VARIABLE {_sql.identifier(variable)} = (FROM __value)", None, {"__value": value})
+            assignment = f"SET VARIABLE {_sql.identifier(variable)} = (FROM __value)"
+            try:
+                self.native._run(assignment, None, {"__value": value})
+            except NotSupportedError:
+                # No query can give a variable this type, so the value is a constant and reads no table.
+                return self._run_statement(script, statement)
         return outcome
 
     def _take_turn(self, begins: bool) -> None:
