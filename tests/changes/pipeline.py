@@ -35,13 +35,11 @@ NOTATIONS = [
 
 def read_script(name, kind):
     text = re.search(rf"cat > {name} <<'END'\n(.*?)END\n", MANUAL.read_text(), re.DOTALL)[1]
-    if kind == "directory":
-        # Without rows, a partitioned directory would have no file to record its columns.
-        return text.replace("'lake' (FORMAT delta, PARTITION_BY (day))", "'lake/' (FORMAT parquet)")
-    if kind == "catalog":
-        text = re.sub(r"COPY orders TO .*", "CREATE TABLE lake AS FROM orders;", text)
-        return text.replace("'lake'", "lake")
-    return text
+    if kind == "delta":
+        return text
+    text = text.replace("USING delta PARTITIONED BY (day)", "")
+    assert "delta" not in text
+    return text.replace("'lake'", "lake") if kind == "catalog" else text.replace("CREATE TABLE 'lake'", "CREATE TABLE 'lake/'")
 
 
 class Project:
