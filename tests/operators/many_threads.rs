@@ -41,15 +41,17 @@ fn parallel_phases_agree_with_the_plain_plan() {
 fn one_row_group_is_split_for_expensive_functions() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = format!("'{}'", directory.path().join("t.parquet").display());
-    let [one, many] = [1, 7].map(|count| open(Engine::builder().threads(count)));
+    let one = open(Engine::builder().threads(1));
     query(&one, &format!("COPY (SELECT *, sha1(s) FROM {INPUT} LIMIT 60000) TO {file}"));
-    query(&many, "SET swath.trace = on");
     for (sql, is_divided) in [
         ("SELECT k, file_row_number FROM # WHERE md5(s) LIKE '0%'", true),
         ("SELECT few, regexp_replace(s, '1+', '') FROM #", true),
         ("SELECT count(*), max(md5(s)) FROM # WHERE few > 9", true),
         ("SELECT k FROM # WHERE s LIKE '%77%'", false),
     ] {
+        // An engine caches the columns that it reads again, once the file is old enough.
+        let many = open(Engine::builder().threads(7));
+        query(&many, "SET swath.trace = on");
         let sql = sql.replace('#', &file);
         let answer = many.query(&sql).expect(&sql);
         assert!(rows(&answer) == query(&one, &sql), "{sql}");
