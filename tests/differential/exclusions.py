@@ -13,7 +13,7 @@ EXCLUDED = {
     "is not in DuckDB, and has no short equivalent there": """
         approx_(median|percentile_.*) array_(any_match|dims|first|ndims|normalize) arrow_.* distribution from_unixtime get_field
         initcap json_(from_scalar|get|get_array|union_to_text) named_struct regexp_(instr|match) seeded_random sha(224|384|512)
-        sparkline struct substr_index to_timestamp_.* try_cast_to_type union_.* with_metadata
+        decimal_div sparkline struct substr_index to_timestamp_.* try_cast_to_type union_.* with_metadata
     """,
 }
 
