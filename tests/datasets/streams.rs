@@ -35,14 +35,16 @@ fn redirected_input_is_read_from_its_position() {
 fn a_named_pipe_is_opened_once_by_each_statement() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("pipe");
-    assert!(std::process::Command::new("mkfifo").arg(&path).status().expect("runs").success());
     let engine = Engine::open().expect("an engine");
     let sql = READ_TWICE.replace("{}", &format!("'{}'", path.display()));
     for (text, expected) in [(late_fraction(), "16003.0"), ("k,n\na,1\n".into(), "2")] {
+        // A writer would not wait for this statement while an earlier read end is still open.
+        assert!(std::process::Command::new("mkfifo").arg(&path).status().expect("runs").success());
         let target = path.clone();
         let writer = std::thread::spawn(move || fs::write(target, text));
         assert_eq!(rows(&engine.query(&sql).expect("a result")), [[expected]]);
         writer.join().expect("ends").expect("written");
+        fs::remove_file(&path).expect("removed");
     }
 }
 
