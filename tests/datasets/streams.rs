@@ -38,7 +38,7 @@ fn a_named_pipe_is_opened_once_by_each_statement() {
     let engine = Engine::open().expect("an engine");
     let sql = READ_TWICE.replace("{}", &format!("'{}'", path.display()));
     for (text, expected) in [(late_fraction(), "16003.0"), ("k,n\na,1\n".into(), "2")] {
-        // A writer would not wait for this statement while an earlier read end is still open.
+        // A process that another test forks may hold the read end of the previous pipe.
         assert!(std::process::Command::new("mkfifo").arg(&path).status().expect("runs").success());
         let target = path.clone();
         let writer = std::thread::spawn(move || fs::write(target, text));

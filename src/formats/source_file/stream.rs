@@ -96,6 +96,10 @@ impl StreamSource {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => spool.end = Some(Err(Error::io("read", name, error))),
         }
+        if spool.end.is_some() {
+            // While a named pipe is open, its next writer does not wait for the next statement.
+            *input = Box::new(io::empty());
+        }
         read
     }
 
@@ -297,6 +301,14 @@ mod tests {
         assert_eq!(count_bytes(&file).expect("read"), LONG_LEN_BYTES);
         assert!(!file.is_rereadable());
         assert!(count_bytes(&file).expect_err("discarded").to_string().contains("only once"));
+    }
+
+    #[test]
+    fn the_input_is_closed_at_its_end() {
+        let bytes: Arc<[u8]> = Arc::from(*b"abc");
+        let file = open(io::Cursor::new(Arc::clone(&bytes)), Path::new(""));
+        assert_eq!(count_bytes(&file).expect("read"), 3);
+        assert_eq!(Arc::strong_count(&bytes), 1);
     }
 
     #[test]
