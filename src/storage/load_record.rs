@@ -135,7 +135,7 @@ pub struct Trace(pub u64);
 impl Trace {
     /// The table had rows before it inherited its first entry, which may be from any file.
     pub const ANY_FILE: Trace = Trace(0);
-    /// A load has dealt with [`Trace::ANY_FILE`].
+    /// A later load has superseded [`Trace::ANY_FILE`].
     pub const SETTLED: Trace = Trace(1);
 }
 

@@ -15,7 +15,7 @@ pub(super) struct UnrecordedRows {
 impl UnrecordedRows {
     pub(super) fn new(record: &LoadRecord) -> Self {
         let mut traces: HashSet<Trace> = record.traces.iter().copied().collect();
-        // The load that made an entry has dealt with the trace of its file.
+        // An entry supersedes the trace of its file.
         for trace in record.file_traces() {
             traces.remove(&trace);
         }
