@@ -19,6 +19,7 @@ use swath_cluster::{
 };
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::platform::threads::shut_down_runtime;
 use swath_common::units::parse_bytes;
 use swath_dataset::listing::places::Places;
 use swath_exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
@@ -328,7 +329,7 @@ fn serve(role: Role) -> Result<()> {
             let has_catalog = super::catalog_directory(None).is_some();
             let done = runtime.block_on(serve_scheduler(options, has_catalog, started, stop));
             // Do not wait for the remaining connections.
-            runtime.shutdown_background();
+            shut_down_runtime(runtime, Duration::ZERO);
             done
         }
         Role::Executor { scheduler, listen, port, task_port, advertise, name, limits, common } => {
@@ -373,7 +374,7 @@ fn serve(role: Role) -> Result<()> {
             });
             let _ = std::fs::remove_dir_all(directory.path());
             // Do not wait for the remaining tasks.
-            runtime.shutdown_background();
+            shut_down_runtime(runtime, Duration::ZERO);
             done
         }
         _ => Ok(()),

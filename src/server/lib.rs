@@ -40,6 +40,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use swath_common::platform::threads::shut_down_runtime;
 use swath_engine::{Engine, Error, ErrorKind, Result};
 use tokio::runtime::Runtime;
 
@@ -271,6 +272,8 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
+        if let Some(runtime) = self.runtime.take() {
+            shut_down_runtime(runtime, Duration::ZERO);
+        }
     }
 }

@@ -12,5 +12,6 @@ pub mod open_files;
 pub mod paths;
 pub mod rename;
 pub mod root;
+pub mod threads;
 pub mod usage;
 mod windows_syntax;

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::platform::threads::shut_down_runtime;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
@@ -126,7 +127,7 @@ async fn release_when_idle(pools: Arc<Mutex<Vec<Pool>>>) {
             // A connection to a cluster is a task of the pool that opened it, and others use it.
             pools
                 .extract_if(.., |pool| pool.is_idle() && pool.load().open == 0 && !pool.has_tasks())
-                .for_each(|pool| pool.runtime.shutdown_background());
+                .for_each(|pool| shut_down_runtime(pool.runtime, Duration::ZERO));
             pools.iter().all(Pool::is_idle)
         };
         if is_idle && let Some(release) = RELEASE_FREE_MEMORY.get() {
@@ -231,18 +232,15 @@ fn cannot_start(error: &std::io::Error) -> Error {
 impl Drop for Workers {
     fn drop(&mut self) {
         if let Some(watchdog) = self.watchdog.take() {
-            watchdog.shutdown_background();
+            shut_down_runtime(watchdog, Duration::ZERO);
         }
         // A runtime may not wait within another one.
         let may_wait = Handle::try_current().is_err();
         let pools = std::mem::take(&mut *self.pools.lock());
         for pool in pools {
-            if may_wait && !pool.accounts().any(|account| account.is_overdue()) {
-                // Time for stopped statements to delete what they spilled.
-                pool.runtime.shutdown_timeout(SHUTDOWN_WAIT);
-            } else {
-                pool.runtime.shutdown_background();
-            }
+            // Time for stopped statements to delete what they spilled.
+            let waits = may_wait && !pool.accounts().any(|account| account.is_overdue());
+            shut_down_runtime(pool.runtime, if waits { SHUTDOWN_WAIT } else { Duration::ZERO });
         }
     }
 }

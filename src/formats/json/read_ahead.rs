@@ -3,6 +3,8 @@
 use std::io::{self, Cursor, Read};
 use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 
+use swath_common::platform::threads::spawn_detached;
+
 const BLOCK_LEN_BYTES: usize = 256 * 1024;
 const BLOCKS_WAITING_MAX: usize = 8;
 
@@ -20,7 +22,7 @@ impl ReadAhead {
     pub(super) fn spawn(mut input: Box<dyn Read + Send>) -> io::Result<Self> {
         let (sender, blocks) = sync_channel(BLOCKS_WAITING_MAX);
         let (spent, reusable) = channel::<Vec<u8>>();
-        std::thread::Builder::new().name("swath-read-ahead".into()).spawn(move || {
+        spawn_detached("swath-read-ahead", move || {
             let mut is_last = false;
             while !is_last {
                 let mut block = reusable.try_recv().unwrap_or_default();
