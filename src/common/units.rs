@@ -120,6 +120,13 @@ pub fn format_counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{ending}", format_count(count))
 }
 
+/// Formats the first items of a list, and counts the others: `a, b and 3 more`.
+pub fn format_first(items: impl ExactSizeIterator<Item = String>, shown_max: usize) -> String {
+    let more = items.len().saturating_sub(shown_max);
+    let shown = Vec::from_iter(items.take(shown_max)).join(", ");
+    if more == 0 { shown } else { format!("{shown} and {} more", format_count(more as u64)) }
+}
+
 /// Formats a duration in seconds with three decimals: `1.234 s`.
 pub fn format_seconds(duration: Duration) -> String {
     format!("{:.3} s", duration.as_secs_f64())

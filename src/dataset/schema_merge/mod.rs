@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, HashMap};
 use datafusion::arrow::datatypes::{DataType, Field};
 use swath_common::error::{Error, Place, Result};
 use swath_common::notes::{NoteKind, Notes};
+use swath_common::units::format_first;
 use swath_common::values::parse::DateOrder;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::{FileLayout, Found};
@@ -193,8 +194,5 @@ fn has_nested_dates(spec: &ColumnSpec) -> bool {
 /// The first names, and how many more there are.
 fn shown_names<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
     const NAMES_SHOWN_MAX: usize = 8;
-    let more = names.len().saturating_sub(NAMES_SHOWN_MAX);
-    let shown: Vec<_> = names.take(NAMES_SHOWN_MAX).map(|name| format!("`{name}`")).collect();
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    format!("{}{more}", shown.join(", "))
+    format_first(names.map(|name| format!("`{name}`")), NAMES_SHOWN_MAX)
 }

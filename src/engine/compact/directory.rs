@@ -18,7 +18,7 @@ use swath_common::notes::{NoteKind, Notes};
 use swath_common::parallel::in_parallel;
 use swath_common::platform::open_files::OpenFiles;
 use swath_common::platform::paths::canonicalize;
-use swath_common::units::format_count;
+use swath_common::units::format_first;
 use swath_dataset::listing;
 use swath_formats::compression::Compression;
 use swath_formats::csv::Depth;
@@ -84,10 +84,7 @@ impl Kept {
 
 fn list_names(mut names: Vec<String>) -> String {
     names.sort();
-    match names.split_off(names.len().min(NAMES_MAX)).len() {
-        0 => names.join(", "),
-        count => format!("{} and {} more", names.join(", "), format_count(count as u64)),
-    }
+    format_first(names.into_iter(), NAMES_MAX)
 }
 
 /// Warns of names that may be the only record of a date or a source, as `2024-01-01.csv` is.

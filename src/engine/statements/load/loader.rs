@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::Field;
 use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
-use swath_common::units::format_counted;
+use swath_common::units::{format_counted, format_first};
 use swath_dataset::earlier_loads::EarlierLoads;
 use swath_dataset::listing::{LoadableFile, list_loadable};
 use swath_sql::ast::ObjectName;
@@ -359,9 +359,5 @@ impl Loader {
 }
 
 fn list_names(files: &[&LoadableFile]) -> String {
-    let mut names: Vec<String> =
-        files.iter().take(NAMED_FILES_MAX).map(|it| it.file.name.clone()).collect();
-    let other_count = (files.len() - names.len()) as u64;
-    names.extend((other_count > 0).then(|| format_counted(other_count, "other file")));
-    names.join(", ")
+    format_first(files.iter().map(|it| it.file.name.clone()), NAMED_FILES_MAX)
 }
