@@ -58,9 +58,7 @@ impl ExprPlanner for OperatorPlanner {
                 | BinaryOperator::PGRegexNotMatch
                 | BinaryOperator::PGRegexNotIMatch
         ) {
-            let mut expr = expr;
-            super::string::re2::adapt_pattern(&mut expr.right, schema);
-            return Ok(PlannerResult::Original(expr));
+            return Ok(super::string::regexp_search::plan_operator(expr, schema));
         }
         if expr.op == BinaryOperator::PGBitwiseShiftLeft {
             let is_wide = |data_type: &DataType| {

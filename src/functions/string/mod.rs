@@ -14,12 +14,13 @@ mod pad;
 mod path;
 pub mod re2;
 pub(crate) mod regexp;
-pub(super) mod regexp_cache;
+pub mod regexp_cache;
 pub(crate) mod regexp_catalog;
 pub mod regexp_extract;
 pub(crate) mod regexp_fast_path;
 mod regexp_match;
 pub mod regexp_options;
+pub(crate) mod regexp_search;
 mod reverse;
 mod shift_left;
 pub mod similar_to;
@@ -68,6 +69,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.extend(like_escape::functions());
     all.extend(pad::functions());
     all.extend(path::functions());
+    all.extend(regexp_search::functions());
     all.extend(similarity::functions());
     all.extend(unicode::functions());
     all

@@ -17,8 +17,9 @@ use regex_syntax::ast::Ast;
 use regex_syntax::ast::parse::Parser;
 use swath_common::error::Error;
 
-use super::regexp_cache::Patterns;
+use super::regexp_cache::{Patterns, is_small};
 use super::regexp_fast_path::Steps;
+use super::regexp_search;
 use crate::bounds::Bounds;
 use crate::bounds::size::VIEW_BYTES;
 use crate::errors::quote_value;
@@ -63,6 +64,9 @@ impl ScalarUDFImpl for RegexpReplace {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         if let Some(strings) = replace_with_fast_path(&args.args) {
             return Ok(ColumnarValue::Array(strings));
+        }
+        if !matches!(&args.args[1], ColumnarValue::Scalar(pattern) if is_small(pattern)) {
+            return regexp_search::replace(&args).map(ColumnarValue::Array);
         }
         // DataFusion would treat `^(a)|b.*$` as `^((a)|b).*$`. It only does that for patterns that
         // begin with `^`.
@@ -174,7 +178,7 @@ impl ScalarUDFImpl for RegexpList {
                 Ok(())
             };
             if self.are_between {
-                split_at_matches(regex, text, |part| push(Some(part)))?;
+                split_at_matches(&regex, text, |part| push(Some(part)))?;
             } else if group == 0 {
                 regex.find_iter(text).try_for_each(|found| push(Some(found.as_str())))?;
             } else {

@@ -74,7 +74,7 @@ impl ScalarUDFImpl for RegexpExtract {
                 group.and_then(|group| u16::try_from(group).ok()).unwrap_or(u16::MAX)
             });
             let pattern = patterns.value(row);
-            let regex = Rc::clone(compiled.get(pattern)?);
+            let regex = compiled.get(pattern)?;
             let search = is_constant.then(|| Search::new(pattern, group.into())).flatten();
             let locations = regex.capture_locations();
             Ok(Some(Extractor { regex, search, locations, group: group.into() }))

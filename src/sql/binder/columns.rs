@@ -13,7 +13,7 @@ use datafusion::common::TableReference;
 use datafusion::logical_expr::{LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::{Error, ErrorCode};
-use swath_functions::string::re2;
+use swath_functions::string::{re2, regexp_cache};
 
 use super::identifiers::{is_same_name, name_parts, written_name};
 use super::plans::filter_rows;
@@ -338,11 +338,7 @@ fn replacement(call: &ast::Expr, column: &ScopeColumn) -> Option<ast::Expr> {
 }
 
 fn match_pattern(pattern: &str, columns: &[&ScopeColumn]) -> Result<Vec<Option<Vec<String>>>> {
-    let pattern = re2::translate(pattern);
-    let regex =
-        regex::RegexBuilder::new(&pattern).case_insensitive(true).size_limit(1 << 20).build();
-    let regex = regex
-        .map_err(|error| Error::sql(format!("invalid regular expression in COLUMNS: {error}")))?;
+    let regex = regexp_cache::compile("COLUMNS", &format!("(?i){}", re2::translate(pattern)))?;
     let text =
         |group: Option<regex::Match<'_>>| group.map_or("", |group| group.as_str()).to_string();
     Ok(columns

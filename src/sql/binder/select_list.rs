@@ -9,7 +9,7 @@ use datafusion::common::{Column, DataFusionError};
 use datafusion::logical_expr::{Expr, LogicalPlan, cast};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::{Error, ErrorCode};
-use swath_functions::string::re2;
+use swath_functions::string::{re2, regexp_cache};
 use swath_plan::expr_properties::{expanded_node_count, may_need_guard, node_count};
 
 use super::expr::{Resolved, column_not_found, is_count_of_rows};
@@ -297,10 +297,7 @@ pub(super) fn filter_wildcard(
 /// expression, as `COLUMNS` does, while NOT SIMILAR TO drops only names that match as a whole.
 fn match_names(columns: &[&ScopeColumn], filter: NameFilter, pattern: &str) -> Result<Vec<bool>> {
     let search = |regex: &str, is_wanted: bool| -> Result<Vec<bool>> {
-        let regex = regex::RegexBuilder::new(regex).size_limit(1 << 20).build();
-        let regex = regex.map_err(|error| {
-            Error::sql(format!("invalid regular expression in SIMILAR TO: {error}"))
-        })?;
+        let regex = regexp_cache::compile("SIMILAR TO", regex)?;
         Ok(columns.iter().map(|column| regex.is_match(&column.name) == is_wanted).collect())
     };
     let names = StringArray::from_iter_values(columns.iter().map(|column| &column.name));
