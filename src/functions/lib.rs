@@ -199,6 +199,10 @@ pub fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) {
         && let Some(pattern) = args.get_mut(1)
     {
         string::re2::adapt_pattern(pattern, schema);
+    } else if matches!(name, "swath_upper_bin" | "swath_exact_bin") {
+        aggregate::binned_histogram::widen_values(args, schema);
+    } else if name == "array_sort" {
+        args.iter_mut().skip(1).for_each(list::select::adapt_sort_option);
     } else if matches!(name, "json_get" | "json_get_array") {
         strict::reject_truncated_or_too_deep(name, args, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {

@@ -10,10 +10,11 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, DynComparator, Int64Arr
 use datafusion::arrow::compute::{concat, is_null};
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::arrow::util::display::array_value_to_string;
-use datafusion::common::{Result, ScalarValue};
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::common::{DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::{Expr, ExprSchemable, ScalarUDF, cast};
 use swath_common::comparison_key::comparator;
 use swath_common::error::{Error, ErrorCode};
+use swath_common::traverse::Traverse;
 
 use crate::errors::quote_value;
 use crate::polymorphic_function::{
@@ -27,6 +28,26 @@ pub(crate) fn functions() -> [ScalarUDF; 3] {
         polymorphic_udf(&["swath_exact_bin"], &[2], key_type, |call| assign_bins(call, true)),
         polymorphic_udf(&["swath_all_bins"], &[2], |_, types| Ok(types[0].clone()), add_empty_bins),
     ]
+}
+
+/// Makes integers DOUBLE if their bins are written with a fraction. The type of the
+/// bins cannot decide this, because `[1.0, 2.0]` gives integer keys.
+pub(crate) fn widen_values(args: &mut [Expr], schema: &DFSchema) {
+    let [values, bins] = args else { return };
+    let is_fraction = |part: &Expr| match part {
+        Expr::Literal(value, _) => matches!(
+            value.cast_to(&DataType::Float64),
+            Ok(ScalarValue::Float64(Some(number))) if number.fract() != 0.0
+        ),
+        _ => false,
+    };
+    let bin_type = bins.get_type(schema).and_then(|list| element_type("histogram", &list));
+    if values.get_type(schema).is_ok_and(|found| found.is_integer())
+        && bin_type.is_ok_and(|found| !found.is_integer())
+        && bins.exists(|part| Ok(is_fraction(part))).unwrap_or_default()
+    {
+        *values = cast(std::mem::take(values), DataType::Float64);
+    }
 }
 
 fn key_type(_: &str, types: &[DataType]) -> Result<DataType> {

@@ -29,6 +29,7 @@ use swath_common::window::two_stacks::SlidingQueue;
 
 use super::{avg, avg_interval, masked_rows, sum};
 use crate::errors::wrong_argument_type;
+use crate::window::sliding_aggregate::retracting_or_by_rows;
 
 /// `avg`, also called `mean`, under the name of the one it replaces.
 pub(crate) fn avg() -> AggregateUDF {
@@ -148,6 +149,8 @@ impl AggregateUDFImpl for CompensatedAvg {
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         if is_compensated(&args) {
             Ok(sliding_accumulator(Statistic::Mean))
+        } else if args.is_distinct {
+            retracting_or_by_rows(avg(), args)
         } else {
             self.accumulator(args)
         }

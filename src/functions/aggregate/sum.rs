@@ -37,6 +37,7 @@ use super::compensated_sum::{self, Statistic};
 use super::{few_groups, masked_rows, sum_wide};
 use crate::array_udf;
 use crate::math::checked_arithmetic::checked;
+use crate::window::sliding_aggregate::retracting_or_by_rows;
 
 /// The precision of states: any sum of 2^63 numbers of 64 bits fits.
 const STATE_PRECISION: u8 = 38;
@@ -120,6 +121,7 @@ impl AggregateUDFImpl for ExactSum {
             DataType::Float64 if !args.is_distinct => {
                 Ok(compensated_sum::sliding_accumulator(Statistic::Sum))
             }
+            _ if args.is_distinct => retracting_or_by_rows(sum(), args),
             _ => self.accumulator(args),
         }
     }

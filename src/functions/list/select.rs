@@ -7,7 +7,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Int64Array};
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{Expr, ScalarUDF, lit};
 use swath_common::comparison_key::comparator;
 use swath_common::error::{Error, ErrorCode};
 
@@ -96,12 +96,32 @@ fn select(
     shape.into_lists(gather(lists.elements(), positions)?)
 }
 
+/// A direction or a placement of NULLs as ORDER BY spells it: `NULLS FIRST` for `nulls_first`.
+fn standard_sort_option(given: &str) -> &str {
+    const SYNONYMS: [(&str, &str); 4] = [
+        ("ASCENDING", "ASC"),
+        ("DESCENDING", "DESC"),
+        ("NULLS_FIRST", "NULLS FIRST"),
+        ("NULLS_LAST", "NULLS LAST"),
+    ];
+    let found = SYNONYMS.into_iter().find(|(synonym, _)| synonym.eq_ignore_ascii_case(given));
+    found.map_or(given, |(_, standard)| standard)
+}
+
+/// DataFusion's `array_sort` knows only the standard spellings.
+pub(crate) fn adapt_sort_option(option: &mut Expr) {
+    if let Some(Some(given)) = option.as_literal().and_then(|value| value.try_as_str()) {
+        *option = lit(standard_sort_option(given));
+    }
+}
+
 /// For each row, whether an optional argument is the second of two keywords.
 fn read_keyword(call: &Call<'_>, index: usize, keywords: [&str; 2]) -> Result<Vec<Option<bool>>> {
     if index >= call.args.len() {
         return Ok(vec![Some(false); call.row_count]);
     }
     let read = |given: &str| -> Result<bool> {
+        let given = standard_sort_option(given);
         let found = keywords.iter().position(|keyword| keyword.eq_ignore_ascii_case(given));
         found.map(|found| found == 1).ok_or_else(|| {
             let ([first, second], given) = (keywords, quote_value(given));

@@ -7,7 +7,6 @@ use datafusion::arrow::compute::{cast, kernels};
 use datafusion::arrow::datatypes::{
     DECIMAL256_MAX_PRECISION, DataType, Decimal256Type, DecimalType, i256,
 };
-use datafusion::arrow::error::ArrowError;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, ScalarUDF};
 use swath_common::error::{Error, ErrorCode};
@@ -82,7 +81,10 @@ fn divide_arrays(call: &Call<'_>) -> Result<ArrayRef> {
     let shift = i32::from(SCALE) + i32::from(right.scale()) - i32::from(left.scale());
     let divide_pair = |(dividend, divisor): (i256, i256)| -> Result<i256> {
         if divisor == i256::ZERO {
-            return Err(ArrowError::DivideByZero.into());
+            let error = Error::data("division by zero").with_code(ErrorCode::DivisionByZero);
+            return Err(error
+                .hint("to get NULL instead, write the divisor as nullif(b, 0)")
+                .into());
         }
         Ok(divide(dividend, divisor, shift).ok_or_else(does_not_fit)?)
     };

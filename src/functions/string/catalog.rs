@@ -87,7 +87,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Converts the first letter of each word to upper case and the rest to lower case.",
         "SELECT initcap('desk LAMP')"),
     function("jaccard(a, b)",
-        "Returns the share of the distinct bytes of two strings that occur in both.",
+        "Returns the share of the distinct characters of two strings that occur in both.",
         "SELECT jaccard('lamp', 'lump')"),
     function("jaro_similarity(a, b)",
         "Returns the Jaro similarity, from 0 (nothing in common) to 1 (equal).",

@@ -1,6 +1,7 @@
 //! String similarity and edit distance: Jaro, Jaro-Winkler, Jaccard, Damerau-Levenshtein and
 //! Hamming.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, ArrowPrimitiveType, PrimitiveArray, PrimitiveBuilder};
@@ -98,19 +99,31 @@ impl<I: Iterator + Clone> IntoIterator for &Restartable<I> {
     }
 }
 
-/// Compares the sets of bytes.
+/// Compares the sets of characters.
 fn jaccard(one: &str, other: &str) -> Result<f64, Error> {
     if one.is_empty() || other.is_empty() {
         return Err(Error::data("`jaccard` requires strings that are not empty")
             .with_code(ErrorCode::InvalidParameterValue)
             .hint("to get NULL for an empty string: jaccard(nullif(a, ''), nullif(b, ''))"));
     }
-    let mut owners = [0_u8; 256];
-    one.bytes().for_each(|byte| owners[usize::from(byte)] |= 0b01);
-    other.bytes().for_each(|byte| owners[usize::from(byte)] |= 0b10);
-    let in_both = owners.iter().filter(|owners| **owners == 0b11).count();
-    let in_either = owners.iter().filter(|owners| **owners != 0).count();
+    let ((ascii, rest), (other_ascii, other_rest)) = (character_set(one), character_set(other));
+    let in_both =
+        (ascii & other_ascii).count_ones() as usize + rest.intersection(&other_rest).count();
+    let in_either = (ascii | other_ascii).count_ones() as usize + rest.union(&other_rest).count();
     Ok(in_both as f64 / in_either as f64)
+}
+
+/// The ASCII characters of a string as bits, and its other characters.
+fn character_set(text: &str) -> (u128, BTreeSet<char>) {
+    let (mut ascii, mut rest) = (0_u128, BTreeSet::new());
+    for character in text.chars() {
+        if character.is_ascii() {
+            ascii |= 1_u128 << u32::from(character);
+        } else {
+            rest.insert(character);
+        }
+    }
+    (ascii, rest)
 }
 
 fn hamming(one: &str, other: &str) -> Result<usize, Error> {

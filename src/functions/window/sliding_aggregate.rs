@@ -99,6 +99,18 @@ pub(crate) fn by_rows(inner: AggregateUDF) -> AggregateUDF {
     AggregateUDF::new_from_impl(SlidingAggregate { inner, how: SlidingMethod::ByRows })
 }
 
+/// The accumulator of an aggregate if it can retract rows, or else one that recomputes each frame.
+pub(crate) fn retracting_or_by_rows(
+    function: AggregateUDF,
+    args: AccumulatorArgs,
+) -> Result<Box<dyn Accumulator>> {
+    let plain = function.accumulator(args.clone())?;
+    match plain.supports_retract_batch() {
+        true => Ok(plain),
+        false => by_rows(function).create_sliding_accumulator(args),
+    }
+}
+
 /// An aggregate that also supports sliding frames.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct SlidingAggregate {

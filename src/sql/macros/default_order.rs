@@ -99,7 +99,7 @@ impl DefaultOrder {
                 is_ascending
             }
             [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(direction))] if !is_reversed => {
-                !direction.to_string().eq_ignore_ascii_case("'desc'")
+                !direction.to_string().to_lowercase().starts_with("'desc")
             }
             _ => return,
         };

@@ -115,6 +115,8 @@ fn column_statistics(field: &Field, is_small: bool) -> [Expr; STATISTICS.len()] 
     let moment = |name| double_if(is_number, build::call(name, [measure()]));
     let quantile =
         |fraction| double_if(is_number || is_time, percentile(measure(), fraction, is_small));
+    let distinct =
+        if has_hash { build::call("approx_distinct", [column()]) } else { build::null() };
     let kind = match (is_date, is_time) {
         (true, _) => "date",
         (false, true) => "timestamp",
@@ -126,7 +128,7 @@ fn column_statistics(field: &Field, is_small: bool) -> [Expr; STATISTICS.len()] 
         build::text(kind),
         string_if(has_order, build::call("min", [column()])),
         string_if(has_order, build::call("max", [column()])),
-        string_if(has_hash, build::call("approx_distinct", [column()])),
+        build::cast_to_bigint(distinct),
         moment("avg"),
         moment("stddev"),
         quantile("0.25"),
