@@ -10,7 +10,7 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::arrow::ipc::writer::{FileWriter, StreamWriter};
 use parquet::arrow::ArrowSchemaConverter;
-use parquet::basic::Compression as ParquetCompression;
+use parquet::basic::{BrotliLevel, Compression as ParquetCompression, GzipLevel, ZstdLevel};
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use swath_common::error::{Error, ErrorCode, Result};
@@ -75,6 +75,8 @@ impl std::str::FromStr for OutputFormat {
 pub struct FileOptions {
     /// The codec for Parquet pages, or for a whole text file.
     pub compression: Option<Compression>,
+    /// The level of that codec.
+    pub compression_level: Option<u64>,
     /// The most rows in a Parquet row group.
     pub row_group_rows: Option<usize>,
     /// The approximate size limit of a Parquet row group.
@@ -143,15 +145,36 @@ impl Compression {
         })
     }
 
-    fn to_parquet(self) -> ParquetCompression {
-        match self {
-            Compression::None => ParquetCompression::UNCOMPRESSED,
-            Compression::Snappy => ParquetCompression::SNAPPY,
-            Compression::Lz4 => ParquetCompression::LZ4_RAW,
-            Compression::Brotli => ParquetCompression::BROTLI(Default::default()),
-            Compression::Gzip => ParquetCompression::GZIP(Default::default()),
-            Compression::Zstd => ParquetCompression::ZSTD(Default::default()),
-        }
+    /// Fails if the codec has no such level.
+    pub(crate) fn check_level(self, level: u64) -> io::Result<u8> {
+        let invalid = |problem: &str| -> io::Error {
+            let error = Error::sql(format!("COMPRESSION_LEVEL {problem}"));
+            error.with_code(ErrorCode::InvalidParameterValue).into()
+        };
+        let (name, min, max) = match self {
+            Compression::Brotli => ("brotli", 0, 11),
+            Compression::Gzip => ("gzip", 0, 9),
+            Compression::Zstd => ("zstd", 1, 22),
+            _ => return Err(invalid("requires COMPRESSION gzip, zstd or brotli")),
+        };
+        let valid = u8::try_from(level).ok().filter(|level| (min..=max).contains(level));
+        valid
+            .ok_or_else(|| invalid(&format!("must be from {min} to {max} for {name}, got {level}")))
+    }
+
+    fn to_parquet(self, level: Option<u64>) -> io::Result<ParquetCompression> {
+        use ParquetCompression::{BROTLI, GZIP, LZ4_RAW, SNAPPY, UNCOMPRESSED, ZSTD};
+        Ok(match (self, level.map(|level| self.check_level(level)).transpose()?) {
+            (Compression::None, _) => UNCOMPRESSED,
+            (Compression::Snappy, _) => SNAPPY,
+            (Compression::Lz4, _) => LZ4_RAW,
+            (Compression::Brotli, None) => BROTLI(BrotliLevel::default()),
+            (Compression::Brotli, Some(level)) => BROTLI(BrotliLevel::try_new(level.into())?),
+            (Compression::Gzip, None) => GZIP(GzipLevel::default()),
+            (Compression::Gzip, Some(level)) => GZIP(GzipLevel::try_new(level.into())?),
+            (Compression::Zstd, None) => ZSTD(ZstdLevel::default()),
+            (Compression::Zstd, Some(level)) => ZSTD(ZstdLevel::try_new(level.into())?),
+        })
     }
 }
 
@@ -480,7 +503,7 @@ impl OutputFormat {
 fn parquet_properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<WriterProperties> {
     let compression = options.compression.unwrap_or(Compression::Zstd);
     let mut builder = WriterProperties::builder()
-        .set_compression(compression.to_parquet())
+        .set_compression(compression.to_parquet(options.compression_level)?)
         .set_created_by(concat!("swath ", env!("CARGO_PKG_VERSION")).to_string());
     if let Some(rows) = options.row_group_rows {
         builder = builder.set_max_row_group_row_count(Some(rows));

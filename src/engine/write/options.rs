@@ -2,12 +2,12 @@
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::options::is_time_format;
-use swath_output::commit::IfExists;
+use swath_output::commit::{FilePattern, IfExists};
 use swath_output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
 use swath_sql::statement::copy::{CopyValue, WrittenOptions};
 
 /// The name, value and description of each option.
-pub const OPTION_DOCS: [(&str, &str, &str); 25] = [
+pub const OPTION_DOCS: [(&str, &str, &str); 27] = [
     (
         "FORMAT",
         "name",
@@ -30,9 +30,11 @@ pub const OPTION_DOCS: [(&str, &str, &str); 25] = [
         "Give the target the load record of the first loaded table that the query reads. Default: those of the tables that it copies whole",
     ),
     ("FILE_SIZE_BYTES", "'size'", "Start a new file at about this size"),
+    ("FILENAME_PATTERN", "'pattern'", "Name the files of a directory, with `{i}` or `{uuid}`"),
     ("WRITE_PARTITION_COLUMNS", "boolean", "Also store the partition keys in the files"),
     ("RETURN_STATS", "", "Return the rows and bytes of each file instead of a count"),
     ("COMPRESSION", "name", "none, gzip or zstd; for Parquet also snappy, lz4 or brotli"),
+    ("COMPRESSION_LEVEL", "level", "1 to 22 for zstd, 0 to 9 for gzip, 0 to 11 for brotli"),
     ("ROW_GROUP_SIZE", "rows", "Parquet: rows per row group"),
     ("BLOOM_FILTER", "(column, ...)", "Parquet: write Bloom filters for these columns"),
     ("STATISTICS", "boolean", "Parquet: write min/max statistics (default true)"),
@@ -92,7 +94,9 @@ impl CopyOptions {
                     modes.extend(value.flag()?.then_some(mode));
                 }
                 "overwrite" => modes.extend(value.flag()?.then_some(IfExists::Overwrite)),
-                "batch" | "bloom_filter" if *value.value == CopyValue::Omitted => {
+                "batch" | "bloom_filter" | "filename_pattern"
+                    if *value.value == CopyValue::Omitted =>
+                {
                     return Err(Error::sql(format!("{} requires a name", name.to_uppercase()))
                         .hint("examples: BATCH '2024-12-31', BLOOM_FILTER (id)"));
                 }
@@ -105,6 +109,10 @@ impl CopyOptions {
                     file.row_group_len_bytes =
                         Some(usize::try_from(len / 4).unwrap_or(usize::MAX).max(1 << 20));
                 }
+                "filename_pattern" => {
+                    options.file_pattern = Some(FilePattern::parse(&value.text())?)
+                }
+                "compression_level" => file.compression_level = Some(value.number()?),
                 "write_partition_columns" => options.keeps_keys = value.flag()?,
                 "return_stats" => returns_stats = value.flag()?,
                 "compression" | "codec" => {
@@ -156,6 +164,9 @@ impl CopyOptions {
         }
         let must_be_new = modes == [IfExists::Error];
         options.if_exists = modes.pop().unwrap_or_default();
+        if options.keeps_other_files && options.file_pattern.iter().any(FilePattern::is_unique) {
+            (options.if_exists, options.keeps_other_files) = (IfExists::Append, false);
+        }
         if let Some(key) =
             copy.partition_by.iter().find(|key| key.is_empty() || key.starts_with('.'))
         {
@@ -223,6 +234,13 @@ pub(super) fn check_keys(if_exists: IfExists, keys: &[String]) -> Result<()> {
             .hint("to replace the whole directory, use OVERWRITE"));
     }
     Ok(())
+}
+
+/// Rejects FILENAME_PATTERN, for a single file or a Delta table.
+pub(super) fn check_no_pattern(options: &PartitionedWriteOptions) -> Result<()> {
+    let error = Error::sql("FILENAME_PATTERN requires a directory of plain files")
+        .hint("example: COPY ... TO 'directory/' (FORMAT parquet, FILENAME_PATTERN 'sales_{i}')");
+    if options.file_pattern.is_some() { Err(error) } else { Ok(()) }
 }
 
 /// Rejects options that the format would ignore.

@@ -26,7 +26,7 @@ use tempfile::NamedTempFile;
 use super::check_outside_declared;
 use super::compressor::{Compressor, Handle};
 use super::fs_ops::{Disk, lock_new_stage};
-use crate::format::OutputFormat;
+use crate::format::{FileOptions, OutputFormat};
 
 /// The prefix of temporary files.
 const TEMP_FILE_PREFIX: &str = ".swath-";
@@ -162,6 +162,17 @@ impl OutputFile {
             }
             _ => self,
         }
+    }
+
+    /// Applies the compression level of a file that is compressed as a whole, before any write.
+    ///
+    /// # Errors
+    /// When the codec of the file has no such level.
+    pub fn set_compression_level(&self, format: OutputFormat, options: &FileOptions) -> Result<()> {
+        let level = options.compression_level.filter(|_| format != OutputFormat::Parquet);
+        level
+            .map_or(Ok(()), |level| self.compressor.lock().set_level(level))
+            .map_err(|error| Error::cannot_write(&self.target, &error))
     }
 
     /// Opens a file for appending. Writes are visible immediately.

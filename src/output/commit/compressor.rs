@@ -9,14 +9,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
+use zstd::zstd_safe::CParameter;
 
 use super::background_sync::SyncingFile;
+use crate::format::Compression;
 
 /// Compresses the output with the codec that the extension of the target names.
 pub(super) enum Compressor {
     Plain(File),
     Syncing(SyncingFile),
-    Gzip(GzEncoder<File>),
+    Gzip(GzEncoder<Box<dyn Write + Send>>),
     Zstd(zstd::Encoder<'static, File>),
     Finished,
 }
@@ -31,7 +33,7 @@ impl Compressor {
     pub(super) fn new(file: File, target: &Path) -> io::Result<Self> {
         let extension = target.extension().map(OsStr::to_ascii_lowercase);
         Ok(match extension.as_deref().and_then(OsStr::to_str) {
-            Some("gz") => Compressor::Gzip(GzEncoder::new(file, flate2::Compression::default())),
+            Some("gz") => Compressor::gzip(Box::new(file), flate2::Compression::default()),
             Some("zst") => Compressor::Zstd(zstd::Encoder::new(file, 0)?),
             _ => Compressor::Plain(file),
         })
@@ -43,6 +45,28 @@ impl Compressor {
             Compressor::Plain(file) => Compressor::Syncing(SyncingFile::new(file)),
             other => other,
         })
+    }
+
+    fn gzip(file: Box<dyn Write + Send>, level: flate2::Compression) -> Self {
+        Compressor::Gzip(GzEncoder::new(file, level))
+    }
+
+    /// Replaces the default level. Nothing may have been written yet.
+    pub(super) fn set_level(&mut self, level: u64) -> io::Result<()> {
+        match self {
+            Compressor::Gzip(encoder) => {
+                let level = flate2::Compression::new(Compression::Gzip.check_level(level)?.into());
+                // An encoder writes an empty stream when it is dropped.
+                let sink: Box<dyn Write + Send> = Box::new(io::sink());
+                *self = Compressor::gzip(std::mem::replace(encoder.get_mut(), sink), level);
+                Ok(())
+            }
+            Compressor::Zstd(encoder) => {
+                let level = Compression::Zstd.check_level(level)?;
+                encoder.set_parameter(CParameter::CompressionLevel(level.into()))
+            }
+            _ => Compression::None.check_level(level).map(drop),
+        }
     }
 
     /// Flushes buffered data and ends the compressed stream.

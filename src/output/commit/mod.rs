@@ -21,6 +21,7 @@ mod compressor;
 mod declarations;
 pub(super) mod destination;
 mod directory_schema;
+mod file_pattern;
 pub(super) mod fs_ops;
 mod journal;
 mod late_writes;
@@ -61,6 +62,7 @@ pub use self::declarations::{
     DeclarationsChange, check_outside_declared, declarations_directory, has_declarations,
 };
 pub use self::directory_schema::DirectorySchema;
+pub use self::file_pattern::FilePattern;
 use self::fs_ops::Disk;
 use self::journal::has_committed_batch;
 pub use self::journal::{JOURNAL, JournalState, JournalStep};
@@ -117,6 +119,7 @@ pub(crate) struct Commit {
     target: PathBuf,
     if_exists: IfExists,
     own_files: Option<OwnFiles>,
+    file_pattern: Option<FilePattern>,
     null_word_keys: BTreeSet<String>,
     batch: Option<String>,
     load: Option<Arc<Load>>,
@@ -228,6 +231,7 @@ impl Commit {
             target,
             if_exists,
             own_files: OwnFiles::from_options(options),
+            file_pattern: options.file_pattern.clone(),
             null_word_keys: options.null_word_keys.clone(),
             batch,
             load: options.load.clone(),
@@ -244,7 +248,10 @@ impl Commit {
             permissions: options.permissions.clone(),
             moves_rows: options.moves_rows,
             batch_markers: Vec::new(),
-            resets_markers: if_exists == IfExists::Overwrite && options.read_version.is_none(),
+            // Under a pattern, the files of earlier batches and loads may be kept.
+            resets_markers: if_exists == IfExists::Overwrite
+                && options.read_version.is_none()
+                && (removes_all || options.file_pattern.is_none()),
             transaction,
         }))
     }
@@ -255,15 +262,26 @@ impl Commit {
     /// # Errors
     /// When it cannot be created.
     pub(crate) fn create(&mut self, directory: &str, extension: &str) -> Result<OutputFile> {
-        let number = self.files.len();
-        // In an existing directory, the ID keeps the names of different commits distinct.
-        let name = if self.is_staged_outside() {
-            format!("part-{number:05}.{extension}")
-        } else {
-            let marker = if self.moves_rows { origins::MOVED_ROWS } else { "" };
-            format!("part-{}-{number:05}{marker}.{extension}", self.id)
+        let (number, directory) = (self.files.len(), self.resolve_partition(directory));
+        let marker = if self.moves_rows { origins::MOVED_ROWS } else { "" };
+        let is_new_directory = self.is_staged_outside();
+        let name = match &mut self.file_pattern {
+            Some(pattern) => {
+                pattern.next_name(&directory, &format!("{marker}.{extension}"), |name| {
+                    let path = Path::new(&directory).join(name);
+                    let staged =
+                        self.transaction.iter().map(|(_, it)| it.workspace.staged_path(&path));
+                    !is_new_directory
+                        && staged
+                            .chain([self.target.join(&path)])
+                            .any(|it| check_name_free(&it).is_err())
+                })
+            }
+            None if is_new_directory => format!("part-{number:05}.{extension}"),
+            // In an existing directory, the ID keeps the names of different commits distinct.
+            None => format!("part-{}-{number:05}{marker}.{extension}", self.id),
         };
-        let file = self.stage_file(self.resolve_partition(directory), name)?;
+        let file = self.stage_file(directory, name)?;
         if let Some(permissions) = self.permissions.clone() {
             fs::set_permissions(file.target(), permissions).map_err(|it| self.to_error(&it))?;
         }
@@ -305,6 +323,16 @@ impl Commit {
     fn to_error(&self, error: &io::Error) -> Error {
         write_error(&self.target, error)
     }
+}
+
+/// Fails with a conflict if a path exists. Writers with the same [`FilePattern`] can choose the same
+/// name.
+fn check_name_free(path: &Path) -> io::Result<()> {
+    if path.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    let message = format!("another writer has created {}", path.display());
+    Err(io::Error::new(io::ErrorKind::ResourceBusy, message))
 }
 
 fn write_error(target: &Path, error: &io::Error) -> Error {

@@ -1,5 +1,5 @@
 //! OVERWRITE_OR_IGNORE: of the files that a write would replace, it removes only those that swath
-//! has named, and keeps the others.
+//! has named, or with FILENAME_PATTERN those of that pattern, and keeps the others.
 //!
 //! Invariant: if removing a file could lose the rows of another writer, and keeping it could repeat
 //! rows or break a constraint, the write fails before it changes anything.
@@ -11,15 +11,16 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::paths::path_text;
 use swath_formats::part_names::{is_own_stem, may_be_earlier_output, original_stem};
 
-use super::Commit;
 use super::origins::COMPACTED;
+use super::{Commit, FilePattern};
 use crate::{OutputFormat, PartitionedWriteOptions, key_and_value};
 
 /// Restricts a write to replacing the files that swath has named.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct OwnFiles {
     /// Whether the query or the constraints of the table assume that no old rows remain.
     must_replace_all_rows: bool,
+    pattern: Option<FilePattern>,
 }
 
 impl OwnFiles {
@@ -27,7 +28,9 @@ impl OwnFiles {
     pub(super) fn from_options(options: &PartitionedWriteOptions) -> Option<Self> {
         let is_declared = options.declarations.as_ref().is_some_and(|it| it.after.is_some());
         let must_replace_all_rows = options.moves_rows || is_declared;
-        options.keeps_other_files.then_some(OwnFiles { must_replace_all_rows })
+        options
+            .keeps_other_files
+            .then(|| OwnFiles { must_replace_all_rows, pattern: options.file_pattern.clone() })
     }
 
     /// Selects the files to remove among those below the directories that are written. `new` is any
@@ -35,7 +38,7 @@ impl OwnFiles {
     ///
     /// # Errors
     /// When a file can be neither removed nor kept.
-    pub(super) fn select<P: AsRef<Path>>(self, files: Vec<P>, new: &Path) -> Result<Vec<P>> {
+    pub(super) fn select<P: AsRef<Path>>(&self, files: Vec<P>, new: &Path) -> Result<Vec<P>> {
         let mut selected = Vec::new();
         for file in files {
             if self.is_replaced(file.as_ref(), new)? {
@@ -45,7 +48,7 @@ impl OwnFiles {
         Ok(selected)
     }
 
-    fn is_replaced(self, file: &Path, new: &Path) -> Result<bool> {
+    fn is_replaced(&self, file: &Path, new: &Path) -> Result<bool> {
         let (format, new_format) =
             (OutputFormat::from_path(file).ok(), OutputFormat::from_path(new).ok());
         let mut below = file.iter().skip(new.iter().count().saturating_sub(1));
@@ -63,11 +66,16 @@ impl OwnFiles {
             )
         });
         let stem = original_stem(&name);
+        let (is_own, may_be_own) = match self.pattern.as_ref().map(|it| it.number_in(stem)) {
+            // More digits may be a year, or come from another pattern: `day_1{i}` and `day_11{i}`.
+            Some(number) => (number.is_some_and(|number| number < 10), number.is_some()),
+            None => (is_own_stem(stem), may_be_earlier_output(stem)),
+        };
         let reason = if is_sibling && name.contains(COMPACTED) {
             "it was compacted, so it may have the rows of several writers"
-        } else if is_sibling && is_own_stem(stem) {
+        } else if is_sibling && is_own {
             return Ok(true);
-        } else if is_sibling && may_be_earlier_output(stem) {
+        } else if is_sibling && may_be_own {
             "it may be the output of an earlier run of this statement"
         } else if has_rows && is_nested && key_and_value(&name).is_some() {
             "it has other partition keys than the new files"
@@ -86,7 +94,7 @@ impl OwnFiles {
 impl Commit {
     /// Those of the files in the replaced directories that the commit removes.
     pub(super) fn select_removed(&self, files: Vec<PathBuf>) -> io::Result<Vec<PathBuf>> {
-        let Some(own_files) = self.own_files else { return Ok(files) };
+        let Some(own_files) = &self.own_files else { return Ok(files) };
         let Some((directory, name)) = self.files.first() else { return Ok(Vec::new()) };
         own_files.select(files, &Path::new(directory).join(name)).map_err(io::Error::other)
     }

@@ -25,7 +25,9 @@ use super::journal::{JournalState, check_journal};
 use super::listing::collect_files;
 use super::load_record::{PART_LEN_MAX_BYTES, read_load_record};
 use super::stage::{STAGED_SUFFIX, Stage};
-use super::{Commit, DeclarationsChange, DirectoryVersion, IfExists, JOURNAL, STAGE_PREFIX};
+use super::{
+    Commit, DeclarationsChange, DirectoryVersion, IfExists, JOURNAL, STAGE_PREFIX, check_name_free,
+};
 
 /// The directories that an open transaction has changed.
 #[derive(Debug)]
@@ -322,6 +324,7 @@ impl Commit {
             let path = Path::new(directory).join(name);
             changes.workspace.stage.create_dir_all(Path::new(directory))?;
             let staged = changes.workspace.staged_path(&path);
+            check_name_free(&staged)?;
             self.disk.rename(&self.staged_path(directory, name), &staged)?;
             changes.added.insert(path);
         }

@@ -17,8 +17,8 @@ use super::journal::{Change, Journal, batch_marker_name};
 use super::late_writes::read_stamps;
 use super::listing::{collect_files, contains_files};
 use super::{
-    Commit, DirectoryVersion, IfExists, JOURNAL, LockSet, check_within, load_record, origins,
-    parent_and_name,
+    Commit, DirectoryVersion, IfExists, JOURNAL, LockSet, check_name_free, check_within,
+    load_record, origins, parent_and_name,
 };
 
 /// A journal entry that is written, and whose new files are at their final paths.
@@ -197,6 +197,7 @@ impl Commit {
         self.check_staged()?;
         self.check_replaced()?;
         let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
+        add.clone().try_for_each(|path| check_name_free(&self.target.join(path)))?;
         if let Some(read) = &self.read_schema {
             read.check_append(&self.target, &self.disk.0, &add.clone().collect())?;
         }

@@ -22,10 +22,10 @@ use swath_storage::sandbox::Sandbox;
 use swath_storage::table_format::{TableFormat, check_outside_table};
 use tempfile::TempDir;
 
-use super::IfExists;
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
 use super::own_files::OwnFiles;
+use super::{FilePattern, IfExists};
 use crate::format::{FileOptions, OutputFormat};
 use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::partition_id;
@@ -86,6 +86,7 @@ impl StoreDirectory {
             directory: self.clone(),
             if_exists: options.if_exists,
             own_files: OwnFiles::from_options(&options),
+            file_pattern: options.file_pattern.clone().map(Mutex::new),
             null_word_keys: options.null_word_keys.clone(),
             moves_rows: options.moves_rows,
             commit_point: options.commit_point.clone(),
@@ -138,6 +139,7 @@ struct Upload {
     directory: StoreDirectory,
     if_exists: IfExists,
     own_files: Option<OwnFiles>,
+    file_pattern: Option<Mutex<FilePattern>>,
     null_word_keys: BTreeSet<String>,
     moves_rows: bool,
     commit_point: CommitPoint,
@@ -153,7 +155,13 @@ impl Destination for Upload {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
         let mut urls = self.urls.lock();
         let marker = if self.moves_rows { super::origins::MOVED_ROWS } else { "" };
-        let name = format!("part-{}-{:05}{marker}.{extension}", self.id, urls.len());
+        let end = format!("{marker}.{extension}");
+        let name = match &self.file_pattern {
+            Some(pattern) => pattern.lock().next_name(partition, &end, |name| {
+                self.directory.names.binary_search(&join(partition, name)).is_ok()
+            }),
+            None => format!("part-{}-{:05}{end}", self.id, urls.len()),
+        };
         let file = OutputFile::staged(&self.staged_path(urls.len()), &name, &Sandbox::default())?;
         urls.push(join(&self.directory.url, &join(partition, &name)));
         Ok(file)
@@ -174,16 +182,22 @@ impl Destination for Upload {
         if self.directory.has_success {
             objects.delete_all(std::slice::from_ref(&success))?;
         }
-        if let Err(error) = self.upload_all(&urls) {
-            if let Err(cleanup) = objects.delete_all(&urls) {
-                return Err(self.incomplete_error(
-                    &error,
-                    &format!(
-                        "objects named part-{}-* may remain and must be deleted ({})",
-                        self.id,
-                        cleanup.message()
-                    ),
-                ));
+        let uploaded = Mutex::new(Vec::new());
+        if let Err(error) = self.upload_all(&urls, &uploaded) {
+            // Another writer may have taken a name of a pattern.
+            let (own, names) = if self.file_pattern.is_some() {
+                let own = uploaded.into_inner();
+                let names: Vec<_> = own.iter().map(|url| object_store::shown(url)).collect();
+                let names = names.join(", ");
+                (own, names)
+            } else {
+                (urls, format!("part-{}-*", self.id))
+            };
+            if let Err(cleanup) = objects.delete_all(&own) {
+                let cause = cleanup.message();
+                let state =
+                    format!("objects named {names} may remain and must be deleted ({cause})");
+                return Err(self.incomplete_error(&error, &state));
             }
             if self.directory.has_success {
                 // The upload error is the more useful one to report.
@@ -219,7 +233,7 @@ impl Upload {
             }
         };
         let mut names: Vec<&String> = self.directory.names.iter().filter(is_replaced).collect();
-        if let Some(own_files) = self.own_files {
+        if let Some(own_files) = &self.own_files {
             let Some(new) = files.first() else { return Ok(Vec::new()) };
             let name = new.path.rsplit('/').next().unwrap_or_default();
             names = own_files.select(names, &Path::new(&new.partition).join(name))?;
@@ -227,7 +241,8 @@ impl Upload {
         Ok(names.into_iter().map(|name| join(&self.directory.url, name)).collect())
     }
 
-    fn upload_all(&self, urls: &[String]) -> Result<()> {
+    fn upload_all(&self, urls: &[String], uploaded: &Mutex<Vec<String>>) -> Result<()> {
+        let (objects, may_replace) = (&self.directory.objects, self.file_pattern.is_none());
         let has_failed = AtomicBool::new(false);
         let upload = |(number, url): (usize, &String)| {
             if has_failed.load(Ordering::Relaxed) {
@@ -235,7 +250,8 @@ impl Upload {
             }
             File::open(self.staged_path(number))
                 .map_err(|error| Error::cannot_write(Path::new(url), &error))
-                .and_then(|file| self.directory.objects.upload(url, file, true, &self.commit_point))
+                .and_then(|file| objects.upload(url, file, may_replace, &self.commit_point))
+                .map(|()| uploaded.lock().push(url.clone()))
                 .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
         };
         try_map_parallel(urls.iter().enumerate().collect(), CONCURRENT_UPLOADS_MAX, upload)

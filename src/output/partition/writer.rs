@@ -26,7 +26,9 @@ use super::existing::ExistingPartitions;
 use super::names;
 use crate::commit::atomic_file::OutputFile;
 use crate::commit::destination::Destination;
-use crate::commit::{Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, IfExists};
+use crate::commit::{
+    Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, FilePattern, IfExists,
+};
 use crate::format::{FileOptions, OutputFormat, RowWriter};
 use crate::transaction::PendingWrites;
 
@@ -60,6 +62,8 @@ pub struct PartitionedWriteOptions {
     pub if_exists: IfExists,
     /// Whether `if_exists` replaces only the plain files that swath has named.
     pub keeps_other_files: bool,
+    /// The names of plain files, if not the default ones.
+    pub file_pattern: Option<FilePattern>,
     /// The lowercase keys whose existing directories `key=NULL` are read as NULL.
     pub null_word_keys: BTreeSet<String>,
     /// The lowercase keys whose integers have two digits in existing directories: `month=01`.
@@ -430,6 +434,7 @@ impl Files {
                 .push(WrittenFile { partition: directory.to_string(), ..WrittenFile::default() });
             (written.len() - 1, file)
         };
+        file.set_compression_level(self.format, options)?;
         let handle = file.handle();
         let len_bytes = handle.len_bytes();
         let writer = self.format.file_writer(Box::new(handle), &self.schema, options);
