@@ -41,11 +41,6 @@ impl From<DataFusionError> for Error {
             | DataFusionError::IoError(_)
             | DataFusionError::ObjectStore(_)
             | DataFusionError::Execution(_) => execution::translate(text),
-            DataFusionError::Internal(_) if text.contains("unnest on struct can only be") => {
-                Error::sql("unnest of a struct must be a whole item of the select list")
-                    .with_code(ErrorCode::FeatureNotSupported)
-                    .hint("to get one field, use s.name")
-            }
             // DataFusion reports mismatched types in BETWEEN as an internal error.
             DataFusionError::Internal(_) if !text.contains("in BETWEEN expression") => {
                 Error::internal(lower_first(text))

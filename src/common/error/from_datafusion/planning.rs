@@ -1,4 +1,5 @@
-//! Translation of the errors of DataFusion's SQL planner and analyzer.
+//! Translation of the errors of DataFusion's plan builders and analyzer. Its SQL planner sees only
+//! literals, types and statements without queries, such as SET.
 
 use datafusion::config::ConfigOptions;
 
@@ -8,30 +9,6 @@ use super::{Detail, Error, ErrorCode, Translation, between, lower_first, nearest
 /// Translations to a fixed message: the prefix of DataFusion's message, the code, our message and a
 /// hint.
 const FIXED: &[(&str, ErrorCode, &str, &str)] = &[
-    (
-        "Aggregate functions are not allowed in the WHERE clause",
-        ErrorCode::GroupingError,
-        "aggregate functions are not allowed in `WHERE`",
-        "to filter groups, use HAVING sum(x) > 5",
-    ),
-    (
-        "Column count doesn't match insert query",
-        ErrorCode::SyntaxError,
-        "the query and the target table have different numbers of columns",
-        "use INSERT INTO t BY NAME SELECT ..., or list the columns: INSERT INTO t (a, b) SELECT ...",
-    ),
-    (
-        "Too many columns! The subquery should only return one column",
-        ErrorCode::SyntaxError,
-        "subquery must return only one column",
-        "to return several values, build a struct: {'a': a, 'b': b}",
-    ),
-    (
-        "Substring without for/from is not valid",
-        ErrorCode::UndefinedFunction,
-        "`substr` requires a string and a start position",
-        "example: substr(x, 2, 5)",
-    ),
     (
         "LIMIT must be >= 0",
         ErrorCode::InvalidStatement,
@@ -51,15 +28,10 @@ const TRANSLATIONS: &[Translation] = &[
     fixed,
     undefined_table,
     file_as_target,
-    undefined_function,
-    undefined_table_function,
-    ungrouped_column,
     undefined_field,
-    invalid_ordinal,
     non_boolean_predicate,
     undefined_arithmetic,
     undefined_setting,
-    unsupported_expression,
     debug_output,
     sliding_frame,
     like_operand,
@@ -97,57 +69,10 @@ fn file_as_target(text: &str) -> Option<Error> {
     Some(Error::location_as_target(file, "OVERWRITE"))
 }
 
-fn undefined_function(text: &str) -> Option<Error> {
-    let name = between(text, "Invalid function '", "'")?;
-    if name == "try" {
-        let error = Error::unsupported("TRY around an aggregate or a subquery");
-        return Some(error.hint("move it inside: sum(TRY(x::INT))"));
-    }
-    let error = Error::sql(format!("function `{name}` does not exist"))
-        .with_code(ErrorCode::UndefinedFunction)
-        .subject(name);
-    Some(match between(text, "Did you mean '", "'") {
-        Some(near) if nearest(name, [near]).is_some() => {
-            error.hint(format!("did you mean {near}?"))
-        }
-        _ => error,
-    })
-}
-
-fn undefined_table_function(text: &str) -> Option<Error> {
-    let name = between(text, "able function '", "' not found")?;
-    let error = Error::sql(format!("table function `{name}` does not exist"));
-    Some(
-        error
-            .with_code(ErrorCode::UndefinedFunction)
-            .with_detail(Detail::TableFunction)
-            .subject(name),
-    )
-}
-
-fn ungrouped_column(text: &str) -> Option<Error> {
-    let name = between(text, "column \"", "\" must appear in the GROUP BY clause")?;
-    error(
-        ErrorCode::GroupingError,
-        format!("column `{name}` must appear in GROUP BY or be used in an aggregate function"),
-        "GROUP BY ALL groups by every column that is not aggregated",
-    )
-}
-
 fn undefined_field(text: &str) -> Option<Error> {
     let name = between(text, "Field ", " not found in struct")?;
     let message = format!("the struct has no field `{name}`");
     error(ErrorCode::UndefinedColumn, message, "typeof(x) lists the fields")
-}
-
-fn invalid_ordinal(text: &str) -> Option<Error> {
-    let ordinal = between(text, "Order by column out of bounds, specified: ", ", ")
-        .or_else(|| between(text, "Cannot find column with position ", " in SELECT clause"))?;
-    error(
-        ErrorCode::UndefinedColumn,
-        format!("position `{ordinal}` is not in the select list"),
-        "a number in ORDER BY or GROUP BY refers to a column of the select list, starting at 1",
-    )
 }
 
 fn non_boolean_predicate(text: &str) -> Option<Error> {
@@ -211,13 +136,6 @@ fn nearest_setting(name: &str) -> Option<String> {
     let known = ConfigOptions::new().entries();
     let near = nearest(last_part(name), known.iter().map(|entry| last_part(&entry.key)))?;
     known.iter().find(|entry| last_part(&entry.key) == near).map(|entry| entry.key.clone())
-}
-
-fn unsupported_expression(text: &str) -> Option<Error> {
-    let (_, node) = text.split_once("Unsupported ast node in sqltorel: ")?;
-    let name: String = node.chars().take_while(char::is_ascii_alphanumeric).collect();
-    let error = Error::unsupported(name.to_uppercase());
-    Some(error.hint("remove it or use an equivalent function; .functions lists them"))
 }
 
 /// Cuts a message before the debug output of a syntax tree.
