@@ -34,6 +34,7 @@ impl Target {
     ) -> Result<Self> {
         let CopyOptions { file, directory: options, returns_stats, .. } = options;
         super::options::check_format(OutputFormat::Parquet, &file)?;
+        super::options::check_no_pattern(&options)?;
         if path.is_file() {
             return Err(Error::usage(format!("{} is a file, not a directory", path.display()))
                 .with_code(ErrorCode::DuplicateFile)

@@ -316,6 +316,7 @@ impl Target {
             kind.check_keys(&path, &keys, format)?;
         }
         if !is_directory {
+            options::check_no_pattern(&options)?;
             check_extension(&path, format, &file)?;
         }
         let overwrites_file = !is_directory
