@@ -48,6 +48,8 @@ impl Resolver<'_> {
             values: &[],
             targets: &[],
             user: self.runtime.user_name(),
+            database: crate::catalog::names::DATABASE,
+            schema: &self.catalog.current_schema(),
         };
         let Binding::Plan(BoundPlan { plan, .. }) = binder::bind(&statement, environment)? else {
             return Err(not_constant());

@@ -122,6 +122,8 @@ impl Planner<'_> {
                 values: &values,
                 targets,
                 user: self.executor.runtime.user_name(),
+                database: crate::catalog::names::DATABASE,
+                schema: &self.catalog.current_schema(),
             };
             let query = match binder::bind(statement, environment)? {
                 Binding::Plan(bound)

@@ -99,6 +99,9 @@ pub struct Environment<'a> {
     pub targets: &'a [TargetColumn],
     /// The value of `current_user`, if it is known.
     pub user: Option<&'a str>,
+    /// The values of `current_catalog` and `current_schema`.
+    pub database: &'a str,
+    pub schema: &'a str,
 }
 
 /// A query or a command.

@@ -1,4 +1,4 @@
-//! INSTALL, LOAD and CHECKPOINT. Scripts for DuckDB have them, and swath needs none of them.
+//! INSTALL, LOAD, CHECKPOINT and some PRAGMAs. Scripts for DuckDB have them, and swath needs none.
 
 use swath_common::error::{Error, Result};
 
@@ -20,6 +20,20 @@ const EXTENSIONS: [(&str, bool); 10] = [
     ("json", true),
     ("parquet", true),
 ];
+
+/// DuckDB's PRAGMAs and settings that cannot affect a result, without `enable_` or `disable_`.
+const SETTINGS: &str = "checkpoint_on_shutdown checkpoint_threshold external_file_cache \
+    force_checkpoint http_metadata_cache object_cache optimizer parquet_metadata_cache \
+    print_progress_bar profile profiling profiling_mode progress_bar progress_bar_print \
+    progress_bar_time verification verify_parallelism wal_autocheckpoint";
+
+/// A PRAGMA, SET or RESET of one of [`SETTINGS`].
+pub(crate) fn setting(name: &str) -> Option<Statement> {
+    let name = name.to_lowercase();
+    let subject = name.trim_start_matches("enable_").trim_start_matches("disable_");
+    let is_known = SETTINGS.split(' ').any(|known| known == subject);
+    is_known.then(|| Statement::NoEffect(format!("DuckDB's `{name}` has no effect in swath")))
+}
 
 pub(crate) fn checkpoint() -> Statement {
     Statement::NoEffect("CHECKPOINT has no effect: changes are stored when they commit".into())

@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArguments, Ident, ObjectName, Value,
 };
 
-/// The functions that are called without parentheses.
+/// The functions that may be called without parentheses.
 const KEYWORD_FUNCTIONS: [&str; 6] =
     ["current_catalog", "current_role", "current_schema", "current_user", "session_user", "user"];
 
@@ -24,7 +24,11 @@ pub(super) fn column_name(expr: &Expr) -> String {
 
 pub(super) fn keyword_function(expr: &Expr) -> Option<&'static str> {
     let name = match expr {
-        Expr::Function(call) if call.args == FunctionArguments::None => last_part(&call.name),
+        Expr::Function(call) => match &call.args {
+            FunctionArguments::None => last_part(&call.name),
+            FunctionArguments::List(list) if list.args.is_empty() => last_part(&call.name),
+            _ => return None,
+        },
         Expr::Identifier(name) if name.quote_style.is_none() => name.value.to_lowercase(),
         _ => return None,
     };

@@ -146,7 +146,8 @@ impl Binder<'_> {
                 _ => Ok(self.bind_name(&parts, scope)?.expr),
             };
         }
-        Err(self.undefined_function(&name, call))
+        let value = self.session_value(&name).filter(|_| arguments(call).is_empty());
+        value.ok_or_else(|| self.undefined_function(&name, call))
     }
 
     /// Binds a call whose name is not enough to choose the function.

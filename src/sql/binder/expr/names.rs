@@ -49,22 +49,26 @@ impl Binder<'_> {
         parts: &[Ident],
         scope: &Scope<'_>,
     ) -> Result<Resolved> {
-        let found = self.resolve_name(parts, scope)?.or_else(|| self.resolve_user(parts, scope));
+        let found = self.resolve_name(parts, scope)?.or_else(|| {
+            let [Ident { quote_style: None, value, .. }] = parts else { return None };
+            let name = value.to_lowercase();
+            // In a query of a table, `user` more likely means a column that is missing.
+            let is_keyword =
+                name != "user" || scope.chain().all(|it| it.input.columns().is_empty());
+            let expr = self.session_value(&name).filter(|_| is_keyword)?;
+            Some(Resolved { expr, name, qualifier_len: 0 })
+        });
         found.ok_or_else(|| unresolved(parts, scope))
     }
 
-    /// Resolves `current_user` and its synonyms.
-    fn resolve_user(&self, parts: &[Ident], scope: &Scope<'_>) -> Option<Resolved> {
-        let [keyword @ Ident { quote_style: None, .. }] = parts else { return None };
-        let name = keyword.value.to_lowercase();
-        let is_user = match name.as_str() {
-            "current_role" | "current_user" | "session_user" => true,
-            // In a query of a table, this more likely means a column that is missing.
-            "user" => scope.chain().all(|scope| scope.input.columns().is_empty()),
-            _ => false,
-        };
-        let user = self.environment.user.filter(|_| is_user)?;
-        Some(Resolved { expr: lit(user), name, qualifier_len: 0 })
+    /// The value of a keyword such as `current_user`, which may be written as a call.
+    pub(super) fn session_value(&self, name: &str) -> Option<Expr> {
+        Some(lit(match name {
+            "current_role" | "current_user" | "session_user" | "user" => self.environment.user?,
+            "current_catalog" => self.environment.database,
+            "current_schema" => self.environment.schema,
+            _ => return None,
+        }))
     }
 
     /// Resolves `[[[database.]schema.]table.]column[.field ...]`.

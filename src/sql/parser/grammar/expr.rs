@@ -20,21 +20,19 @@ use crate::parser::dialect::{IN_VALUE, NOT_IN_VALUE, SwathDialect};
 use crate::parser::markers::UNPACK;
 
 /// Before a parenthesis these words start an expression with a grammar of its own, not a call.
-const SPECIAL_FORMS: [Keyword; 26] = {
+const SPECIAL_FORMS: [Keyword; 22] = {
     use Keyword::{
-        CASE, CEIL, CONVERT, CURRENT_CATALOG, CURRENT_DATE, CURRENT_TIME, CURRENT_TIMESTAMP,
-        CURRENT_USER, EXTRACT, FALSE, FLOOR, INTERVAL, LAMBDA, LOCALTIME, LOCALTIMESTAMP, NOT,
-        NULL, OVERLAY, POSITION, SESSION_USER, STRUCT, SUBSTR, SUBSTRING, TRUE, TRY_CONVERT, USER,
+        CASE, CEIL, CONVERT, CURRENT_DATE, CURRENT_TIME, CURRENT_TIMESTAMP, EXTRACT, FALSE, FLOOR,
+        INTERVAL, LAMBDA, LOCALTIME, LOCALTIMESTAMP, NOT, NULL, OVERLAY, POSITION, STRUCT, SUBSTR,
+        SUBSTRING, TRUE, TRY_CONVERT,
     };
     [
         CASE,
         CEIL,
         CONVERT,
-        CURRENT_CATALOG,
         CURRENT_DATE,
         CURRENT_TIME,
         CURRENT_TIMESTAMP,
-        CURRENT_USER,
         EXTRACT,
         FALSE,
         FLOOR,
@@ -46,13 +44,11 @@ const SPECIAL_FORMS: [Keyword; 26] = {
         NULL,
         OVERLAY,
         POSITION,
-        SESSION_USER,
         STRUCT,
         SUBSTR,
         SUBSTRING,
         TRUE,
         TRY_CONVERT,
-        USER,
     ]
 };
 

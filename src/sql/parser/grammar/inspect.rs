@@ -12,8 +12,8 @@ use super::select::parse_select_all;
 use crate::ast::build;
 use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
 use crate::parser::markers::{NESTED_STATEMENT, TABLE_OR_LOCATION};
-use crate::statement::Statement;
 use crate::statement::delegated::{Delegated, DelegatedKind};
+use crate::statement::{Statement, no_effect};
 
 /// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their
 /// defaults.
@@ -152,6 +152,15 @@ fn parse_table_info(parser: &mut Parser<'_>) -> Parse<Statement> {
 fn parse_setting(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
     use Keyword::{GLOBAL, RESET, SESSION, SHOW, TO};
     let name_at = 1 + usize::from(is_any_keyword(parser.ahead(1), &[GLOBAL, SESSION]));
+    if let Token::Word(name) = parser.ahead(name_at)
+        && let Some(ignored) = no_effect::setting(&name.value).filter(|_| !parser.is_ahead(0, SHOW))
+    {
+        (0..=name_at).for_each(|_| parser.advance_token());
+        if parser.consume_token(&Token::Eq) || parser.parse_keyword(TO) {
+            parser.parse_expr()?;
+        }
+        return Ok(Some(ignored));
+    }
     let Some((_, name, default)) =
         SETTINGS.into_iter().find(|(it, ..)| is_word(parser.ahead(name_at), it))
     else {
