@@ -258,6 +258,16 @@ def caller() -> tuple[FrameType, int]:
     return frame, depth
 
 
+#: The kind of the remarks on differences from DuckDB, which no warning filter makes errors.
+DIFFERENCE = "difference"
+
+
 def warn(note: Note) -> None:
     """Issues a note as a warning that points at the user's code."""
-    warnings.warn(note, stacklevel=caller()[1] + 1)
+    frame, depth = caller()
+    try:
+        warnings.warn(note, stacklevel=depth + 1)
+    except Note:
+        if note.kind != DIFFERENCE:
+            raise
+        warnings.showwarning(note, Note, frame.f_code.co_filename, frame.f_lineno)

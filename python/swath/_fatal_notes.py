@@ -6,7 +6,7 @@ import re
 import warnings
 from typing import Any
 
-from ._errors import Note, caller
+from ._errors import DIFFERENCE, Note, caller
 
 
 class FatalNotes:
@@ -31,7 +31,8 @@ class FatalNotes:
         return any(action == "error" for action, _ in self._filters)
 
     def accepts(self, notes: list[tuple[str, str]]) -> bool:
-        self.raised = next(filter(self._is_error, (Note(message, kind) for kind, message in notes)), None)
+        candidates = (Note(message, kind) for kind, message in notes if kind != DIFFERENCE)
+        self.raised = next(filter(self._is_error, candidates), None)
         self._has_accepted = self.raised is None
         return self._has_accepted
 

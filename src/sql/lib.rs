@@ -13,6 +13,7 @@ pub mod ast;
 pub mod binder;
 pub mod complexity_limits;
 pub mod desugar;
+pub mod differences;
 pub mod error_span;
 pub mod locations;
 pub mod macros;

@@ -5,6 +5,7 @@
 //! result. A note about particular columns or about one file is listed only if the statement uses
 //! them.
 
+mod difference;
 mod fatal;
 mod file_note;
 mod relevance;
@@ -20,6 +21,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+pub use self::difference::Difference;
 pub use self::fatal::NoteCheck;
 pub use self::file_note::{FileNote, Hint};
 use self::relevance::NoteList;
@@ -79,6 +81,8 @@ pub enum NoteKind {
     Committed,
     /// A write ran in a transaction that another thread began.
     SharedTransaction,
+    /// The statement has SQL that means something else in DuckDB or another system.
+    Difference,
 }
 
 impl NoteKind {
@@ -109,6 +113,7 @@ impl NoteKind {
             NoteKind::NoEffect => "no_effect",
             NoteKind::Committed => "committed",
             NoteKind::SharedTransaction => "shared_transaction",
+            NoteKind::Difference => "difference",
         }
     }
 

@@ -48,7 +48,7 @@ impl Bounds {
         Bounds { notes: Some(notes.clone()), ..self }
     }
 
-    pub(crate) fn notes(&self) -> Option<&Notes> {
+    pub fn notes(&self) -> Option<&Notes> {
         self.notes.as_ref()
     }
 

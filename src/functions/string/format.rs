@@ -9,16 +9,31 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewBuilder};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type};
-use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
+use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{
-    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
 };
 use swath_common::error::Error;
 
 use crate::bounds::Bounds;
 use crate::cast::nested_to_string;
 use crate::errors::quote_value;
+
+/// Whether a call of `format` gives a DECIMAL a precision without a type, as `{:.2}` does.
+pub fn has_bare_decimal_precision(args: &[Expr], schema: &DFSchema) -> bool {
+    let Some((Expr::Literal(template, _), values)) = args.split_first() else { return false };
+    let template = template.try_as_str().flatten().unwrap_or_default().replace("{{", "");
+    let mut fields =
+        template.split('{').skip(1).filter_map(|rest| rest.split('}').next()).enumerate();
+    fields.any(|(position, field)| {
+        let (index, options) = field.split_once(':').unwrap_or_default();
+        let value = values.get(index.parse::<usize>().unwrap_or(position));
+        options.rsplit_once('.').is_some_and(|(_, digits)| digits.parse::<usize>().is_ok())
+            && value.is_some_and(|value| value.get_type(schema).is_ok_and(|it| it.is_decimal()))
+    })
+}
 
 /// `format` and `printf`.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {

@@ -7,7 +7,7 @@ mod digest;
 mod digits;
 mod edit_distance;
 mod encoding;
-pub(crate) mod format;
+pub mod format;
 pub mod glob;
 mod like_escape;
 mod pad;

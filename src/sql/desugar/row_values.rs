@@ -9,12 +9,15 @@ use swath_common::units::HIDDEN;
 
 use super::Functions;
 use crate::ast::build::{self, nested};
+use crate::ast::visit::has;
 
 /// The alias of a subquery that is compared with a row. Its column list must be complete.
 pub(crate) const COMPARED_ROWS: &str = "__swath_compared";
 /// Holds two conditions on such a subquery, of which the binder takes one: the first if it has a
 /// column for each field, the second if it has one struct column.
 pub(crate) const BY_ROW_SHAPE: &str = "__swath_by_row_shape";
+/// Holds a comparison of fields, on which the binder remarks if it can be NULL.
+pub(crate) const ROW_COMPARISON: &str = "__swath_row_comparison";
 
 /// A comparison of rows as comparisons of their fields.
 pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
@@ -46,7 +49,15 @@ pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> O
         }
         _ => return None,
     };
-    Some(nested(condition))
+    // A search for constants finds the same rows in DuckDB, and subqueries follow the standard there.
+    let varies = |it: &Expr| matches!(it, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
+    let has_null = || has(expr, |it| *it == build::null());
+    let may_differ = match expr {
+        Expr::BinaryOp { op: Eq, right, .. } => has(&**right, varies) || has_null(),
+        Expr::InList { list, negated, .. } => *negated || has(list, varies) || has_null(),
+        _ => matches!(expr, Expr::BinaryOp { .. }),
+    };
+    Some(if may_differ { build::call(ROW_COMPARISON, [condition]) } else { nested(condition) })
 }
 
 /// The disjunction of conditions. Rules take quadratic time for a deep tree, so a long one is

@@ -147,7 +147,10 @@ pub(super) fn parse_wildcard_options(
     wildcard_token: AttachedToken,
 ) -> Parse<WildcardAdditionalOptions> {
     let mut options = WildcardAdditionalOptions { wildcard_token, ..Default::default() };
-    // Names match without regard to case, so LIKE is ILIKE.
+    // Names match without regard to case, so LIKE is ILIKE. The token records it for a remark.
+    if parser.is_ahead(0, Keyword::LIKE) {
+        options.wildcard_token.0.token = parser.ahead(0).clone();
+    }
     if parser.parse_one_of_keywords(&[Keyword::LIKE, Keyword::ILIKE]).is_some() {
         options.opt_ilike = Some(IlikeSelectItem { pattern: parse_pattern(parser)? });
     } else {

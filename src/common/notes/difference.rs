@@ -1,0 +1,75 @@
+//! Remarks on SQL that is valid here, but has another value than its author may expect from DuckDB.
+//!
+//! These meanings are released defaults. Each remark names a spelling that avoids it, and is given
+//! only where the statement can be affected. None is ever fatal.
+
+use super::{NoteKind, Notes};
+
+#[derive(Debug, Clone, Copy)]
+pub enum Difference {
+    AngleBracketEscape,
+    ColumnNumbers,
+    DecimalPrecision,
+    ListDistance,
+    ListaggSeparator,
+    NaturalCrossJoin,
+    RowWithNull,
+    SimilarToPercent,
+    TimeSpecifier,
+    WildcardLike,
+    WildcardSimilarTo,
+}
+
+impl Difference {
+    pub fn remark(self, notes: &Notes) {
+        notes.add(NoteKind::Difference, self.message());
+    }
+
+    fn message(self) -> &'static str {
+        match self {
+            Self::AngleBracketEscape => {
+                "`\\<` and `\\>` match the characters < and >, which need no backslash; for a word \
+                 boundary, write \\b"
+            }
+            Self::ColumnNumbers => {
+                "`column1` is the first column of a file without a header, and in DuckDB the \
+                 second; to name the columns: read_csv(..., names => ['a', 'b'])"
+            }
+            Self::DecimalPrecision => {
+                "a precision such as {:.2} counts the decimal places of a DECIMAL, and in DuckDB \
+                 its digits; write {:.2f} for places or {:.2g} for digits"
+            }
+            Self::ListDistance => {
+                "`<=>` tests lists for equality, and in DuckDB is their cosine distance; write \
+                 a IS NOT DISTINCT FROM b or list_cosine_distance(a, b)"
+            }
+            Self::ListaggSeparator => {
+                "`listagg(x)` has no separator, and in DuckDB a comma; write listagg(x, '') or \
+                 listagg(x, ',')"
+            }
+            Self::NaturalCrossJoin => {
+                "a NATURAL JOIN without a common column joins every pair of rows, and in DuckDB is \
+                 an error; write CROSS JOIN, or JOIN ... ON"
+            }
+            Self::RowWithNull => {
+                "a comparison of rows can be NULL if a field is NULL; to compare NULL as a value, \
+                 as DuckDB does, write each row as row(a, b)"
+            }
+            Self::SimilarToPercent => {
+                "`%` in SIMILAR TO is a wildcard, and in DuckDB a percent sign; add ESCAPE '\\' \
+                 for the wildcard, or write regexp_full_match(x, pattern)"
+            }
+            Self::TimeSpecifier => {
+                "%c, %n and %x of `strftime` are those of C; for DuckDB's, write %F %T, %9f and %F"
+            }
+            Self::WildcardLike => {
+                "`* LIKE` ignores case, so it selects more columns than in DuckDB; write * ILIKE, \
+                 or COLUMNS(c -> c LIKE 'a%') to respect case"
+            }
+            Self::WildcardSimilarTo => {
+                "`* SIMILAR TO` matches parts of names, so it selects more columns than in DuckDB; \
+                 for whole names, write '^(pattern)$'"
+            }
+        }
+    }
+}
