@@ -44,6 +44,17 @@ impl Dataset {
         with_distinct_layouts(&self.files).map(|(_, layout)| layout)
     }
 
+    /// Whether DuckDB, which numbers the columns of a CSV file without a header from 0, would take
+    /// one of these lower-case names for another column.
+    pub fn has_shifted_column(&self, mentioned: &HashSet<String>) -> bool {
+        let names = self.schema.fields().iter().map(|field| field.name()).zip(1_usize..);
+        let numbered = names.take_while(|(name, number)| **name == format!("column{number}"));
+        let used: Vec<bool> = numbered.map(|(name, _)| mentioned.contains(name)).collect();
+        used.split_last().is_some_and(|(_, others)| others.contains(&true))
+            && self.options.format.csv.names.is_none()
+            && self.distinct_layouts().filter_map(|it| it.csv()).any(|csv| !csv.dialect.header)
+    }
+
     /// The rows of all inspected Parquet files.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
 use swath_common::error::{Error, Result};
 use swath_common::interruption::run_interruptibly;
+use swath_common::notes::Difference;
 use swath_dataset::Dataset;
 use swath_dataset::file_selection::ScanHints;
 use swath_dataset::listing::is_stdin;
@@ -142,6 +143,9 @@ impl<'a> Planner<'a> {
             };
             for field in table.provider.schema().fields() {
                 spelling.entry(field.name().to_lowercase()).or_insert_with(|| field.name().clone());
+            }
+            if table.as_dataset().is_some_and(|it| it.dataset().has_shifted_column(&mentioned)) {
+                Difference::ColumnNumbers.remark(&self.executor.notes);
             }
             tables.push(table);
         }

@@ -114,6 +114,7 @@ impl Resolver<'_> {
                 format!("{limited} is treated as VARCHAR: the length limit is not enforced");
             notes.add(NoteKind::Widened, message);
         }
+        swath_sql::differences::remark_on_syntax(statement, notes);
         // Columns are named after their expressions before macros and desugaring change those.
         desugar::name_parts(statement);
         self.expand_macros(statement, &self.catalog.macros())

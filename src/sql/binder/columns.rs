@@ -279,7 +279,7 @@ impl Binder<'_> {
                 for item in options.opt_replace.iter().flat_map(|replace| &replace.items) {
                     find_listed(columns, &[], &item.column_name)?;
                 }
-                filter_wildcard(columns, options, input)?
+                filter_wildcard(self, columns, options, input)?
             }
             ast::FunctionArgExpr::Expr(expr) => match unparenthesized(expr) {
                 ast::Expr::Lambda(lambda) => self.filter_names(lambda, columns)?,

@@ -7,6 +7,7 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::{Error, ErrorCode};
+use swath_common::notes::Difference;
 use swath_functions::cast::common_type::Context;
 use swath_plan::outer_refs::outer_columns;
 
@@ -191,6 +192,8 @@ impl Binder<'_> {
             }
             ast::JoinConstraint::On(_) | ast::JoinConstraint::None => Vec::new(),
         };
+        let is_natural = matches!(constraint, ast::JoinConstraint::Natural);
+        self.remark_if(is_natural && names.is_empty(), Difference::NaturalCrossJoin);
         let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.value.to_lowercase()));
         let mut keys = Vec::new();

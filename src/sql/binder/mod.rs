@@ -45,6 +45,8 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::sql::sqlparser::ast::Ident;
 use datafusion::sql::sqlparser::tokenizer::Span;
 use swath_common::error::{Error, Place};
+use swath_common::notes::Difference;
+use swath_functions::bounds::Bounds;
 use swath_plan::outer_refs::outer_columns;
 
 pub use self::columns::has_columns;
@@ -235,6 +237,12 @@ impl Binder<'_> {
         }
         let query = project(one_row(), vec![constant])?;
         Ok(self.values_of(query, purpose)?.pop().unwrap_or(ScalarValue::Null))
+    }
+
+    fn remark_if(&self, applies: bool, difference: Difference) {
+        if applies && let Some(notes) = Bounds::from_options(self.state.config_options()).notes() {
+            difference.remark(notes);
+        }
     }
 
     /// A number that is unique within the statement.

@@ -8,7 +8,9 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DataFusionError};
 use datafusion::logical_expr::{Expr, LogicalPlan, cast};
 use datafusion::sql::sqlparser::ast::{self, Ident};
+use datafusion::sql::sqlparser::tokenizer::Token;
 use swath_common::error::{Error, ErrorCode};
+use swath_common::notes::Difference;
 use swath_functions::string::{re2, regexp_cache};
 use swath_plan::expr_properties::{expanded_node_count, may_need_guard, node_count};
 
@@ -211,7 +213,7 @@ impl Binder<'_> {
         options: &ast::WildcardAdditionalOptions,
         scope: &Scope<'_>,
     ) -> Result<Vec<Item<'q>>> {
-        let kept = filter_wildcard(&columns, options, scope.input)?;
+        let kept = filter_wildcard(self, &columns, options, scope.input)?;
         let item = |column: &&ScopeColumn| {
             Item::new(column.expr.clone(), column.name.clone(), Naming::QualifiedColumn)
         };
@@ -244,16 +246,26 @@ impl Binder<'_> {
 
 /// For each column, whether it passes the pattern, EXCLUDE and EXCEPT of a wildcard.
 pub(super) fn filter_wildcard(
+    binder: &Binder<'_>,
     columns: &[&ScopeColumn],
     options: &ast::WildcardAdditionalOptions,
     input: &Input,
 ) -> Result<Vec<bool>> {
     let mut kept = vec![true; columns.len()];
+    // In DuckDB no column passes both a filter and its negation.
+    let overlaps = |kept: &[bool], negation: NameFilter, pattern: &str| {
+        let others = match_names(columns, negation, pattern).unwrap_or_default();
+        others.iter().zip(kept).any(|both| both == (&true, &true))
+    };
     if let Some(ast::IlikeSelectItem { pattern }) = &options.opt_ilike {
         let names = StringArray::from_iter_values(columns.iter().map(|column| &column.name));
         let matches = ilike(&names, &StringArray::new_scalar(pattern.replace('\\', "\\\\")))
             .map_err(DataFusionError::from)?;
         kept = matches.values().iter().collect();
+        if matches!(options.wildcard_token.0.token, Token::Word(_)) {
+            binder
+                .remark_if(overlaps(&kept, NameFilter::NotLike, pattern), Difference::WildcardLike);
+        }
         if !kept.contains(&true) {
             return Err(no_column_matches(&format!("ILIKE '{pattern}'"), columns).into());
         }
@@ -265,6 +277,9 @@ pub(super) fn filter_wildcard(
     };
     if let Some((filter, pattern)) = options.opt_except.as_ref().and_then(NameFilter::parse) {
         kept = match_names(columns, filter, pattern)?;
+        let differs = matches!(filter, NameFilter::SimilarTo)
+            && overlaps(&kept, NameFilter::NotSimilarTo, pattern);
+        binder.remark_if(differs, Difference::WildcardSimilarTo);
         if !kept.contains(&true) {
             let written = format!("{} '{pattern}'", filter.keywords());
             return Err(no_column_matches(&written, columns).into());

@@ -7,14 +7,16 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::arguments::{ArgumentName, resolve_function_arguments};
 use datafusion::logical_expr::expr::{NullTreatment, ScalarFunction};
-use datafusion::logical_expr::{Expr, GetFieldAccess, ScalarUDF, Signature, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, GetFieldAccess, ScalarUDF, Signature, lit};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::{Error, ErrorCode, nearest};
+use swath_common::notes::Difference;
 use swath_functions::cast::implicit;
 use swath_functions::cast::json_uuid::{TRY_UUID, UUID};
 use swath_functions::cast::table::decoded;
 use swath_functions::datetime::CHECKED_FORMAT;
 use swath_functions::list::push_front;
+use swath_functions::string::format::has_bare_decimal_precision;
 use swath_functions::{adapt_arguments, annotation};
 
 use super::access::round_slice_bound;
@@ -27,7 +29,7 @@ use crate::binder::identifiers::{name_parts, normalize};
 use crate::binder::plans::{contains, is_volatile};
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Interrupt, Result, error_at};
-use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, TRIED_DIVISION};
+use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, ROW_COMPARISON, TRIED_DIVISION};
 use crate::macros::MacroPart;
 use crate::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::types::explicit_casts::explicit_cast;
@@ -189,6 +191,12 @@ impl Binder<'_> {
                 self.call_with_casts(self.state.udf("to_char")?, args, scope)?
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
+            ROW_COMPARISON if let [condition] = positional_arguments(call)?[..] => {
+                let condition = self.bind_expr(condition, scope)?;
+                let may_be_null = condition.nullable(scope.schema()).unwrap_or(true);
+                self.remark_if(may_be_null, Difference::RowWithNull);
+                condition
+            }
             BY_TYPE => self.bind_by_type(call, scope)?,
             TRIED_DIVISION => self.bind_tried_division(call, scope)?,
             "map" | "make_map" => {
@@ -214,6 +222,9 @@ impl Binder<'_> {
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
+        let rounds =
+            function.name() == "format" && has_bare_decimal_precision(&args, scope.schema());
+        self.remark_if(rounds, Difference::DecimalPrecision);
         self.apply_regexp_options(function.name(), &mut args)?;
         let is_a = |arg: &Expr, is_wanted: fn(&DataType) -> bool| {
             scope.type_of(arg).is_ok_and(|arg_type| is_wanted(&arg_type))

@@ -7,6 +7,8 @@ use datafusion::logical_expr::planner::{PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::Error;
+use swath_common::nested_types::element_of;
+use swath_common::notes::Difference;
 use swath_functions::cast::common_type::Context;
 use swath_functions::cast::table::TypeClass;
 use swath_functions::errors::wrong_argument_type;
@@ -48,6 +50,9 @@ impl Binder<'_> {
         let is_list = |operand: &Expr| {
             scope.type_of(operand).is_ok_and(|operand_type| operand_type.is_list())
         };
+        let is_distance = *op == ast::BinaryOperator::Spaceship
+            && element_of(&scope.type_of(&left)?).is_some_and(DataType::is_numeric);
+        self.remark_if(is_distance, Difference::ListDistance);
         if *op == ast::BinaryOperator::Plus && is_list(&right) && is_list(&left) {
             return self.with_casts(self.call_builtin("array_concat", vec![left, right])?, scope);
         }
