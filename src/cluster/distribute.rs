@@ -33,7 +33,9 @@ use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
 use swath_common::traverse::Traverse;
+use swath_exec::ordered_coalesce::OrderedCoalesceExec;
 use swath_exec::window::calls::window_calls;
+use swath_optimizer::physical::row_order;
 
 use super::{equal_keys, functions, scan_codec, stage_plan};
 
@@ -133,6 +135,10 @@ pub(super) fn distribute(
         return Ok(Placement::Local(reason.filter(|_| reads_files)));
     }
     let rewritten = rewrite_for_stages(plan)?;
+    if rewritten.exists(|node| Ok(node.is::<OrderedCoalesceExec>()))? {
+        let reason = "a window or an OFFSET needs the rows of several inputs in order";
+        return Ok(Placement::Local(Some(reason.to_string())));
+    }
     if stage_plan::has_exchange_within_stage(&rewritten, options) {
         let reason = "an exchange inside a stage cannot be distributed";
         return Ok(Placement::Local(Some(reason.to_string())));
@@ -159,7 +165,7 @@ pub(super) fn distribute(
 
 /// Rewrites the operators that would give wrong results when Ballista splits the plan into stages.
 pub(super) fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let rewritten = Arc::clone(plan).transform_up(|node| {
+    let rewritten = row_order::enforce_on_cluster(plan)?.transform_up(|node| {
         if let Some(window) = sort_by_all_partition_keys(&node)? {
             return Ok(Transformed::yes(window));
         }

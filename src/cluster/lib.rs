@@ -95,6 +95,11 @@ fn job_options(options: &ConfigOptions, plan: &Arc<dyn ExecutionPlan>) -> Config
     // this inside the stage. A task would then write partitions that belong to other tasks.
     options.execution.target_partitions =
         min_hash_partitions(plan).unwrap_or_else(|| max_partitions(plan));
+    // A scan has a single partition if its order is needed.
+    options.optimizer.repartition_file_scans = false;
+    // The partitions of the result are fetched in order, so each must keep its own files.
+    options.execution.enable_file_stream_work_stealing &=
+        plan.output_partitioning().partition_count() == 1 || min_hash_partitions(plan).is_some();
     options
 }
 

@@ -15,8 +15,8 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::TryStreamExt;
 use swath_common::notes::{NoteKind, Notes};
-use swath_exec::ordered_coalesce::preserve_partition_order;
 use swath_exec::progress::RemoteProgress;
+use swath_optimizer::physical::row_order::{self, Scope};
 
 use super::client::Cluster;
 use super::distribute::{self, Placement};
@@ -50,13 +50,11 @@ pub async fn submit(
     match distribute::distribute(&plan, options)? {
         Placement::Local(reason) => {
             let plan = swath_optimizer::apply_executor_rules(plan)?;
-            let Some(reason) = reason else {
-                // The plan reads no files, so it is small, and its rows can keep their order.
-                return Ok(preserve_partition_order(plan)?);
-            };
-            notes
-                .add(NoteKind::RanHere, format!("ran locally instead of on the cluster: {reason}"));
-            Ok(plan)
+            if let Some(reason) = reason {
+                let message = format!("ran locally instead of on the cluster: {reason}");
+                notes.add(NoteKind::RanHere, message);
+            }
+            Ok(row_order::enforce(&plan, Scope::Result, options.execution.target_partitions)?)
         }
         Placement::Remote(remote_plan) => {
             let sample = cluster.verify_fraction().map(|fraction| (plan, fraction));

@@ -38,6 +38,7 @@ pub mod expr;
 pub mod external_sort;
 pub mod hash_aggregate;
 pub mod hash_join;
+pub mod input_order;
 pub mod late_materialization;
 pub mod loop_join;
 pub mod ordered_coalesce;

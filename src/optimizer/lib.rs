@@ -178,6 +178,8 @@ pub fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule + Send
         let position = rules.iter().position(|rule| rule.name() == "WindowTopN").unwrap_or(0);
         rules.insert(position, Arc::new(late_materialization::RULE));
     }
+    let position = rules.iter().position(|rule| rule.name() == "EnsureRequirements").unwrap_or(0);
+    rules.insert(position, Arc::new(physical::memory_partitions::RULE));
     // The rules before this one do not depend on orderings.
     rules.insert(0, Arc::new(sort_properties::RULE));
     rules.insert(0, Arc::new(sort_pushdown::RULE));

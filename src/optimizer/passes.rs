@@ -18,7 +18,6 @@ use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 use swath_common::notes::Notes;
 use swath_exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
-use swath_exec::ordered_coalesce::preserve_order_where_observable;
 use swath_exec::shared_subplan::SharedTable;
 use swath_exec::{external_sort, hash_aggregate, hash_join, loop_join};
 use swath_formats::file_bundle::AllowsBundles;
@@ -29,6 +28,7 @@ use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
     grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles, window_filters,
 };
+use super::physical::row_order::{self, Scope};
 use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
 use super::synthetic_scan::ScanId;
 use super::tree::replace_operators;
@@ -283,7 +283,8 @@ impl Passes {
         for aggregate in aggregates {
             let physical =
                 self.plan_operators(Goal::Fastest, state.clone(), aggregate.clone()).await?;
-            let physical = preserve_order_where_observable(physical)?;
+            let task_count = state.config().target_partitions();
+            let physical = row_order::enforce(&physical, Scope::Operators, task_count)?;
             trace::record_operators(&physical);
             *shared_count += 1;
             let estimate = cardinality::statistics(aggregate);

@@ -28,6 +28,8 @@ use crate::{DatasetFile, is_worth_caching, options_key};
 
 /// The approximate number of splits for each task, enough to balance the load.
 const SPLITS_PER_TASK: u64 = 4;
+/// Where order is kept, the rows of a split wait in memory for those before them.
+const SPLIT_LEN_MAX_BYTES: u64 = 2 * RANGE_LEN_BYTES;
 /// Up to this limit, one task reads the objects. Each further task would fetch as many rows, only
 /// to discard them.
 const ONE_TASK_LIMIT_MAX: usize = 100_000;
@@ -59,7 +61,9 @@ impl DatasetTable {
         let total: u64 = files.iter().map(|file| file.source.identity.len).sum();
         let split_len = match task_count {
             1 => u64::MAX,
-            _ => total.div_ceil(task_count as u64 * SPLITS_PER_TASK).max(RANGE_LEN_BYTES),
+            _ => total
+                .div_ceil(task_count as u64 * SPLITS_PER_TASK)
+                .clamp(RANGE_LEN_BYTES, SPLIT_LEN_MAX_BYTES),
         };
         let mut bundler = Bundler::new(self, state);
         let starts = (0..files.len()).filter(|&idx| {

@@ -33,12 +33,12 @@ pub(super) mod open;
 pub(super) mod opener;
 pub(super) mod parameter_types;
 pub(super) mod physical;
-mod preserve_order;
 pub(super) mod read_tables;
 pub(super) mod rebind;
 pub(super) mod resolve;
 pub(super) mod scope;
 mod session_functions;
+mod single_task;
 pub(super) mod statement;
 mod unseen_columns;
 

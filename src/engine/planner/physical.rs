@@ -14,20 +14,17 @@ use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalType;
 use swath_dataset::provider::{decode_categoricals, file_count};
 use swath_exec::aggregate_cache::{self, AggregateCache};
-use swath_exec::ordered_coalesce::{
-    gather_in_file_order, preserve_file_order, preserve_order_where_observable,
-    preserve_partition_order,
-};
 use swath_optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
 use swath_optimizer::logical::{constant_rows, decode_dictionaries, tie_break};
 use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
+use swath_optimizer::physical::row_order::{self, Scope};
 use swath_optimizer::{PlanTarget, trace};
 use swath_sql::statement::Statement as SqlStatement;
 
 use super::dynamic_pruning::{Pruner, SharedPlans, reads_partitions};
 use super::materialized_view::MaterializedViews;
-use super::preserve_order::{is_expensive_scan, preserves_file_order};
 use super::rebind::{Need, Planning, Unplanned};
+use super::single_task::prefers_single_task;
 use super::{Planned, Planner};
 use crate::catalog::logical_types::with_embedded_json;
 use crate::runtime::borrowed_state::truncate_start_time;
@@ -66,28 +63,15 @@ impl Planner<'_> {
             let schema = rows.schema();
             return Ok(MemorySourceConfig::try_new_exec(&[vec![rows]], schema, None)?);
         }
-        let state = self.catalog.context().state();
-        // A single partition reads the files in order.
-        let in_order = keeps_order || preserves_file_order(logical, self.ties);
-        if in_order
-            && !keeps_order
-            && self.may_rewrite_inputs()
-            && state.config().target_partitions() > 1
-            && is_expensive_scan(logical)
-            && let Some(rows) = gather_in_file_order(&self.physical(state.clone(), logical).await?)?
-        {
-            return Ok(rows);
+        match keeps_order || self.runs_as_single_task(logical) {
+            true => self.plan_in_order(logical).await,
+            false => self.physical(self.catalog.context().state(), logical).await,
         }
-        let state = if in_order { with_partitions(state, 1) } else { state };
-        let mut physical = self.physical(state, logical).await?;
-        if !self.executor.remote.is_set() {
-            physical = if in_order {
-                preserve_partition_order(physical)?
-            } else {
-                preserve_order_where_observable(physical)?
-            };
-        }
-        Ok(physical)
+    }
+
+    fn runs_as_single_task(&self, logical: &LogicalPlan) -> bool {
+        prefers_single_task(logical, self.executor.runtime.settings().single_task_bytes)
+            || tie_break::needs_single_task(logical, self.ties)
     }
 
     /// Optimizes a query and plans it, with cached partial aggregates if the session asks for them.
@@ -96,16 +80,34 @@ impl Planner<'_> {
         state: SessionState,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
+        // A single task needs no operator to order its result, so EXPLAIN shows none.
+        let is_ordered =
+            self.executor.runtime.preserves_insertion_order() && !self.runs_as_single_task(logical);
+        let scope = if is_ordered { Scope::Result } else { Scope::Operators };
+        self.plan_ordered(state, logical, scope).await
+    }
+
+    async fn plan_ordered(
+        &self,
+        state: SessionState,
+        logical: &LogicalPlan,
+        scope: Scope,
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
+        let task_count = self.executor.runtime.fit_task_count(state.config().target_partitions());
         let decoded = match self.executor.runtime.engine().options.plain_plans {
             true => None,
             false => decode_dictionaries::rewrite(logical, decode_categoricals)?,
         };
-        let plan = Box::pin(self.plan_decoded(state, decoded.as_ref().unwrap_or(logical))).await?;
-        Ok(if decoded.is_some() {
-            decode_dictionaries::restore(plan, logical.schema())?
-        } else {
-            plan
-        })
+        let mut plan =
+            Box::pin(self.plan_decoded(state, decoded.as_ref().unwrap_or(logical))).await?;
+        if decoded.is_some() {
+            plan = decode_dictionaries::restore(plan, logical.schema())?;
+        }
+        // A plan for a cluster is ordered once it is known where it runs.
+        if !self.executor.remote.is_set() {
+            plan = row_order::enforce(&plan, scope, task_count)?;
+        }
+        Ok(plan)
     }
 
     async fn plan_decoded(
@@ -258,7 +260,8 @@ impl Planner<'_> {
         &self,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        self.physical(with_partitions(self.catalog.context().state(), 1), logical).await
+        let state = with_partitions(self.catalog.context().state(), 1);
+        self.plan_ordered(state, logical, Scope::Everywhere).await
     }
 
     /// A plan that reads all rows of a table with a declared schema, in order.
@@ -287,10 +290,9 @@ pub(super) fn order_shared_plan(
     plan: Arc<dyn ExecutionPlan>,
     state: &SessionState,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    let plan = match state.config().target_partitions() {
-        1 => preserve_partition_order(plan)?,
-        _ => preserve_file_order(preserve_order_where_observable(plan)?)?,
-    };
+    let task_count = state.config().target_partitions();
+    let scope = if task_count == 1 { Scope::Everywhere } else { Scope::Result };
+    let plan = row_order::enforce(&plan, scope, task_count)?;
     trace::record_operators(&plan);
     Ok(plan)
 }

@@ -8,6 +8,7 @@ use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions}
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::SetVariable;
 use swath_common::error::{Error, ErrorCode, nearest};
+use swath_common::units::parse_bytes;
 use swath_common::zone::canonical_name;
 use swath_sql::macros::{DefaultOrder, NullOrder};
 
@@ -41,6 +42,8 @@ pub(crate) struct Settings {
     pub(crate) embed_json: bool,
     /// Whether a transaction may change directories and Delta tables, which it cannot roll back.
     pub(crate) immediate_file_writes: bool,
+    /// The size below which one task runs a statement whose row order is visible.
+    pub(crate) single_task_bytes: usize,
 }
 
 impl Default for Settings {
@@ -57,11 +60,12 @@ impl Default for Settings {
             trace: false,
             embed_json: false,
             immediate_file_writes: false,
+            single_task_bytes: 32 << 20,
         }
     }
 }
 
-const NAMES: [&str; 11] = [
+const NAMES: [&str; 12] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
@@ -73,6 +77,7 @@ const NAMES: [&str; 11] = [
     "swath.trace",
     "swath.embed_json",
     "swath.immediate_file_writes",
+    "swath.single_task_bytes",
 ];
 
 impl Settings {
@@ -99,7 +104,7 @@ pub(crate) fn reset(name: &str, engine: &Inner) -> Option<SetVariable> {
 pub(crate) fn parse_scan_limit(value: &str) -> Result<Option<u64>, Error> {
     match value.to_lowercase().as_str() {
         "off" | "none" => Ok(None),
-        size => Ok(Some(swath_common::units::parse_bytes(size)? as u64)),
+        size => Ok(Some(parse_bytes(size)? as u64)),
     }
 }
 
@@ -161,6 +166,8 @@ impl ExtensionOptions for Settings {
                 }
                 Err(error) => return fail(error),
             },
+            ("single_task_bytes", "0") => self.single_task_bytes = 0,
+            ("single_task_bytes", text) => self.single_task_bytes = parse_bytes(text)?,
             ("default_order", "asc" | "ascending") => self.default_order.is_descending = false,
             ("default_order", "desc" | "descending") => self.default_order.is_descending = true,
             ("default_order", _) => return fail(invalid_value(key, value, "asc or desc")),
@@ -205,18 +212,16 @@ impl ExtensionOptions for Settings {
             "Add notes that name the optimizer rules that changed a plan, and its operators",
             "In JSON output and exports, write values of type JSON as they are, not as strings",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",
+            "Input size below which a statement whose row order is visible runs as one task",
         ];
         let switches =
             [self.reuse, self.column_cache, self.low_memory, self.repeatable].map(switch);
         let direction = if self.default_order.is_descending { "desc" } else { "asc" };
         let order = [direction, self.default_order.nulls.name()].map(String::from);
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
-        let entries = NAMES
-            .into_iter()
-            .zip(
-                values.chain([self.trace, self.embed_json, self.immediate_file_writes].map(switch)),
-            )
-            .zip(descriptions);
+        let more = [self.trace, self.embed_json, self.immediate_file_writes].map(switch);
+        let values = values.chain(more).chain([self.single_task_bytes.to_string()]);
+        let entries = NAMES.into_iter().zip(values).zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {
                 key: key.to_string(),

@@ -28,7 +28,7 @@ const RESULTS_VERSION: u32 = 10;
 
 /// The settings that change only how fast a statement runs, or whether it may run. The defaults of
 /// some follow from the number of threads and the memory limit.
-const SETTINGS_IGNORED: [&str; 13] = [
+const SETTINGS_IGNORED: [&str; 14] = [
     "datafusion.execution.batch_size",
     "datafusion.execution.planning_concurrency",
     "datafusion.execution.sort_spill_reservation_bytes",
@@ -41,6 +41,7 @@ const SETTINGS_IGNORED: [&str; 13] = [
     "swath.max_scan_bytes",
     "swath.planning_limit",
     "swath.reuse",
+    "swath.single_task_bytes",
     "swath.trace",
 ];
 

@@ -24,7 +24,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::partial_sort::PartialSortExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
-use datafusion::physical_plan::{ExecutionPlan, Partitioning};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use swath_common::units::{format_bytes, format_count, format_counted};
 use swath_formats::file_bundle::scanned_files;
 use swath_formats::file_source::{FilePlan, SkippedRanges};
@@ -36,6 +36,7 @@ use crate::external_sort::{ExternalSortExec, SortedMergeExec};
 use crate::hash_aggregate::{AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec};
 use crate::hash_join::SharedHashJoinExec;
 use crate::loop_join::LoopJoinExec;
+use crate::ordered_coalesce::MorselExec;
 use crate::parquet_scan::count_fallback_files;
 use crate::property_barrier::PropertyBarrierExec;
 use crate::range_join::{JoinSpec, RangeJoinExec};
@@ -81,6 +82,9 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         return describe_aggregate(groups.aggregate(), "partial");
     } else if let Some(exchange) = plan.downcast_ref::<RepartitionExec>() {
         return describe_exchange(exchange.partitioning());
+    } else if plan.is::<MorselExec>() {
+        let task_count = plan.output_partitioning().partition_count();
+        return describe_exchange(&Partitioning::RoundRobinBatch(task_count));
     } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
         let first = filter.fetch().map_or_else(String::new, |count| format!(", limit {count}"));
         ("Filter".into(), expr::to_sql(&filter.predicate().to_string()) + &first)
@@ -204,7 +208,9 @@ fn describe_other(plan: &Arc<dyn ExecutionPlan>) -> String {
 
 /// Skips the wrapper operators that pass their rows through unchanged.
 pub(crate) fn skip_wrappers(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
-    let is_wrapper = plan.is::<PropertyBarrierExec>() || plan.is::<CooperativeExec>();
+    let is_wrapper = plan.is::<PropertyBarrierExec>()
+        || plan.is::<CooperativeExec>()
+        || plan.is::<MorselExec>() && MorselExec::batch_input(plan).is_none();
     match plan.children()[..] {
         [input] if is_wrapper => skip_wrappers(input),
         _ => plan,

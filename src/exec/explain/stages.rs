@@ -228,6 +228,9 @@ fn as_exchange(node: &Plan, is_broadcast: bool) -> Option<(Plan, Exchange)> {
         let exchange = if is_broadcast { Exchange::Broadcast } else { Exchange::Gather };
         return Some((Arc::clone(gather.input()), exchange));
     }
+    if let Some(input) = ordered_coalesce::MorselExec::batch_input(node) {
+        return Some((Arc::clone(input), partitioning_exchange(node.output_partitioning())));
+    }
     if let Some(input) = ordered_coalesce::concurrent_input(node) {
         return Some((Arc::clone(input), Exchange::Gather));
     }

@@ -20,8 +20,8 @@ use super::operator::{HashAggregateExec, Phases};
 use super::single_phase::AggregatePhaseExec;
 use super::{Plan, large_group, merges_states, top_keys};
 use crate::expr::accelerate;
+use crate::phase;
 use crate::property_barrier::PropertyBarrierExec;
-use crate::{ordered_coalesce, phase};
 
 /// The replacement for an aggregate, or for a top-N above a replaced one, if it is supported.
 ///
@@ -66,7 +66,6 @@ fn replace_ungrouped(aggregate: &AggregateExec) -> Result<Option<Plan>> {
     let (calls, input) = (aggregate.aggr_expr(), aggregate.input_schema());
     let can_spill = (reads_rows || merges_states(aggregate))
         && !aggregate.group_expr().has_grouping_set()
-        && !ordered_coalesce::has_ordered_states(aggregate)
         && calls
             .iter()
             .any(|call| large_group::supports(call, &input) || grouped::one_group::is_faster(call));

@@ -54,6 +54,7 @@ use swath_formats::parquet::{Footer, ParquetReaderFactory};
 
 pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
 use self::filter::Filters;
+pub(crate) use self::morsels::RowGroupPart;
 pub use self::morsels::divide_row_groups;
 use self::program::Program;
 use self::pruning::Pruner;

@@ -21,7 +21,7 @@ const MORSELS_PER_RANGE_MAX: usize = 8;
 ///
 /// The byte range of the first part includes the start of the row group, and that of the others
 /// includes none. A reader that does not know this extension therefore returns the same rows.
-pub(super) struct RowGroupPart {
+pub(crate) struct RowGroupPart {
     pub(super) row_group: usize,
     pub(super) rows: Range<usize>,
 }

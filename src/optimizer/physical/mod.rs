@@ -8,6 +8,7 @@
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
 //! | `unpivot` | yes | A wide UNPIVOT passes its columns on without building lists |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
+//! | `memory_partitions` | no | The partitions of a table in memory are consecutive |
 //! | `nan_pruning` | yes | A Parquet scan prunes by filters on floats, although their NaNs are canonicalized |
 //! | `nested_pruning` | yes | A Parquet scan reads only the struct fields that are used above it |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
@@ -17,6 +18,7 @@
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
 //! | `range_join` | yes | A join on inequalities searches a sorted index |
 //! | `recursive_cte` | no | The step of a recursive CTE can read the previous iteration several times |
+//! | `row_order` | no | Operators that need the order of their input get it |
 //!
 //! `hash_window`, `range_join` and `parquet_scan` run after all other rules; see [`super::passes`].
 
@@ -25,6 +27,7 @@ pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
 pub(crate) mod list_unnest;
 pub(crate) mod memoize_expr;
+pub(crate) mod memory_partitions;
 pub(crate) mod nan_pruning;
 pub(crate) mod nested_pruning;
 pub(crate) mod parquet_filter_pushdown;
@@ -34,4 +37,5 @@ pub(crate) mod partitioned_top_n;
 pub(crate) mod predicate_reorder;
 pub(crate) mod range_join;
 pub(crate) mod recursive_cte;
+pub mod row_order;
 pub(crate) mod unpivot;

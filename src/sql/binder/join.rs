@@ -282,6 +282,7 @@ impl Binder<'_> {
             Sides::new(left, right)?.join(JoinType::Full, Some(left_number.eq(other)))?;
         let position = position.alias(both.helper_name(JOINED));
         both.plan = add_columns(both.plan, vec![position])?;
+        both.order = vec![last_column(&both.plan).sort(true, false)];
         Ok(both)
     }
 }

@@ -8,8 +8,7 @@ use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, SortExpr, Window, WindowFrame,
 };
-use swath_functions::registry::{Property, has_property};
-use swath_functions::window::general::GeneralWindow;
+use swath_plan::input_order::follows_input_order;
 
 use super::plans::{
     HelperNames, helper_column, is_window, last_column, plan_columns, project, with_name,
@@ -74,7 +73,7 @@ pub(super) fn plan_windows(
     let (mut first, mut others, mut computed) = (Vec::new(), Vec::new(), HashMap::new());
     for written in calls {
         let Expr::WindowFunction(mut call) = written.clone() else { continue };
-        let reads_input_order = follows_input_order(&call);
+        let reads_input_order = follows_input_order(&written);
         if reads_input_order && !order.is_empty() {
             call.params.order_by = order.to_vec();
         }
@@ -94,14 +93,4 @@ pub(super) fn plan_windows(
     }
     clauses.replace(&computed)?;
     Ok(LogicalPlanBuilder::window_plan(LogicalPlanBuilder::window_plan(plan, first)?, others)?)
-}
-
-/// Whether a call depends on the order of rows, and has no ORDER BY.
-fn follows_input_order(call: &WindowFunction) -> bool {
-    let (frame, name) = (&call.params.window_frame, call.fun.name());
-    let is_partial = !frame.start_bound.is_unbounded() || !frame.end_bound.is_unbounded();
-    call.params.order_by.is_empty()
-        && (is_partial
-            || GeneralWindow::in_call(call).is_some()
-            || has_property(name, Property::OrderSensitive))
 }

@@ -1,0 +1,105 @@
+//! Decides which statements run as a single task: small ones whose row order is visible. That costs
+//! less than restoring the order, and also makes the order after a join repeatable.
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::MemTable;
+use datafusion::datasource::source_as_provider;
+use datafusion::functions_table::generate_series::{GenerateSeriesTable, GenericSeriesState};
+use datafusion::logical_expr::{Expr, FetchType, LogicalPlan, SkipType, TableScan};
+use swath_dataset::provider::file_bytes;
+use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
+use swath_functions::registry::{Property, has_property};
+use swath_plan::input_order::follows_input_order;
+use swath_plan::inspect::{any_expr, any_node};
+
+/// The assumed size of a row that is not in a file.
+const ROW_BYTES: u64 = 32;
+/// An expensive function makes its input count as this many times larger.
+const EXPENSIVE_FACTOR: u64 = 32;
+
+pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> bool {
+    let has = |is_it: fn(&Expr) -> bool| {
+        any_node(plan, |node| any_expr(node, |expr| Ok(is_it(expr)))).unwrap_or(false)
+    };
+    let len_bytes = match streamed_bytes(plan, false, false) {
+        Some(len @ 1..) if has(is_expensive) && !has(may_lose_order) => {
+            len.saturating_mul(EXPENSIVE_FACTOR)
+        }
+        Some(len) => len,
+        None if has(follows_input_order) => total_bytes(plan, scanned_bytes),
+        None => return false,
+    };
+    // A sequence or a seed gives its values to generated rows in order, however many there are.
+    len_bytes < len_max_bytes as u64
+        || has(Expr::is_volatile_node) && total_bytes(plan, stored_bytes) < len_max_bytes as u64
+}
+
+/// Whether several tasks would give other values to the rows, or reorder them in a join.
+fn may_lose_order(expr: &Expr) -> bool {
+    use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
+    expr.is_volatile_node()
+        || matches!(expr, ScalarSubquery(_) | InSubquery(_) | Exists(_) | SetComparison(_))
+}
+
+fn is_expensive(expr: &Expr) -> bool {
+    matches!(expr, Expr::ScalarFunction(call) if has_property(call.name(), Property::Expensive))
+}
+
+/// The size of the input of a plan that returns rows as it reads them, and otherwise `None`.
+fn streamed_bytes(plan: &LogicalPlan, is_head: bool, is_filtered: bool) -> Option<u64> {
+    match plan {
+        LogicalPlan::Limit(limit) => {
+            let is_small = match (limit.get_skip_type(), limit.get_fetch_type()) {
+                (Ok(SkipType::Literal(skip)), Ok(FetchType::Literal(fetch))) => {
+                    fetch.is_some_and(|count| count.saturating_add(skip) <= HEAD_ROWS_MAX)
+                }
+                _ => true,
+            };
+            streamed_bytes(&limit.input, is_head || is_small, is_filtered)
+        }
+        LogicalPlan::Filter(filter) => streamed_bytes(&filter.input, is_head, true),
+        LogicalPlan::Projection(_) | LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
+            plan.inputs().into_iter().try_fold(0_u64, |sum, input| {
+                Some(sum.saturating_add(streamed_bytes(input, is_head, is_filtered)?))
+            })
+        }
+        LogicalPlan::TableScan(scan) if !is_head || is_filtered => Some(scanned_bytes(scan)),
+        LogicalPlan::TableScan(_) | LogicalPlan::EmptyRelation(_) | LogicalPlan::Values(_) => {
+            Some(0)
+        }
+        _ => None,
+    }
+}
+
+fn total_bytes(plan: &LogicalPlan, measure: fn(&TableScan) -> u64) -> u64 {
+    let mut total = 0_u64;
+    let seen = any_node(plan, |node| {
+        if let LogicalPlan::TableScan(scan) = node {
+            total = total.saturating_add(measure(scan));
+        }
+        Ok(false)
+    });
+    seen.map_or(u64::MAX, |_| total)
+}
+
+fn scanned_bytes(scan: &TableScan) -> u64 {
+    series_len(scan).map_or_else(|| stored_bytes(scan), |count| count.saturating_mul(ROW_BYTES))
+}
+
+fn series_len(scan: &TableScan) -> Option<u64> {
+    let provider = source_as_provider(&scan.source).ok()?;
+    let generator = provider.downcast_ref::<GenerateSeriesTable>()?.as_generator(1).ok()?;
+    let generator = generator.read();
+    let series = generator.as_any().downcast_ref::<GenericSeriesState<i64>>()?;
+    series.start().abs_diff(*series.end()).checked_div(series.step().unsigned_abs())
+}
+
+fn stored_bytes(scan: &TableScan) -> u64 {
+    let Ok(provider) = source_as_provider(&scan.source) else { return u64::MAX };
+    let Some(table) = provider.downcast_ref::<MemTable>() else {
+        return file_bytes(provider.as_ref()).unwrap_or(0);
+    };
+    let partitions = table.batches.iter().filter_map(|partition| partition.try_read().ok());
+    let rows = partitions.map(|batches| batches.iter().map(RecordBatch::num_rows).sum::<usize>());
+    rows.sum::<usize>() as u64 * ROW_BYTES
+}
