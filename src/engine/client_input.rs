@@ -14,7 +14,13 @@ use super::session::Session;
 /// Gives the type names in a statement the meaning that they have in PostgreSQL. Returns notices
 /// about those that cannot have it.
 pub fn adapt_type_names(statement: &mut Statement) -> Vec<&'static str> {
-    with_stack(|| postgres_type_names::adapt(&mut statement.parsed))
+    let Statement { parsed, source, .. } = statement;
+    with_stack(|| {
+        let notices = postgres_type_names::adapt(parsed);
+        let adapted = source.take().and_then(|it| postgres_type_names::adapt_source(&it, parsed));
+        *source = adapted.map(Arc::from);
+        notices
+    })
 }
 
 /// Gives the operators and functions in a statement the meaning that they have in PostgreSQL.

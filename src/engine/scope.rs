@@ -4,17 +4,16 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use swath_common::error::{Error, Result};
-use swath_sql::binder::identifiers::name_parts;
+use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::binder::references::table_names;
 use swath_sql::desugar::name_described;
 use swath_sql::locations::sources::check_no_nested_statement;
 use swath_sql::params::Params;
 use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::table_names::change_references;
+use swath_sql::statement::table_names::qualify_references;
 use swath_sql::types::logical::LogicalType;
 
-use super::catalog::names::{DEFAULT_SCHEMA, qualified_name};
 use super::planner::scope::{Entry, apply_scope};
 use super::planner::statement::Statement;
 use super::session::Session;
@@ -106,13 +105,8 @@ impl Session {
         self.catalog.resolve_references(&mut parsed)?;
         let SqlStatement::Query(mut query) = parsed else { return Ok(None) };
         // Otherwise a CTE of the statement around the query could hide a table.
-        change_references(&mut query, &mut |name, _| {
-            if let [table] = &name_parts(name)[..]
-                && table.quote_style != Some('\'')
-                && tables.contains(&table.value)
-            {
-                *name = qualified_name(DEFAULT_SCHEMA, table.clone());
-            }
+        qualify_references(&mut query, &|it| {
+            tables.iter().any(|name| is_same_name(name, &it.value))
         });
         Ok(Some(Entry::Query { query, query_count, _scope: self.scope.clone() }))
     }

@@ -204,6 +204,133 @@ fn locations_in_query_table_of_a_macro_start_at_the_base_directory() {
 }
 
 #[test]
+fn a_location_starts_where_it_was_written() {
+    let dir = scratch();
+    let (project, other) = (dir.path().join("project"), dir.path().join("other"));
+    for (directory, text) in [(&project, "a\n1\n"), (&other, "a\n2\n")] {
+        fs::create_dir(directory).expect("created");
+        fs::write(directory.join("x.csv"), text).expect("written");
+    }
+    let mut create = "CREATE MACRO r(p) AS TABLE FROM read_csv(p, delim => ',');
+        CREATE TABLE t (a INT DEFAULT (SELECT max(a) FROM 'x.csv'), b INT);"
+        .to_string();
+    let (mut items, mut expected) = ("a".to_string(), "1".to_string());
+    let readers = [
+        "r(#)",
+        "read_csv([#])",
+        "summary(#)",
+        "query_table(#)",
+        "query_table(lower(#))",
+        "query('FROM ''' || # || '''')",
+        "query(format('FROM r(''{}'')', #))",
+    ];
+    for (idx, reader) in readers.iter().enumerate() {
+        let (literal, parameter) = (reader.replace('#', "'x.csv'"), reader.replace('#', "p"));
+        create += &format!(
+            "CREATE MACRO l{idx}() AS TABLE FROM {literal};
+             CREATE MACRO p{idx}(p := 'x.csv') AS TABLE FROM {parameter};"
+        );
+        for call in [format!("l{idx}()"), format!("p{idx}()"), format!("p{idx}('x.csv')")] {
+            items += &format!(", (SELECT a FROM {call})");
+        }
+        expected += ",1,1,2";
+    }
+    stdout(swath(&project).args(["--catalog", "../db", create.as_str()]));
+    let query = format!("INSERT INTO t (b) VALUES (0); SELECT {items} FROM t");
+    assert_eq!(stdout(swath(&other).args(["--catalog", "../db", query.as_str()])), expected);
+}
+
+/// A session without a catalog, and one with a catalog in this directory.
+fn both_sessions(catalog: &Path) -> [Session; 2] {
+    [Engine::builder().threads(2).build().expect("an engine").session(), open(catalog)]
+}
+
+#[test]
+fn every_statement_accepts_every_name_of_a_table() {
+    // How the table is created, and how it is then named. `public.d` is another table.
+    let names = [
+        ("CREATE TABLE t", "memory.main.t"),
+        ("CREATE TABLE \"T\"", "t"),
+        ("CREATE TABLE \"T\"", "main.t"),
+        ("CREATE TABLE s.\"D\"", "S.d"),
+        ("SET schema = 's'; CREATE TABLE d", "d"),
+        ("SET SCHEMA 's'; CREATE TEMP TABLE d", "temp.d"),
+        ("CREATE TEMP TABLE temp.t", "temp.main.t"),
+        ("CREATE TEMP TABLE t", "pg_temp.t"),
+        ("CREATE TEMP TABLE d", "temp.d"),
+        ("CREATE SCHEMA temp; CREATE TABLE temp.d", "temp.d"),
+    ];
+    let statements = "INSERT INTO # VALUES (1), (2); UPDATE # SET a = a + 1;
+        DELETE FROM # WHERE a = 2; ALTER TABLE # ADD b INT; COMMENT ON COLUMN #.a IS 'c';
+        MERGE INTO # x USING (SELECT 3 AS a) y ON x.a = y.a WHEN MATCHED THEN UPDATE SET b = 4;
+        CREATE UNIQUE INDEX i ON # (a); ANALYZE # (a); OPTIMIZE #; SHOW #; SHOW CREATE TABLE #;
+        PRAGMA table_info('#'); CREATE OR REPLACE TEMP MACRO m() AS TABLE FROM #;
+        CREATE OR REPLACE TEMP VIEW v AS FROM #; SELECT * FROM m(), v, query_table('#')";
+    let dir = scratch();
+    for session in both_sessions(dir.path()) {
+        rows(&session, "CREATE SCHEMA s; CREATE TABLE d AS SELECT 9 AS other");
+        rows(&session, "DROP TABLE IF EXISTS temp.d; DROP TABLE IF EXISTS pg_temp.d");
+        for (create, name) in names {
+            let sql = format!("{create} (a INT); {}", statements.replace('#', name));
+            check(&session, &sql, "3 4 3 4 3 4");
+            let drop = format!("TRUNCATE {name}; DROP TABLE {name}; DROP VIEW temp.v");
+            check(&session, &format!("{drop}; RESET schema; FROM d"), "9");
+        }
+    }
+}
+
+#[test]
+fn a_definition_is_expanded_when_it_is_used() {
+    let dir = scratch();
+    let query = "SELECT getvariable('y') AS y, list_sort([1, 2]) AS l,
+        percentile_disc(0) WITHIN GROUP (ORDER BY i) AS p, arg_min(i, i) AS a FROM range(3) r(i)";
+    for session in both_sessions(dir.path()) {
+        let create = format!(
+            "SET VARIABLE y = 1; CREATE VIEW v AS {query}; CREATE MATERIALIZED VIEW w AS {query};
+             CREATE SCHEMA s; CREATE MACRO s.\"m\"() AS TABLE {query}; CREATE VIEW x AS FROM s.m();
+             SET VARIABLE y = 2; SET default_order = 'desc'; USE s"
+        );
+        rows(&session, &create);
+        for table in ["v", "w", "x", "m()", "\"m\"()", &format!("query($${query}$$)")] {
+            check(&session, &format!("FROM {table}"), "2 [2, 1] 2 0");
+        }
+        check(&session, "CREATE TEMP VIEW z AS FROM m(); USE main; SELECT y FROM s.z", "2");
+    }
+}
+
+#[test]
+fn a_definition_is_shown_as_written() {
+    let dir = scratch();
+    let view = |schema: &str| {
+        format!("create view {schema}v as /* c */ from {schema}t positional join range(1)")
+    };
+    for session in both_sessions(dir.path()) {
+        rows(&session, &format!("CREATE SCHEMA s; USE s; CREATE TABLE t (a INT); {}", view("")));
+        for sql in [
+            "SHOW CREATE VIEW v",
+            "SELECT sql FROM duckdb_views()",
+            "SELECT definition FROM information_schema.views",
+        ] {
+            check(&session, sql, &view("s."));
+        }
+        let with_target = "CREATE MATERIALIZED VIEW w TO t AS SELECT 1";
+        check_error(&session, with_target, ErrorCode::FeatureNotSupported);
+        check_error(&session, "CREATE VIEW w (a NOT NULL) AS SELECT 1", ErrorCode::SyntaxError);
+        rows(&session, "create macro m(a) as a+1, (a, b) as a+b");
+    }
+    let stored = fs::read_to_string(dir.path().join("macros/m.sql")).expect("a definition");
+    assert_eq!(stored, "create macro m(a) as a+1;\n");
+}
+
+#[test]
+fn a_parameter_names_a_table_in_every_statement() {
+    let dir = scratch();
+    let sql = "CREATE TABLE IF NOT EXISTS $p AS SELECT 1 AS a; ALTER TABLE IF EXISTS $p ADD b INT;
+        CREATE UNIQUE INDEX i ON $p (a); DESCRIBE $p";
+    assert!(stdout(swath(dir.path()).args(["-P", "p=lake/", sql])).ends_with("b,INTEGER"));
+}
+
+#[test]
 fn a_view_depends_on_the_tables_that_it_describes_or_summarizes() {
     let dir = scratch();
     let session = open(dir.path());

@@ -8,14 +8,16 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::TableReference;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::ObjectName;
+use swath_sql::ast::inspect::is_subquery;
+use swath_sql::ast::visit::has;
 use swath_sql::binder::identifiers;
 use swath_sql::statement::create::IfExists;
 use swath_sql::statement::declarations::Declarations;
-use swath_sql::statement::rename_view::replace_view_name;
+use swath_sql::statement::source_text::replace_view_name;
 use swath_sql::types::logical::LogicalTypes;
 use swath_storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
 
-use super::definitions::{Definitions, Entry, Object};
+use super::definitions::{Definitions, Entry, Object, base_line};
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA};
 use super::schema::Snapshot;
 use super::session_catalog::SessionCatalog;
@@ -232,7 +234,9 @@ pub(crate) fn table_text(
         if table.schema().is_ok_and(|loaded| loaded == *schema)
             && table.files.is_empty()
             && constraints(&table.declared) == constraints(declared));
-    if is_same { Ok(text) } else { Err(not_storable(Kind::Table)) }
+    let may_read_files = declared.columns.iter().any(|it| has(&it.default, is_subquery));
+    let header = if may_read_files { base_line(store.directory())? } else { String::new() };
+    if is_same { Ok(header + &text) } else { Err(not_storable(Kind::Table)) }
 }
 
 /// Gives a table another name or other declarations, and keeps its data files.

@@ -102,10 +102,11 @@ impl Definitions {
             let mut statement = stored.statement.clone();
             let is_table = |name: &str| self.relations.contains_key(&name.to_lowercase());
             anchor_locations(&mut statement, &stored.base, &is_table);
-            let Some((key, defined)) = define_stored_macro(&statement) else { return };
+            let Some((key, mut defined)) = define_stored_macro(&statement) else { return };
+            defined.base = Some(stored.base.clone()).filter(|base| base.is_explicit);
             let Some(other) = self.macro_files.get(&key) else {
                 self.macro_files.insert(key.clone(), entry.file);
-                self.macros.insert(key, defined);
+                self.macros.insert(key, Arc::new(defined));
                 return;
             };
             if entry.has_qualified_file() {
@@ -145,10 +146,11 @@ impl Definitions {
 }
 
 impl Entry {
-    /// Whether its file is named `main.name`. A catalog may hold such a macro beside one without
-    /// the schema, which takes precedence.
+    /// Whether its file is named `main.name` or `"name"`. A catalog may hold such a macro beside one
+    /// with the plain name, which takes precedence.
     fn has_qualified_file(&self) -> bool {
-        self.file.likely_name().split_once('.').is_some_and(|(schema, _)| schema == MAIN_SCHEMA)
+        let name = self.file.likely_name();
+        name.contains(['"', '`']) || name.split_once('.').is_some_and(|it| it.0 == MAIN_SCHEMA)
     }
 
     /// The schema that it defines or that qualifies its name, unless that is the default one.
@@ -200,9 +202,14 @@ fn parse(kind: Kind, text: &str, catalog: &Path) -> Result<(String, Object)> {
         Error::data(format!("expected exactly one CREATE {} statement", kind.name().to_uppercase()))
     };
     let mut statements = parser::parse(text)?;
-    let statement = statements.pop().filter(|_| statements.is_empty()).ok_or_else(unexpected)?;
+    let mut statement =
+        statements.pop().filter(|_| statements.is_empty()).ok_or_else(unexpected)?;
     unsupported::check(&statement)?;
-    let stored = |statement| Arc::new(StoredSql { statement, base: base_directory(text, catalog) });
+    let base = base_directory(text, catalog);
+    if kind == Kind::Table && base.is_explicit {
+        anchor_locations(&mut statement, &base, &|_| true);
+    }
+    let stored = |statement| Arc::new(StoredSql { statement, base });
     Ok(match (kind, &statement) {
         (Kind::Schema, SqlStatement::CreateSchema { name, .. }) => {
             (written_name(name), Object::Schema)

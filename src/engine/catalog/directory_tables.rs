@@ -44,14 +44,7 @@ impl SessionCatalog {
     /// The view that reads the entry with this lower-case name, unless another table hides it.
     pub(crate) fn directory_table(&self, name: &str) -> Option<View> {
         let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
-        let query = build::select_table(location_name(location));
-        Some(View {
-            query,
-            is_materialized: false,
-            is_temporary: false,
-            source: None,
-            unexpanded: None,
-        })
+        Some(View::new(build::select_table(location_name(location)), false))
     }
 
     /// Rejects dropping an entry of the directory.

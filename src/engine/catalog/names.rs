@@ -8,18 +8,20 @@ use datafusion::common::TableReference;
 use swath_common::error::Result;
 use swath_sql::ast::{Ident, ObjectName, Query, build};
 use swath_sql::binder::identifiers::{
-    self, is_same_name, name_parts, normalize, table_reference, view_key,
+    is_same_name, name_parts, normalize, table_reference, view_key, written_name,
 };
+use swath_sql::macros::Macros;
 use swath_sql::parser::markers::TABLE_OR_LOCATION;
-use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::alter::Rename;
 pub(crate) use swath_sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
 use swath_sql::statement::table_names::{
     MAIN_SCHEMA, as_location, change_references, is_database_name, is_in_main, quote_name,
     unqualify_columns,
 };
+use swath_sql::statement::{ObjectKind, Statement as SqlStatement};
 use swath_storage::catalog::Kind;
 
+use super::listing::is_built_in;
 use super::session_catalog::SessionCatalog;
 use super::temporary_tables::HIDING_SCHEMA;
 
@@ -69,21 +71,34 @@ fn find_name(mut known: Vec<String>, written: &Ident) -> Option<String> {
 
 impl SessionCatalog {
     /// Resolves all table names of a statement.
-    pub(crate) async fn resolve_names(&self, statement: &mut SqlStatement) -> Result<()> {
+    pub(crate) fn resolve_names(&self, statement: &mut SqlStatement) -> Result<()> {
         if let SqlStatement::Drop(drop) = statement {
-            // Here a name in single quotes is not a location.
             for name in &mut drop.names {
-                if let Some(table) = as_location(name).map(build::name)
+                if drop.kind == ObjectKind::Macro {
+                    self.resolve_macro(name);
+                } else if let Some(table) = as_location(name).map(build::name)
                     && self.find_in_path(&table).is_some()
                 {
+                    // Here a name in single quotes is not a location.
                     *name = table.into();
                 }
             }
         }
+        let is_temporary = matches!(statement, SqlStatement::CreateTable(it) if it.is_temporary)
+            || matches!(statement, SqlStatement::CreateView(it) if it.is_temporary);
         if let Some(name) = statement.created_name_mut() {
+            if let [qualifier @ .., table] = &name_parts(name)[..]
+                && is_temporary
+                && self.is_temporary_schema(qualifier)
+            {
+                *name = table.clone().into();
+            }
             self.resolve_new_name(name, &self.current_schema())?;
             if let SqlStatement::CreateTable(table) = statement {
-                self.separate_temporary_table(table).await?;
+                if let [only] = &name_parts(&table.name)[..] {
+                    table.name = self.resolve_case(DEFAULT_SCHEMA, only).into();
+                }
+                self.separate_temporary_table(table)?;
             }
         }
         self.resolve_references(statement)?;
@@ -95,28 +110,67 @@ impl SessionCatalog {
 
     /// Resolves the names of existing tables, such as those that macros have added.
     pub(crate) fn resolve_references(&self, statement: &mut SqlStatement) -> Result<()> {
-        let mut checked = Ok(());
+        let (mut checked, mut aliases) = (Ok(()), Vec::new());
         statement.change_references(&mut |name, has_cte| {
+            if let [qualifier @ .., table] = &name_parts(name)[..]
+                && self.is_temporary_schema(qualifier)
+            {
+                aliases.push((qualifier[0].value.clone(), table.value.clone()));
+            }
             self.resolve_reference(name, has_cte);
             if checked.is_ok() {
                 checked = self.check_stored_key(name);
             }
         });
         for table in self.hiding_table_names() {
-            unqualify_columns(statement, DEFAULT_SCHEMA, &table);
-            unqualify_columns(statement, MAIN_SCHEMA, &table);
+            aliases.extend([DEFAULT_SCHEMA, MAIN_SCHEMA].map(|it| (it.to_string(), table.clone())));
         }
+        aliases.iter().for_each(|(schema, table)| unqualify_columns(statement, schema, table));
         checked
     }
 
-    /// Qualifies the names in a view to which the search path would give another meaning.
-    pub(crate) fn pin_references(&self, view: &mut Query) {
-        change_references(view, &mut |name, has_cte| match &name_parts(name)[..] {
-            [table] if self.find_in_path(table).is_some() => {
-                *name = qualified_name(DEFAULT_SCHEMA, table.clone());
+    /// Resolves the names in a view by its own search path, so that the session's has no effect.
+    pub(crate) fn pin_references(&self, view: &mut Query, path: &[String]) {
+        change_references(view, &mut |name, has_cte| {
+            match &name_parts(name)[..] {
+                [table] if let Some(schema) = self.find_in(path, table) => {
+                    *name = qualified_name(&schema, table.clone());
+                }
+                [table] if self.find_in_path(table).is_some() => {
+                    *name = qualified_name(DEFAULT_SCHEMA, table.clone());
+                }
+                // The view may have been created while its table was hidden.
+                [schema, table] if schema.value == HIDING_SCHEMA => {
+                    *name = qualified_name(DEFAULT_SCHEMA, table.clone());
+                }
+                _ => {}
             }
-            _ => self.resolve_reference(name, has_cte),
+            self.resolve_reference(name, has_cte);
         });
+    }
+
+    /// All macros. Those in the schemas of `path` also have their unqualified names, if free.
+    pub(crate) fn macros_in(&self, path: &[String]) -> Macros {
+        let mut macros = self.macros();
+        for prefix in path.iter().map(|schema| schema.to_lowercase() + ".") {
+            for ((name, count), defined) in macros.clone() {
+                if let Some(name) = name.strip_prefix(&prefix).filter(|it| !is_built_in(it)) {
+                    macros.entry((name.to_string(), count)).or_insert(defined);
+                }
+            }
+        }
+        macros
+    }
+
+    fn resolve_macro(&self, name: &mut ObjectName) {
+        let prefixes = self.search_path().into_iter().map(|schema| schema + ".");
+        let written = written_name(name);
+        let mut keys =
+            [String::new()].into_iter().chain(prefixes).map(|it| (it + &written).to_lowercase());
+        if let Some(key) = keys.find(|it| self.has_temporary_macro(it) || self.has_stored_macro(it))
+        {
+            *name = build::name(key).into();
+        }
     }
 
     /// The key of the table or view that a name refers to.
@@ -135,7 +189,7 @@ impl SessionCatalog {
     }
 
     /// A name that refers to nothing stays as it is: its statement reports that, or has IF EXISTS.
-    fn resolve_reference(&self, name: &mut ObjectName, has_cte: bool) {
+    pub(crate) fn resolve_reference(&self, name: &mut ObjectName, has_cte: bool) {
         let parts = name_parts(name);
         let Some((table, qualifier)) = parts.split_last() else { return };
         let hiding = self.find_hiding_table(table);
@@ -149,19 +203,20 @@ impl SessionCatalog {
             {
                 return name.clone_from(hiding);
             }
-            // A view may have been created while its table was hidden.
-            [only] if only.value == HIDING_SCHEMA && hiding.is_none() => {
-                Some(DEFAULT_SCHEMA.to_string())
+            [] => {
+                *name = self.resolve_case(DEFAULT_SCHEMA, table).into();
+                return;
             }
-            [] => None,
             [marker] if marker.value == TABLE_OR_LOCATION => {
                 *name = self.find_relation(&table.value).unwrap_or_else(|| table.clone().into());
                 return;
             }
             _ if self.is_view_as_written(name) => None,
+            _ if self.is_temporary_schema(qualifier) => self.find_temporary_schema(table),
             _ => self.find_schema(qualifier),
         };
         let Some(schema) = schema else { return };
+        let table = &self.resolve_case(&schema, table);
         // Only this spelling does not lead to the temporary table when it is resolved again.
         if schema == DEFAULT_SCHEMA && hiding.is_some() {
             *name = vec![Ident::new(DATAFUSION_CATALOG), Ident::new(schema), table.clone()].into();
@@ -173,10 +228,15 @@ impl SessionCatalog {
             *name = ObjectName::from(vec![table.clone()]);
             return;
         }
-        let tables = self.schema_provider(&schema).map(|it| it.table_names()).unwrap_or_default();
-        let spelling = find_name(tables, table)
-            .filter(|found| table.quote_style.is_none() && *found != normalize(table));
-        *name = qualified_name(&schema, spelling.map_or_else(|| table.clone(), build::name));
+        *name = qualified_name(&schema, table.clone());
+    }
+
+    /// Gives an unquoted name the case of the table that it refers to.
+    fn resolve_case(&self, schema: &str, table: &Ident) -> Ident {
+        let schema = self.schema_provider(schema).filter(|_| table.quote_style.is_none());
+        let inexact = schema.filter(|it| !it.table_exist(&normalize(table)));
+        let found = inexact.and_then(|it| find_name(it.table_names(), table));
+        found.map_or_else(|| table.clone(), build::name)
     }
 
     /// Resolves the name of a new table or view, which is in `schema` unless it is qualified.
@@ -221,6 +281,10 @@ impl SessionCatalog {
     /// The first schema of the search path that has a table or view of this name. `None` stands for
     /// the default schema, which is searched last unless the path names it.
     fn find_in_path(&self, table: &Ident) -> Option<String> {
+        self.find_in(&self.search_path(), table)
+    }
+
+    fn find_in(&self, path: &[String], table: &Ident) -> Option<String> {
         if table.quote_style == Some('\'') {
             return None;
         }
@@ -229,7 +293,7 @@ impl SessionCatalog {
             self.relation_kind(&key).is_some()
                 || schema == DEFAULT_SCHEMA && self.directory_table(&key).is_some()
         };
-        self.search_path().into_iter().find(has_table).filter(|schema| schema != DEFAULT_SCHEMA)
+        path.iter().find(|it| has_table(it)).filter(|schema| *schema != DEFAULT_SCHEMA).cloned()
     }
 
     /// The schema that `schema`, `database.schema` or `database` refers to.
@@ -299,11 +363,6 @@ impl SessionCatalog {
     /// Whether a view has this lower-case name, even if its definition is invalid.
     pub(crate) fn is_view(&self, name: &str) -> bool {
         self.relation_kind(name) == Some(Kind::View)
-    }
-
-    /// Gives unquoted table names the case of the tables that they refer to.
-    pub(crate) fn resolve_table_case(&self, statement: &mut SqlStatement) {
-        identifiers::resolve_table_case(statement, &self.known_table_names());
     }
 
     /// The kind of the table or view with this lower-case name, stored or not.

@@ -50,15 +50,11 @@ pub(crate) struct Snapshot {
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) definitions: Arc<Definitions>,
     pub(crate) time_zone: String,
-    /// The tables that were opened, and the views that could not be expanded, by lower-case name.
-    opened: Mutex<HashMap<String, Result<Arc<dyn TableProvider>>>>,
+    /// The tables that were opened, by lower-case name.
+    opened: Mutex<HashMap<String, Arc<dyn TableProvider>>>,
 }
 
 impl Snapshot {
-    pub(crate) fn record_failure(&self, key: &str, error: Error) {
-        self.opened.lock().insert(key.to_string(), Err(error));
-    }
-
     fn entry(&self, schema: Option<&str>, name: &str) -> Option<&Entry> {
         let key = schema.map_or_else(|| name.to_string(), |schema| format!("{schema}.{name}"));
         self.definitions
@@ -71,7 +67,7 @@ impl Snapshot {
     fn open(&self, entry: &Entry) -> Result<Option<Arc<dyn TableProvider>>> {
         let key = entry.name.to_lowercase();
         if let Some(opened) = self.opened.lock().get(&key) {
-            return opened.clone().map(Some);
+            return Ok(Some(Arc::clone(opened)));
         }
         let Object::Table(table) = entry.object.clone()? else { return Ok(None) };
         self.catalog.record_read(&entry.file)?;
@@ -80,7 +76,7 @@ impl Snapshot {
         })?;
         let opened =
             self.catalog.scan(&schema_in_time_zone(&schema, &self.time_zone), &table.files)?;
-        self.opened.lock().insert(key, Ok(Arc::clone(&opened)));
+        self.opened.lock().insert(key, Arc::clone(&opened));
         Ok(Some(opened))
     }
 }

@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_bytes;
 use swath_sql::ast::{Expr as SqlExpr, Query};
+use swath_sql::locations::relative::BaseDirectory;
 use swath_sql::macros::{Macro, Macros, variable_value};
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::create::CreateView;
 use swath_sql::statement::prepare::{Prepared, PreparedAction};
 use swath_sql::statement::transaction::IsolationLevel;
 use swath_storage::sandbox::Sandbox;
@@ -51,25 +51,32 @@ pub(crate) struct SessionCatalog {
     sandbox: Sandbox,
 }
 
-/// The definition of a view.
+/// The definition of a view. Each statement that reads it expands its macros and variables.
 #[derive(Debug, Clone)]
 pub(crate) struct View {
     pub(crate) query: Query,
     pub(crate) is_materialized: bool,
     /// Whether it was declared TEMP, so that it may hide a table of its name.
     pub(crate) is_temporary: bool,
-    /// Its statement as written, if its query would print with markers.
-    pub(crate) source: Option<Arc<str>>,
-    /// What a view in memory is expanded from again, if it calls macros of the session.
-    pub(crate) unexpanded: Option<Arc<UnexpandedView>>,
+    /// Its statement as written, if it is in memory.
+    pub(crate) source: Option<String>,
+    /// Where its relative locations start, if it is stored.
+    pub(crate) base: Option<BaseDirectory>,
+    /// The schemas of its macros, and of the tables that they and `query_table` name.
+    pub(crate) search_path: Vec<String>,
+    /// The macros and types that it was created with, for when they are dropped.
+    pub(crate) macros: Macros,
 }
 
-/// A CREATE VIEW statement before macro expansion.
-#[derive(Debug)]
-pub(crate) struct UnexpandedView {
-    pub(crate) statement: CreateView,
-    /// The macros and variables that it used, as they were then.
-    pub(crate) macros: Macros,
+impl View {
+    pub(crate) fn new(query: Query, is_materialized: bool) -> Self {
+        let (is_temporary, source, base, search_path, macros) = Default::default();
+        View { query, is_materialized, is_temporary, source, base, search_path, macros }
+    }
+
+    fn text_len(&self) -> usize {
+        self.source.as_ref().map_or_else(|| self.query.to_string().len(), String::len)
+    }
 }
 
 impl SessionCatalog {
@@ -153,8 +160,8 @@ impl SessionCatalog {
         self.macros.lock().contains_key(key)
     }
 
-    pub(crate) fn add_macro(&self, key: (String, usize), definition: Macro) {
-        self.macros.lock().insert(key, definition);
+    pub(crate) fn add_macro(&self, key: (String, usize), definition: impl Into<Arc<Macro>>) {
+        self.macros.lock().insert(key, definition.into());
     }
 
     pub(crate) fn retain_macros(&self, is_kept: impl Fn(&(String, usize)) -> bool) {
@@ -168,8 +175,8 @@ impl SessionCatalog {
     /// The text length of each temporary view, macro, variable and prepared statement.
     pub(super) fn definition_sizes(&self) -> Vec<usize> {
         let mut sizes: Vec<usize> = Vec::new();
-        sizes.extend(self.views.lock().values().map(|view| view.query.to_string().len()));
-        sizes.extend(self.macros.lock().values().map(Macro::text_len));
+        sizes.extend(self.views.lock().values().map(View::text_len));
+        sizes.extend(self.macros.lock().values().map(|it| it.text_len()));
         sizes.extend(self.prepared.lock().values().map(|prepared| prepared.text_len));
         sizes
     }

@@ -32,7 +32,7 @@ use super::definitions::{Definitions, Object};
 use super::names::relation_key;
 use super::pending::Pending;
 use super::schema::Snapshot;
-use super::session_catalog::SessionCatalog;
+use super::session_catalog::{SessionCatalog, View};
 use super::table::StoredTable;
 use crate::runtime::executor::Executor;
 
@@ -245,9 +245,20 @@ impl SessionCatalog {
         })
     }
 
+    /// The view with this lower-case name, before it is expanded.
+    pub(crate) fn find_view(&self, key: &str) -> Option<View> {
+        if self.stored_kind(key) != Some(Kind::View) {
+            return self.temporary_view(key).or_else(|| self.directory_table(key));
+        }
+        let object = self.snapshot()?.definitions.relations.get(key)?.object.clone();
+        let Ok(Object::View(stored)) = object else { return None };
+        let SqlStatement::CreateView(view) = &stored.statement else { return None };
+        let base = Some(stored.base.clone());
+        Some(View { base, ..View::new(view.renamed_query(), view.is_materialized) })
+    }
+
     pub(crate) fn is_relation(&self, name: &str) -> bool {
-        let key = name.to_lowercase();
-        self.has_session_relation(&key) || self.stored_kind(&key).is_some()
+        self.relation_kind(&name.to_lowercase()).is_some()
     }
 
     /// The macros and variables of the session, and the macros of its catalog.

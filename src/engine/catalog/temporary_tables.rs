@@ -1,11 +1,12 @@
-//! Temporary tables that hide another table or view.
+//! The names of temporary tables, which may hide another table or view.
 //!
 //! A temporary table is in the default schema while its name is free there. Otherwise it is in
 //! [`HIDING_SCHEMA`], which every name without a database reaches first.
 
 use std::sync::Arc;
 
-use datafusion::catalog::SchemaProvider;
+use datafusion::catalog::{SchemaProvider, TableProvider};
+use futures::FutureExt;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::{Ident, ObjectName, build};
 use swath_sql::binder::identifiers::{name_parts, table_reference, view_key, written_name};
@@ -39,17 +40,32 @@ impl SessionCatalog {
         (table.quote_style != Some('\'')).then(|| qualified_name(HIDING_SCHEMA, build::name(name)))
     }
 
+    /// Whether a qualifier is `pg_temp`, or else `temp` or `temp.main` and names nothing else.
+    pub(super) fn is_temporary_schema(&self, qualifier: &[Ident]) -> bool {
+        let name = written_name(&qualifier.to_vec().into()).to_lowercase();
+        name == HIDING_SCHEMA
+            || ["temp", "temp.main", "temp.public"].contains(&name.as_str())
+                && self.find_schema(qualifier).is_none()
+                && !self.is_other_database(&qualifier[0])
+    }
+
+    /// The schema of the table or view of this name that was created with TEMP.
+    pub(super) fn find_temporary_schema(&self, table: &Ident) -> Option<String> {
+        let first = [HIDING_SCHEMA.to_string(), self.current_schema()];
+        first.into_iter().chain(self.schema_names()).find(|schema| {
+            let key = view_key(&qualified_name(schema, table.clone()));
+            let table = self.find_provider(&key);
+            table.is_some_and(|(.., it)| self.default_schema().details.get(&it).is_temporary)
+                || self.temporary_view(&key).is_some_and(|view| view.is_temporary)
+        })
+    }
+
     /// Keeps a new temporary table from replacing a permanent one, and from being in the way of a
     /// new one without OR REPLACE. Its name must be resolved, and its query not yet.
-    pub(super) async fn separate_temporary_table(&self, new: &mut CreateTable) -> Result<()> {
+    pub(super) fn separate_temporary_table(&self, new: &mut CreateTable) -> Result<()> {
         let (key, reference) = (view_key(&new.name), table_reference(&new.name)?);
         let Some(table) = name_parts(&new.name).pop() else { return Ok(()) };
-        let existing = match self.find_session_table(&key) {
-            Some((schema, name)) => {
-                schema.session_tables.table(&name).await?.map(|it| (schema, name, it))
-            }
-            None => None,
-        };
+        let existing = self.find_provider(&key);
         let details = &self.default_schema().details;
         let is_temporary = existing.as_ref().is_some_and(|(.., it)| details.get(it).is_temporary);
         let is_in_default = reference.schema().is_none_or(|schema| schema == DEFAULT_SCHEMA);
@@ -87,6 +103,15 @@ impl SessionCatalog {
             schema.session_tables.deregister_table(&name)?;
         }
         Ok(())
+    }
+
+    fn find_provider(
+        &self,
+        key: &str,
+    ) -> Option<(Arc<SessionSchema>, String, Arc<dyn TableProvider>)> {
+        let (schema, name) = self.find_session_table(key)?;
+        let table = schema.session_tables.table(&name).now_or_never()?.ok()??;
+        Some((schema, name, table))
     }
 
     fn hiding_schema(&self) -> Arc<SessionSchema> {

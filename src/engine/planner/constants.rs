@@ -11,8 +11,6 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_plan::inspect::{any_expr, any_node};
-use swath_sql::ast::inspect::args_of_call;
-use swath_sql::ast::visit::has;
 use swath_sql::ast::{Expr as SqlExpr, build};
 use swath_sql::binder::{self, Binding, BoundPlan, Environment};
 use swath_sql::statement::Statement as SqlStatement;
@@ -22,18 +20,12 @@ use super::logical::desugar_statement;
 use super::resolve::Resolver;
 
 impl Resolver<'_> {
-    /// The value of an expression whose macros are expanded, as a literal. A view keeps that value,
-    /// so there it must not depend on the time.
+    /// The value of an expression whose macros are expanded, as a literal.
     pub(super) fn evaluate_constant(
         &self,
         syntax: &SqlExpr,
-        is_view: bool,
         state: &SessionState,
     ) -> Result<SqlExpr> {
-        // A variable that is set has been replaced by now.
-        if is_view && has(syntax, |part| args_of_call(part, "getvariable").is_some()) {
-            return Err(not_constant());
-        }
         let mut statement = SqlStatement::from(build::select_value(syntax.clone()));
         self.bind_session_functions(&mut statement)?;
         complexity_limits::check_copies(&statement, self.runtime.settings().planning_limit)?;
@@ -55,8 +47,7 @@ impl Resolver<'_> {
             return Err(not_constant());
         };
         unsupported::check_plan(&plan)?;
-        let allowed = if is_view { Volatility::Immutable } else { Volatility::Stable };
-        let varies = |expr: &Expr| matches!(expr, Expr::ScalarFunction(call) if call.func.signature().volatility > allowed);
+        let varies = |expr: &Expr| matches!(expr, Expr::ScalarFunction(call) if call.func.signature().volatility == Volatility::Volatile);
         if any_node(&plan, |node| any_expr(node, |expr| Ok(varies(expr))))? {
             return Err(not_constant());
         }

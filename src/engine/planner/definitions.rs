@@ -9,7 +9,6 @@ use swath_sql::statement::setting::StandardSetting;
 use swath_sql::statement::table_names::quote_name;
 use swath_sql::types::type_names::UTC;
 
-use super::resolve::Resolver;
 use crate::catalog::memory_tables::table_declarations;
 use crate::catalog::names::DEFAULT_SCHEMA;
 use crate::catalog::session_catalog::SessionCatalog;
@@ -17,27 +16,25 @@ use crate::catalog::temporary_tables::HIDING_SCHEMA;
 use crate::runtime::session_runtime::SessionRuntime;
 
 /// The statement that creates a view or a table like the one with this lower-case name.
-pub(crate) async fn create_statement(resolver: Resolver<'_>, key: &str) -> Result<Option<String>> {
-    if let Some(definition) = resolver.catalog.stored_definition(key)? {
+pub(crate) async fn create_statement(
+    catalog: &SessionCatalog,
+    key: &str,
+) -> Result<Option<String>> {
+    if let Some(definition) = catalog.stored_definition(key)? {
         return Ok(Some(definition));
     }
     let quoted = |name: &str| match parser::is_plain_name(name) {
         true => name.to_string(),
         false => build::name(name).to_string(),
     };
-    if let Some(view) = resolver.view_definition(key) {
-        if let Some(source) = &view.source {
-            return Ok(Some(source.to_string()));
-        }
-        let kind = if view.is_materialized { "MATERIALIZED VIEW" } else { "VIEW" };
-        return Ok(Some(format!("CREATE {kind} {} AS {}", quoted(key), view.query)));
+    if let Some(view) = catalog.find_view(key) {
+        let printed = || format!("CREATE VIEW {} AS {}", quoted(key), view.query);
+        return Ok(Some(view.source.clone().unwrap_or_else(printed)));
     }
-    let Some(table) =
-        resolver.catalog.relation_names().into_iter().find(|table| table.key() == key)
-    else {
+    let Some(table) = catalog.relation_names().into_iter().find(|table| table.key() == key) else {
         return Ok(None);
     };
-    let schema = resolver.catalog.context().table_provider(table.reference()).await?.schema();
+    let schema = catalog.context().table_provider(table.reference()).await?.schema();
     let columns = schema
         .fields()
         .iter()
@@ -46,7 +43,7 @@ pub(crate) async fn create_statement(resolver: Resolver<'_>, key: &str) -> Resul
         DEFAULT_SCHEMA | HIDING_SCHEMA => quoted(&table.name),
         other => format!("{}.{}", quoted(other), quoted(&table.name)),
     };
-    let declared = table_declarations(resolver.catalog, &table.reference()).await?;
+    let declared = table_declarations(catalog, &table.reference()).await?;
     let items = declared.format_items(columns.collect(), &schema).join(", ");
     Ok(Some(format!("CREATE TABLE {name} ({items}){}", declared.format_options())))
 }
@@ -64,6 +61,7 @@ pub(crate) fn standard_setting(
         }
         StandardSetting::MemoryLimit => format_bytes(runtime.memory_limit_bytes() as u64),
         StandardSetting::PreserveInsertionOrder => runtime.preserves_insertion_order().to_string(),
+        StandardSetting::Schema => catalog.current_schema(),
         StandardSetting::SearchPath => {
             let path = catalog.search_path().into_iter();
             let names = path.map(|it| if it == DEFAULT_SCHEMA { it } else { quote_name(&it) });

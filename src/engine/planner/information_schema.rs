@@ -28,16 +28,14 @@ use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::table_names::{
     MAIN_SCHEMA, Replacement, replace_tables, unqualify_columns,
 };
-use swath_storage::catalog::Kind;
 
 use super::definitions::create_statement;
 use super::metadata_functions::bind_metadata_functions;
 use super::statement::Statement;
 use super::{Planner, Request};
 use crate::catalog::names::{
-    DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA, qualified_name,
+    DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA, qualified_name, relation_key,
 };
-use crate::catalog::session_catalog::SessionCatalog;
 
 const REPLACED: [&str; 3] = ["columns", "tables", "views"];
 
@@ -77,42 +75,14 @@ pub(super) async fn bind_information_schema(
 }
 
 async fn information_table(planner: &Planner<'_>, table: &str) -> Result<Arc<dyn TableProvider>> {
-    let public = MemorySchemaProvider::new();
-    for name in planner.catalog.listed_table_names() {
-        let key = name.to_lowercase();
-        let is_view = planner.catalog.relation_kind(&key) == Some(Kind::View);
-        if name == "_" || table == "views" && !is_view {
-            continue;
-        }
-        let schema = match table {
-            "columns" => columns_of(planner, DEFAULT_SCHEMA, &name).await.map_err(|error| {
-                let message = format!("skipped the columns of `{name}`: {}", error.message());
-                planner.executor.notes.add(NoteKind::Skipped, message);
-            }),
-            _ => Err(()),
-        };
-        let description = Description {
-            schema: schema.unwrap_or_else(|()| Arc::new(Schema::empty())),
-            table_type: if is_view { TableType::View } else { TableType::Base },
-            definition: match table {
-                "views" => create_statement(planner.resolver(), &key).await.ok().flatten(),
-                _ => None,
-            },
-        };
-        public.register_table(name, Arc::new(description))?;
-    }
     let catalogs = Arc::new(MemoryCatalogProviderList::new());
     let context = planner.catalog.context();
-    let public: Arc<dyn SchemaProvider> = Arc::new(public);
     for name in context.catalog_names() {
         let Some(catalog) = context.catalog(&name) else { continue };
         let copy = MemoryCatalogProvider::new();
         for schema in catalog.schema_names() {
-            let provider = match (name.as_str(), schema.as_str()) {
-                (DATAFUSION_CATALOG, DEFAULT_SCHEMA) => Some(Arc::clone(&public)),
-                (DATAFUSION_CATALOG, _) => {
-                    Some(describe_schema(planner.catalog, &schema, table).await?)
-                }
+            let provider = match name.as_str() {
+                DATAFUSION_CATALOG => Some(describe_schema(planner, &schema, table).await?),
                 _ => catalog.schema(&schema),
             };
             provider.map(|provider| copy.register_schema(&schema, provider)).transpose()?;
@@ -123,28 +93,41 @@ async fn information_table(planner: &Planner<'_>, table: &str) -> Result<Arc<dyn
     provider.ok_or_else(|| Error::undefined_table(table))
 }
 
-/// The tables of a schema other than the default one, without opening those that are stored.
+/// The default schema lists the views of all schemas.
 async fn describe_schema(
-    catalog: &SessionCatalog,
+    planner: &Planner<'_>,
     schema: &str,
     table: &str,
 ) -> Result<Arc<dyn SchemaProvider>> {
-    let copy = MemorySchemaProvider::new();
-    let Some(provider) = catalog.schema_provider(schema) else { return Ok(Arc::new(copy)) };
-    for name in provider.table_names() {
-        let stored = catalog.stored_table(&TableReference::partial(schema, name.as_str()))?;
-        let described: Option<Arc<dyn TableProvider>> = match stored {
-            Some(_) if table == "views" => None,
-            Some(stored) => Some(Arc::new(Description {
-                schema: stored.schema().unwrap_or_else(|_| Arc::new(Schema::empty())),
-                table_type: TableType::Base,
-                definition: None,
-            })),
-            None => provider.table(&name).await?,
+    let names = match schema {
+        DEFAULT_SCHEMA => planner.catalog.listed_table_names(),
+        _ => planner.catalog.schema_provider(schema).map(|it| it.table_names()).unwrap_or_default(),
+    };
+    let described = MemorySchemaProvider::new();
+    for name in names {
+        let key = relation_key(&TableReference::partial(schema, name.as_str()));
+        let is_view = planner.catalog.is_view(&key);
+        if key == "_" || table == "views" && !is_view {
+            continue;
+        }
+        let schema = match table {
+            "columns" => columns_of(planner, schema, &name).await.map_err(|error| {
+                let message = format!("skipped the columns of `{name}`: {}", error.message());
+                planner.executor.notes.add(NoteKind::Skipped, message);
+            }),
+            _ => Err(()),
         };
-        described.map(|described| copy.register_table(name, described)).transpose()?;
+        let description = Description {
+            schema: schema.unwrap_or_else(|()| Arc::new(Schema::empty())),
+            table_type: if is_view { TableType::View } else { TableType::Base },
+            definition: match table {
+                "views" => create_statement(planner.catalog, &key).await.ok().flatten(),
+                _ => None,
+            },
+        };
+        described.register_table(name, Arc::new(description))?;
     }
-    Ok(Arc::new(copy))
+    Ok(Arc::new(described))
 }
 
 /// The schema of a table or view. No data file of a stored table is opened.

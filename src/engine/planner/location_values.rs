@@ -36,7 +36,7 @@ impl Resolver<'_> {
         };
         if text_in(&value).is_none() {
             let string = build::varchar(value);
-            value = self.evaluate_constant(&string, false, &self.catalog.context().state())?;
+            value = self.evaluate_constant(&string, &self.catalog.context().state())?;
         }
         // An unset shell variable must not select the working directory.
         text_in(&value).filter(|text| !text.is_empty()).map(str::to_string).ok_or_else(|| {

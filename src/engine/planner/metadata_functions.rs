@@ -188,7 +188,7 @@ async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relati
         };
         let sql = match function {
             COLUMNS => None,
-            _ => create_statement(planner.resolver(), &key).await.ok().flatten(),
+            _ => create_statement(planner.catalog, &key).await.ok().flatten(),
         };
         let is_temporary =
             planner.catalog.has_catalog() && planner.catalog.has_session_relation(&key);

@@ -71,13 +71,12 @@ pub(crate) async fn infer_parameter_types(
 
 async fn plan_for_types(
     planner: &Planner<'_>,
-    mut query: SqlStatement,
+    query: SqlStatement,
     request: Request<'_>,
 ) -> Result<LogicalPlan> {
     // Placeholders must not influence the types that the statement chooses for columns.
     let mut planner = planner.with_inferred_types();
     planner.executor.notes = Notes::default();
-    planner.catalog.resolve_table_case(&mut query);
     planner
         .plan_with(&query, request, async |planner, bound| {
             Ok(planner.bind_plan(&bound.statement).await?.plan)

@@ -5,7 +5,6 @@ use std::cell::OnceCell;
 use std::sync::atomic::Ordering;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::TableReference;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_functions::bounds::Bounds;
@@ -18,7 +17,6 @@ use swath_sql::locations::sources::Source;
 use swath_sql::macros::{self, Macros};
 use swath_sql::params::{self, Params};
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::create::CreateView;
 use swath_sql::types::logical::LogicalType;
 use swath_sql::types::type_names;
 use swath_sql::{complexity_limits, desugar};
@@ -27,7 +25,6 @@ use super::information_schema::bind_information_schema;
 use super::opener::DatasetOpener;
 use super::statement::{Mode, Statement};
 use super::{Planner, Request};
-use crate::catalog::definitions::Object;
 use crate::catalog::session_catalog::{SessionCatalog, View};
 use crate::runtime::session_runtime::SessionRuntime;
 
@@ -47,77 +44,41 @@ impl Resolver<'_> {
         self.view_definition(name).map(|view| view.query)
     }
 
-    /// A view whose macros cannot be expanded any more has its first definition here.
+    /// If the view cannot be expanded, it has its query as written. Reading it reports the error.
     pub(crate) fn view_definition(&self, name: &str) -> Option<View> {
-        self.find_view(name).unwrap_or_else(|_| self.catalog.temporary_view(name))
+        let view = self.catalog.find_view(name)?;
+        Some(View { query: self.expand_view(&view).map_or(view.query, |it| it.0), ..view })
     }
 
-    fn find_view(&self, name: &str) -> Result<Option<View>> {
-        let temporary = self.catalog.temporary_view(name);
-        let Some(mut view) = temporary
-            .or_else(|| self.stored_view(name))
-            .or_else(|| self.catalog.directory_table(name))
-        else {
-            return Ok(None);
+    /// The query of a view under the current macros, variables and settings, with resolved names,
+    /// and the macros that it calls.
+    pub(crate) fn expand_view(&self, view: &View) -> Result<(Query, Macros)> {
+        let mut statement = SqlStatement::from(view.query.clone());
+        let mut macros = view.macros.clone();
+        macros.extend(self.catalog.macros_in(&view.search_path));
+        desugar::name_described(&mut statement);
+        let called = self.expand_macros(&mut statement, &macros)?;
+        if let Some(base) = &view.base {
+            anchor_locations(&mut statement, base, &|name| self.catalog.is_relation(name));
+        }
+        let SqlStatement::Query(mut query) = statement else {
+            return Err(Error::internal("expected a query"));
         };
-        if let Some(unexpanded) = &view.unexpanded
-            && let Some(macros) = macros::updated(&unexpanded.macros, self.catalog.macros())
-        {
-            view.query =
-                self.expand_view(&unexpanded.statement, &macros).map_err(Error::without_place)?;
-        }
-        expand_table_names(&mut view.query);
-        self.catalog.pin_references(&mut view.query);
-        Ok(Some(view))
+        expand_table_names(&mut query);
+        self.catalog.pin_references(&mut query, &view.search_path);
+        Ok((*query, called))
     }
 
-    /// The view of the catalog with this lower-case name, with the macros that exist now.
-    fn stored_view(&self, key: &str) -> Option<View> {
-        let snapshot = self.catalog.snapshot()?;
-        let Ok(Object::View(stored)) = &snapshot.definitions.relations.get(key)?.object else {
-            return None;
-        };
-        if self.catalog.has_session_relation(key) {
-            return None;
-        }
-        let mut statement = stored.statement.clone();
-        if let Err(error) = self.expand(&mut statement, &Notes::default()) {
-            snapshot.record_failure(key, error.without_place());
-            return None;
-        }
-        anchor_locations(&mut statement, &stored.base, &|name| self.catalog.is_relation(name));
-        let SqlStatement::CreateView(view) = statement else { return None };
-        let (query, is_materialized) = (view.renamed_query(), view.is_materialized);
-        Some(View { query, is_materialized, is_temporary: false, source: None, unexpanded: None })
-    }
-
-    /// The query of a view, expanded with these macros.
-    fn expand_view(&self, view: &CreateView, macros: &Macros) -> Result<Query> {
-        let mut view = view.clone();
-        // Only the tables that the macros add are looked up in the current search path.
-        self.catalog.pin_references(&mut view.query);
-        let mut statement = SqlStatement::CreateView(Box::new(view));
-        desugar::name_parts(&mut statement);
-        self.expand_macros(&mut statement, macros)?;
-        self.catalog.resolve_references(&mut statement)?;
-        match statement {
-            SqlStatement::CreateView(view) => Ok(view.renamed_query()),
-            _ => Err(Error::internal("expected CREATE VIEW")),
-        }
-    }
-
-    /// The part of resolution that also applies to the definitions of views and macros. Returns the
-    /// macros and variables of the session that it used.
-    pub(crate) fn expand(&self, statement: &mut SqlStatement, notes: &Notes) -> Result<Macros> {
+    /// Expands the macros of a statement.
+    pub(crate) fn expand(&self, statement: &mut SqlStatement, notes: &Notes) -> Result<()> {
         if let Some(limited) = type_names::find_length_limited_type(statement) {
             let message =
                 format!("{limited} is treated as VARCHAR: the length limit is not enforced");
             notes.add(NoteKind::Widened, message);
         }
         swath_sql::differences::remark_on_syntax(statement, notes);
-        // Columns are named after their expressions before macros and desugaring change those.
-        desugar::name_parts(statement);
-        self.expand_macros(statement, &self.catalog.macros())
+        let macros = self.catalog.macros_in(&self.catalog.search_path());
+        self.expand_macros(statement, &macros).map(drop)
     }
 
     /// The locations that a statement reads.
@@ -134,13 +95,15 @@ impl Resolver<'_> {
         let mut parsed = statement.parsed.clone();
         self.bind_locations(&mut parsed, params)?;
         self.bind_params(&mut parsed, params, false)?;
-        self.expand_macros(&mut parsed, &self.catalog.macros())?;
+        self.expand(&mut parsed, &Notes::default())?;
         self.catalog.resolve_references(&mut parsed)?;
         let sources = self.bind(&mut parsed)?;
         Ok((parsed, sources))
     }
 
     fn expand_macros(&self, parsed: &mut SqlStatement, macros: &Macros) -> Result<Macros> {
+        // Columns are named after their expressions before macros and desugaring change those.
+        desugar::name_parts(parsed);
         // The body of a macro is expanded when the macro is called.
         if parsed.is_template() {
             return Ok(Macros::new());
@@ -153,10 +116,8 @@ impl Resolver<'_> {
             state.aggregate_functions().contains_key(name)
                 || state.window_functions().contains_key(name)
         };
-        let is_view = matches!(parsed, SqlStatement::CreateView(_));
-        let evaluate = |value: &SqlExpr| {
-            self.evaluate_constant(value, is_view, copy.get_or_init(|| context.state()))
-        };
+        let evaluate =
+            |value: &SqlExpr| self.evaluate_constant(value, copy.get_or_init(|| context.state()));
         let is_registered = |name: &str| {
             is_aggregate(name) || {
                 let state = state.read();
@@ -164,7 +125,8 @@ impl Resolver<'_> {
                     || state.table_functions().contains_key(name)
             }
         };
-        macros::expand(parsed, macros, &is_aggregate, &is_registered, &evaluate)
+        let order = self.runtime.settings().default_order;
+        macros::expand(parsed, macros, order, &is_aggregate, &is_registered, &evaluate)
     }
 
     /// Replaces parameters by their values. One that has none may name a variable.
@@ -201,16 +163,15 @@ impl Resolver<'_> {
         sources::bind(
             parsed,
             sources::Context {
-                table_exists: &|name| {
-                    self.catalog.context().table_exist(TableReference::bare(name)).unwrap_or(false)
-                        || self.catalog.relation_kind(&name.to_lowercase()).is_some()
-                },
+                table_exists: &|name| self.catalog.is_relation(name),
                 view: &|name| {
-                    self.find_view(name)?.map(|view| self.with_variables(view.query)).transpose()
+                    let Some(view) = self.catalog.find_view(name) else { return Ok(None) };
+                    let (query, _) = self.expand_view(&view).map_err(Error::without_place)?;
+                    self.with_variables(query).map(Some)
                 },
                 is_materialized: &|name| {
                     reads_materialized
-                        && self.view_definition(name).is_some_and(|view| view.is_materialized)
+                        && self.catalog.find_view(name).is_some_and(|view| view.is_materialized)
                 },
                 attached: &|name| self.attached_location(name),
                 has_search_path: !self.catalog.search_path().is_empty(),
@@ -261,9 +222,6 @@ impl Planner<'_> {
         statement: &mut SqlStatement,
         request: Request<'_>,
     ) -> Result<()> {
-        let order = self.executor.runtime.settings().default_order;
-        // Macros need the order of the statement's own keys; those of views appear only later.
-        order.apply(statement);
         self.resolver().expand(statement, &self.executor.notes)?;
         self.catalog.resolve_references(statement)?;
         let keeps_placeholders = matches!(request.statement.mode, Mode::KeepPlaceholders);
@@ -282,7 +240,6 @@ impl Planner<'_> {
             columns.apply(&mut source.options);
         }
         self.resolver().bind_session_functions(statement)?;
-        order.apply(statement);
         complexity_limits::check_copies(
             statement,
             self.executor.runtime.settings().planning_limit,

@@ -131,8 +131,7 @@ async fn plan_schema(
         _ => {}
     }
     let mut rows = None;
-    if let Some(mut query) = query.filter(|_| !inserts_values(&statement.parsed)) {
-        planner.catalog.resolve_table_case(&mut query);
+    if let Some(query) = query.filter(|_| !inserts_values(&statement.parsed)) {
         rows = planner
             .plan_with(&query, request, async |planner, bound| {
                 let (logical, types) = planner.logical_with_types(&bound.statement).await?;

@@ -100,7 +100,7 @@ fn view_inputs(planner: &Planner<'_>, key: &str) -> Vec<String> {
             }
         });
         for mut nested in nested_queries(query) {
-            planner.catalog.pin_references(&mut nested);
+            planner.catalog.pin_references(&mut nested, &[]);
             pending.push(nested);
         }
     }

@@ -41,9 +41,12 @@ pub(super) fn create_macro(
     });
     let mut overloads: Vec<_> = macros::define_macros(&expanded).into_iter().zip(written).collect();
     for (((name, _), _), _) in &overloads {
-        if name.starts_with(markers::PREFIX) {
+        if name.starts_with(markers::PREFIX)
+            || macros::is_variable(name)
+            || macros::type_name(name).is_some()
+        {
             return Err(Error::sql(format!("the macro name `{name}` is reserved"))
-                .hint(format!("choose a name that does not start with {}", markers::PREFIX)));
+                .hint("choose a name that starts differently"));
         }
     }
     let taken = overloads.iter().find(|((key, _), _)| planner.catalog.has_macro_overload(key));
@@ -52,7 +55,7 @@ pub(super) fn create_macro(
     {
         overloads.clear();
     }
-    let source = request.statement.source.as_deref().filter(|_| create.forms.len() == 1);
+    let source = request.statement.source.as_deref();
     define(planner, overloads, source, (create.if_exists, create.is_temporary))
 }
 
@@ -166,7 +169,7 @@ pub(super) fn drop_macros(
 pub(super) fn dropped_macros(drop: &DropObjects) -> impl Iterator<Item = String> {
     drop.names.iter().map(|name| match drop.kind {
         ObjectKind::Type => macros::type_key(&written_name(name)),
-        _ => name.to_string().trim_matches('"').to_lowercase(),
+        _ => written_name(name).to_lowercase(),
     })
 }
 

@@ -78,15 +78,11 @@ pub(super) async fn dispatch(
     check_read_only(planner.catalog, &planner.executor.runtime, &statement.parsed)?;
     #[cfg(feature = "iceberg")]
     attach::check_attached_write(planner, &statement.parsed)?;
-    planner.catalog.resolve_names(&mut statement.parsed).await?;
+    planner.catalog.resolve_names(&mut statement.parsed)?;
     client_checks::check_lost_update(planner, &statement.parsed)?;
     let _table_lock =
         lock_written_table(planner.catalog, &mut planner.executor, &statement.parsed).await?;
     let isolated = isolation::begin_statement(planner, &statement.parsed)?;
-    // A catalog stores the names in a definition as they were written.
-    if !statement.parsed.is_definition() {
-        planner.catalog.resolve_table_case(&mut statement.parsed);
-    }
     let request = Request { statement: &statement, params };
     if let Some(refresh) = &statement.refresh {
         return Box::pin(plan_refresh(planner, refresh, request)).await;

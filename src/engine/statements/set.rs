@@ -54,7 +54,7 @@ pub(super) async fn change_setting(
             executor.commit()?;
             executor.runtime.set_preserves_insertion_order(is_on);
         }
-        StandardSetting::SearchPath => {
+        StandardSetting::Schema | StandardSetting::SearchPath => {
             let path = parse_search_path(catalog, value.unwrap_or_default())?;
             executor.commit()?;
             catalog.set_search_path(path);

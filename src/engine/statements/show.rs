@@ -2,40 +2,42 @@
 
 use swath_common::error::Result;
 use swath_sql::ast::{Ident, ObjectName, build};
-use swath_sql::binder::identifiers::view_key;
+use swath_sql::binder::identifiers::{name_parts, view_key};
 use swath_sql::statement::delegated::Delegated;
 use swath_sql::statement::setting::StandardSetting;
 use swath_sql::statement::{Statement as SqlStatement, filtered_show_tables};
 
 use super::query::plan_query;
+use crate::catalog::names::DATABASE;
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::planner::definitions::{create_statement, standard_setting};
 use crate::planner::{Planned, Planner, Request};
 
 pub(super) fn show_tables(catalog: &SessionCatalog) -> Result<Planned> {
-    let mut names = names_in_path(catalog).unwrap_or_else(|| catalog.listed_table_names());
+    let path = catalog.search_path();
+    let mut names =
+        if path.is_empty() { catalog.listed_table_names() } else { names_in(catalog, &path) };
     // The shell's name for the last result.
     names.retain(|name| name != "_");
     Planned::from_strings([("name", names)])
 }
 
-#[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
 pub(super) async fn show_tables_in(planner: &Planner<'_>, name: &ObjectName) -> Result<Planned> {
     #[cfg(feature = "iceberg")]
     if let Some(tables) = super::attach::show_attached_tables(planner, name).await? {
         return Ok(tables);
     }
-    Err(filtered_show_tables())
+    let schema = planner.catalog.find_schema(&name_parts(name)).ok_or_else(filtered_show_tables)?;
+    Planned::from_strings([("name", names_in(planner.catalog, &[schema]))])
 }
 
-/// The tables and views in the schemas of the search path, if the session has one.
-fn names_in_path(catalog: &SessionCatalog) -> Option<Vec<String>> {
-    let path = Some(catalog.search_path()).filter(|path| !path.is_empty())?;
+/// The tables and views in some schemas.
+fn names_in(catalog: &SessionCatalog, path: &[String]) -> Vec<String> {
     let relations = catalog.relation_names().into_iter().filter(|it| path.contains(&it.schema));
     let mut names: Vec<String> = relations.map(|relation| relation.name).collect();
     names.sort();
     names.dedup();
-    Some(names)
+    names
 }
 
 pub(super) async fn show_create(
@@ -43,7 +45,7 @@ pub(super) async fn show_create(
     name: &ObjectName,
     request: Request<'_>,
 ) -> Result<Planned> {
-    match create_statement(planner.resolver(), &view_key(name)).await? {
+    match create_statement(planner.catalog, &view_key(name)).await? {
         Some(definition) => Planned::from_strings([("sql", vec![definition])]),
         None => plan_query(planner, &Delegated::show_create(name.clone()), request).await,
     }
@@ -60,22 +62,22 @@ pub(super) async fn show(
     let isolation = [Ident::new("transaction_isolation")];
     let parts =
         if words.eq(["transaction", "isolation", "level"]) { &isolation[..] } else { parts };
-    if let [name] = parts {
-        let mut tables =
-            names_in_path(catalog).into_iter().flatten().chain(catalog.known_table_names());
-        if let Some(table) = tables.find(|table| table.eq_ignore_ascii_case(&name.value)) {
-            let query = Box::new(build::select_table(build::name(table).into()));
-            return plan_query(planner, &SqlStatement::Describe(query), request).await;
-        }
-        if let Some(setting) = StandardSetting::named(&name.value)
-            && setting != StandardSetting::TimeZone
-        {
-            let value = standard_setting(catalog, &planner.executor.runtime, setting);
-            return Planned::from_strings([
-                ("name", vec![name.value.to_lowercase()]),
-                ("value", vec![value]),
-            ]);
-        }
+    let table = ObjectName::from(parts.iter().map(|it| build::name(&it.value)).collect::<Vec<_>>());
+    // The database has the name that settings start with.
+    let is_setting = matches!(parts, [first, _] if first.value.eq_ignore_ascii_case(DATABASE));
+    if !is_setting && catalog.is_relation(&catalog.resolve_key(&table)) {
+        let query = Box::new(build::select_table(table));
+        return plan_query(planner, &SqlStatement::Describe(query), request).await;
+    }
+    if let [name] = parts
+        && let Some(setting) = StandardSetting::named(&name.value)
+        && setting != StandardSetting::TimeZone
+    {
+        let value = vec![standard_setting(catalog, &planner.executor.runtime, setting)];
+        return Planned::from_strings([
+            ("name", vec![name.value.to_lowercase()]),
+            ("value", value),
+        ]);
     }
     plan_query(planner, &Delegated::show(parts.to_vec()), request).await
 }

@@ -2,10 +2,12 @@
 
 use swath_common::error::Result;
 use swath_common::notes::Notes;
+use swath_sql::ast::inspect::text_in;
+use swath_sql::ast::visit::has;
 use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
-use swath_sql::parser::markers::without_markers;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::create::{CreateView, IfExists};
+use swath_sql::statement::source_text::split_overloads;
 use swath_storage::catalog::{Kind, Store};
 
 use super::macros::NewMacro;
@@ -19,7 +21,7 @@ pub(super) fn store_view(
     planner: &Planner<'_>,
     key: &str,
     view: &CreateView,
-    source: Option<&str>,
+    source: &str,
 ) -> Result<()> {
     let (catalog, if_exists) = (planner.catalog, view.if_exists);
     if !creates(if_exists, Kind::View, key, catalog.relation_kind(key))? {
@@ -27,8 +29,13 @@ pub(super) fn store_view(
     }
     let persistent = &catalog.open_snapshot()?.catalog;
     let definition = SqlStatement::CreateView(Box::new(view.clone()));
-    let text =
-        definition_text(planner.resolver(), Kind::View, &definition, source, &persistent.store)?;
+    let text = definition_text(
+        planner.resolver(),
+        Kind::View,
+        &definition,
+        Some(source),
+        &persistent.store,
+    )?;
     persistent.commit(None, &planner.executor, |now| {
         now.create_relation(Kind::View, key, text, if_exists)
     })?;
@@ -42,10 +49,12 @@ pub(super) fn store_macros(
     if_exists: IfExists,
 ) -> Result<()> {
     let persistent = &planner.catalog.open_snapshot()?.catalog;
-    let text = |(_, statement): &NewMacro| {
+    let overloads = source.filter(|_| macros.len() > 1).and_then(|it| split_overloads(it).ok());
+    let text = |(idx, (_, statement)): (usize, &NewMacro)| {
+        let source = overloads.iter().flatten().nth(idx).map(String::as_str).or(source);
         definition_text(planner.resolver(), Kind::Macro, statement, source, &persistent.store)
     };
-    let definition_sqls = macros.iter().map(text).collect::<Result<Vec<_>>>()?;
+    let definition_sqls = macros.iter().enumerate().map(text).collect::<Result<Vec<_>>>()?;
     let keys = || macros.iter().map(|((key, _), _)| key);
     persistent.commit(None, &planner.executor, |now| {
         let mut changes = Vec::new();
@@ -66,12 +75,13 @@ fn definition_text(
     source: Option<&str>,
     store: &Store,
 ) -> Result<String> {
-    // The argument of a macro may become a location.
     let mut expanded = definition.clone();
     resolver.expand(&mut expanded, &Notes::default())?;
     let base = BaseDirectory { path: store.directory().to_path_buf(), is_explicit: true };
     let is_table = |name: &str| resolver.catalog.is_relation(name);
-    let header = match anchor_locations(&mut expanded, &base, &is_table) {
+    // Any string of a macro may become a location in another one.
+    let has_string = definition.is_template() && has(definition, |it| text_in(it).is_some());
+    let header = match has_string || anchor_locations(&mut expanded, &base, &is_table) {
         true => base_line(store.directory())?,
         false => String::new(),
     };
@@ -92,8 +102,7 @@ fn definition_text(
         matches!(reload(kind, text, store), Some(Object::View(stored) | Object::Macro(stored))
             if stored.statement == *definition || resolves_to_it(&stored.statement))
     };
-    let candidates =
-        source.map(str::to_string).into_iter().chain([without_markers(&printed), printed]);
+    let candidates = source.map(str::to_string).into_iter().chain([printed]);
     candidates
         .map(|text| format!("{header}{text};\n"))
         .find(means_the_same)

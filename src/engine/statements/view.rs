@@ -14,17 +14,15 @@ use swath_optimizer::logical::tie_break;
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::locations::sources::check_no_nested_statement;
-use swath_sql::parser::markers::without_markers;
-use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::macros::type_name;
 use swath_sql::statement::create::{CreateView, IfExists};
-use swath_sql::statement::rename_view::replace_view_name;
+use swath_sql::statement::source_text::{replace_references, replace_view_name};
+use swath_sql::statement::table_names::qualify_references;
 use swath_storage::catalog::Kind;
 
 use super::stored_definitions::store_view;
 use crate::catalog::ddl::rename_stored_view;
-use crate::catalog::session_catalog::{
-    SessionCatalog, UnexpandedView, View, check_room_for_definition,
-};
+use crate::catalog::session_catalog::{SessionCatalog, View, check_room_for_definition};
 use crate::planner::materialized_view::{discard_view_store, populate_view};
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::executor::Executor;
@@ -35,84 +33,67 @@ pub(super) async fn create_view(
     request: Request<'_>,
 ) -> Result<Planned> {
     let _timer = planner.executor.timer.run();
-    // A catalog keeps the calls of macros, and the case of table names as they were written.
-    let mut statement = SqlStatement::CreateView(Box::new(definition.clone()));
-    planner.catalog.resolve_table_case(&mut statement);
-    let written = statement.clone();
-    let macros = planner.resolver().expand(&mut statement, &planner.executor.notes)?;
-    let expanded = statement.clone();
-    planner.catalog.resolve_references(&mut statement)?;
-    let (SqlStatement::CreateView(view), SqlStatement::CreateView(written)) = (&statement, written)
-    else {
-        return Err(Error::internal("expected CREATE VIEW"));
-    };
-    let name = view_key(&view.name);
-    if !planner.catalog.search_path().is_empty() {
-        check_no_nested_statement(&view.query)?;
+    let (catalog, resolver, name) =
+        (planner.catalog, planner.resolver(), view_key(&definition.name));
+    let CreateView { if_exists, is_materialized, is_temporary, .. } = *definition;
+    let is_stored = catalog.has_catalog() && !is_temporary;
+    let mut view = View::new(definition.renamed_query(), is_materialized);
+    let search_path = catalog.search_path();
+    let (query, mut macros) = resolver.expand_view(&View { search_path, ..view.clone() })?;
+    macros.extend(catalog.macros().into_iter().filter(|(key, _)| type_name(&key.0).is_some()));
+    let written = request.statement.source.as_deref();
+    let source = written.map(|text| replace_view_name(text, &definition.name)).transpose()?;
+    let mut source = source.unwrap_or_else(|| definition.to_string());
+    if !catalog.search_path().is_empty() {
+        check_no_nested_statement(&query)?;
+        source =
+            replace_references(&source, &|name, has_cte| catalog.resolve_reference(name, has_cte))?;
+        if !resolver.expand_view(&view).is_ok_and(|(plain, _)| plain == query) {
+            view.search_path = catalog.search_path();
+            qualify_references(&mut view.query, &|table| catalog.is_relation(&table.value));
+        }
     }
-    let is_stored = planner.catalog.has_catalog() && !view.is_temporary;
-    if is_stored && !planner.catalog.search_path().is_empty() && statement != expanded {
+    if is_stored && !view.search_path.is_empty() {
         return Err(Error::unsupported("storing a view whose macros depend on the search path")
-            .hint("qualify the table names in the macro with their schema"));
+            .hint("qualify the macro, and the tables in it or in query_table, with their schema"));
     }
     let exists = planner.catalog.has_temporary_view(&name)
         || is_stored && planner.catalog.stored_kind(&name) == Some(Kind::View);
-    if exists && view.if_exists == IfExists::Fail {
+    if exists && if_exists == IfExists::Fail {
         return Err(Error::sql(format!("view `{name}` already exists"))
             .with_code(ErrorCode::DuplicateObject)
             .hint(format!("use CREATE OR REPLACE VIEW {name} AS ...")));
     }
-    let keeps_existing = exists && view.if_exists == IfExists::Keep;
-    let query = view.renamed_query();
+    let keeps_existing = exists && if_exists == IfExists::Keep;
     // The view must be valid when it is created.
     planner.resolver().with_variables(query.clone())?;
     if keeps_existing {
-        Box::pin(bind_query(planner, query.clone())).await?;
-    } else if view.is_materialized {
-        populate_view(planner, &name, query.clone()).await?;
+        // Planning a query that is not kept would open all its files.
+        Box::pin(planner.bind_part(query.into())).await?;
+    } else if is_materialized {
+        populate_view(planner, &name, query).await?;
     } else {
-        Box::pin(check_query(planner, query.clone())).await?;
+        Box::pin(check_query(planner, query)).await?;
     }
     if is_stored {
-        store_view(planner, &name, definition, request.statement.source.as_deref())?;
+        store_view(planner, &name, definition, &source)?;
     } else {
         check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
         planner.executor.commit()?;
     }
-    if view.if_exists == IfExists::Replace {
+    if if_exists == IfExists::Replace {
         planner.catalog.drop_hiding_table(&name)?;
     }
     if !is_stored && !keeps_existing {
-        let printed = query.to_string();
-        let source =
-            request.statement.source.clone().filter(|_| without_markers(&printed) != printed);
-        let unexpanded =
-            (!macros.is_empty()).then(|| Arc::new(UnexpandedView { statement: *written, macros }));
-        let CreateView { is_materialized, is_temporary, .. } = **view;
-        let view = View { query, is_materialized, is_temporary, source, unexpanded };
-        planner.catalog.add_view(name, view);
+        catalog.add_view(name, View { is_temporary, source: Some(source), macros, ..view });
     }
     Ok(Planned::done())
 }
 
-/// Checks the names and types of a query that is not kept. Planning it would open all its files.
-async fn bind_query(planner: &mut Planner<'_>, query: Query) -> Result<()> {
-    let mut statement = query.into();
-    planner.catalog.resolve_table_case(&mut statement);
-    planner
-        .plan_part(statement, async |planner, bound| {
-            planner.logical(&bound.statement).await?;
-            Ok(())
-        })
-        .await
-}
-
 /// Plans a query for its errors.
 pub(super) async fn check_query(planner: &mut Planner<'_>, query: Query) -> Result<()> {
-    let mut statement = query.into();
-    planner.catalog.resolve_table_case(&mut statement);
     planner
-        .plan_part(statement, async |planner, bound| {
+        .plan_part(query.into(), async |planner, bound| {
             let query = planner.logical(&bound.statement).await?;
             if let Some(table) = only_table(&query) {
                 // Only the files can be at fault, and a scan of no columns finds that.
@@ -146,7 +127,7 @@ pub(super) fn rename_view(
         discard_view_store(catalog, &executor.runtime, key);
     }
     catalog.remove_view(key);
-    catalog.add_view(view_key(name), View { source: source.map(Arc::from), ..view });
+    catalog.add_view(view_key(name), View { source, ..view });
     Ok(())
 }
 

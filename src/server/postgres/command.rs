@@ -176,7 +176,7 @@ fn parse_setting_name(tokens: &mut Tokens<'_>) -> Option<&'static str> {
     while tokens.consume(&Token::Period) {
         name = format!("{name}.{}", tokens.name().ok()?);
     }
-    settings::canonical_name(&name)
+    settings::canonical_name(if name == "schema" { "search_path" } else { &name })
 }
 
 fn parse_session(tokens: &mut Tokens<'_>) -> Result<Option<Command>> {

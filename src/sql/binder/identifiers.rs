@@ -8,12 +8,11 @@ use std::ops::ControlFlow;
 
 use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, VisitorMut,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::ast::build;
-use crate::ast::visit::{visit_expressions, visit_relations, walk_mut};
+use crate::ast::visit::{visit_expressions, visit_relations};
 use crate::statement::Statement;
 
 /// The last parts of all names that a statement mentions in its expressions, in lower case.
@@ -47,46 +46,6 @@ pub fn mentioned_parts(statement: &Statement) -> HashSet<String> {
 pub(crate) fn ctes_of(query: &Query) -> impl Iterator<Item = String> {
     let with = query.with.iter().flat_map(|with| &with.cte_tables);
     with.map(|cte| cte.alias.name.value.to_lowercase())
-}
-
-/// Gives unquoted table names the case of the session's tables that they refer to.
-pub fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
-    struct Tables<'a> {
-        tables: &'a [String],
-        /// The names of CTEs, which stay as they are.
-        ctes: HashSet<String>,
-    }
-    impl Tables<'_> {
-        fn spell(&self, name: &mut ObjectName) {
-            let [ObjectNamePart::Identifier(ident)] = &mut name.0[..] else { return };
-            let lower = ident.value.to_lowercase();
-            if ident.quote_style.is_some() || self.ctes.contains(&lower) {
-                return;
-            }
-            let is_it = |table: &&String| table.to_lowercase() == lower;
-            match self.tables.iter().filter(is_it).collect::<Vec<_>>()[..] {
-                [only] if *only != lower => *ident = build::name(only.clone()),
-                _ => {}
-            }
-        }
-    }
-    impl VisitorMut for Tables<'_> {
-        type Break = ();
-
-        fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
-            self.ctes.extend(ctes_of(query));
-            ControlFlow::Continue(())
-        }
-
-        fn post_visit_relation(&mut self, name: &mut ObjectName) -> ControlFlow<()> {
-            self.spell(name);
-            ControlFlow::Continue(())
-        }
-    }
-    if !tables.iter().any(|table| table.contains(char::is_uppercase)) {
-        return;
-    }
-    let _ = walk_mut(statement, &mut Tables { tables, ctes: HashSet::new() });
 }
 
 /// The exact name that an identifier stands for.

@@ -6,11 +6,8 @@
 //! summary(t)                (SELECT the row as a string AS summary, * FROM t)
 //! ```
 
-use std::ops::ControlFlow;
-
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, ObjectName, Query, SetOperator, SetQuantifier, TableFactor, Value, VisitMut,
-    VisitorMut,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
@@ -21,10 +18,10 @@ use swath_functions::table::summary;
 
 use crate::ast::build;
 use crate::ast::inspect::{positional, unparenthesized};
-use crate::ast::visit::walk_mut;
 use crate::locations::has_file_extension;
 use crate::macros::without_annotation;
 use crate::parser::dialect::SwathDialect;
+use crate::statement::table_names::visit_tables;
 
 const ROW: &str = "__swath_row";
 
@@ -68,23 +65,16 @@ pub(crate) fn expand(table: &mut TableFactor) -> Result<bool> {
 /// Replaces the valid calls that name tables, so that those names can be resolved. Returns whether
 /// there were any.
 pub fn expand_table_names(tree: &mut impl VisitMut) -> bool {
-    struct Calls(bool);
-    impl VisitorMut for Calls {
-        type Break = ();
-
-        fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-            if let TableFactor::Table { name, args: Some(_), .. }
-            | TableFactor::Function { name, .. } = table
-                && ["query_table", "summary"].contains(&name.to_string().to_lowercase().as_str())
-            {
-                self.0 |= expand(table).is_ok();
-            }
-            ControlFlow::Continue(())
+    let mut has_changed = false;
+    visit_tables(tree, &mut |table, _| {
+        if let TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } =
+            table
+            && ["query_table", "summary"].contains(&name.to_string().to_lowercase().as_str())
+        {
+            has_changed |= expand(table).is_ok();
         }
-    }
-    let mut calls = Calls(false);
-    let _ = walk_mut(tree, &mut calls);
-    calls.0
+    });
+    has_changed
 }
 
 fn json_entries(function: &str, args: &[&Expr]) -> Option<Query> {
@@ -147,7 +137,7 @@ fn table_named(name: &Expr) -> Option<TableFactor> {
     Some(build::table(name, None, None))
 }
 
-fn parse_table_name(text: &str) -> Option<ObjectName> {
+pub(crate) fn parse_table_name(text: &str) -> Option<ObjectName> {
     if has_file_extension(text) {
         return None;
     }

@@ -21,6 +21,7 @@ use crate::statement::create::{CreateView, IfExists};
 pub struct ExternalTable {
     pub name: ObjectName,
     pub if_exists: IfExists,
+    pub is_temporary: bool,
     /// Empty if they are inferred.
     pub columns: Vec<ColumnDef>,
     pub file_type: String,
@@ -64,8 +65,14 @@ pub fn as_view(table: &ExternalTable) -> Result<CreateView> {
         }
     };
     let (name, if_exists, columns) = (table.name.clone(), table.if_exists, Vec::new());
-    let mut view =
-        CreateView { name, if_exists, is_temporary: false, is_materialized: false, columns, query };
+    let mut view = CreateView {
+        name,
+        if_exists,
+        is_temporary: table.is_temporary,
+        is_materialized: false,
+        columns,
+        query,
+    };
     build::make_printable(&mut view);
     Ok(view)
 }

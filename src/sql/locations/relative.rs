@@ -1,25 +1,24 @@
 //! Relative locations in stored definitions, which must not depend on the working directory.
 
-use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, TableFactor, VisitorMut,
+    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, Spanned, TableFactor,
 };
+use datafusion::sql::sqlparser::tokenizer::Span;
 use swath_common::platform::paths::{path_text, strip_home, with_slashes};
 use swath_dataset::listing::is_stdin;
 
-use super::has_file_extension;
 use super::sources::{parse_nested_statement, takes_locations};
 use crate::ast::build;
 use crate::ast::inspect::text_in;
-use crate::ast::visit::walk_mut;
-use crate::desugar::derived_tables::expand_table_names;
+use crate::desugar::derived_tables::{expand_table_names, parse_table_name};
 use crate::parser::{self, location_parameters};
 use crate::statement::Statement;
+use crate::statement::table_names::visit_tables;
 
 /// Where the relative locations of a definition start.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct BaseDirectory {
     /// It is absolute and has no links.
     pub path: PathBuf,
@@ -39,19 +38,28 @@ pub fn anchor_locations(
     if base.is_explicit && !statement.is_template() {
         expand_table_names(statement);
     }
-    let mut anchor = Anchor { base, is_table, has_changed: false };
-    let _ = walk_mut(statement, &mut anchor);
+    anchor_by_span(statement, &|_| Some(base), is_table)
+}
+
+/// The same where each string has its own base directory, or none.
+pub(crate) fn anchor_by_span<'a>(
+    statement: &mut Statement,
+    base_of: &'a dyn Fn(Span) -> Option<&'a BaseDirectory>,
+    is_table: &'a dyn Fn(&str) -> bool,
+) -> bool {
+    let mut anchor = Anchor { base_of, is_table, has_changed: false };
+    visit_tables(statement, &mut |table, _| anchor.anchor_table(table));
     anchor.has_changed
 }
 
 struct Anchor<'a> {
-    base: &'a BaseDirectory,
+    base_of: &'a dyn Fn(Span) -> Option<&'a BaseDirectory>,
     is_table: &'a dyn Fn(&str) -> bool,
     has_changed: bool,
 }
 
 impl Anchor<'_> {
-    fn absolute(&mut self, location: &str) -> Option<String> {
+    fn absolute(&mut self, location: &str, span: Span) -> Option<String> {
         if location.is_empty()
             || is_stdin(location)
             || strip_home(location).is_some()
@@ -62,7 +70,8 @@ impl Anchor<'_> {
             return None;
         }
         let location = with_slashes(location);
-        let (mut base, mut rest) = (self.base.path.as_path(), location.trim_start_matches("./"));
+        let (mut base, mut rest) =
+            ((self.base_of)(span)?.path.as_path(), location.trim_start_matches("./"));
         while let Some((below, parent)) = rest.strip_prefix("../").zip(base.parent()) {
             (base, rest) = (parent, below);
         }
@@ -71,9 +80,13 @@ impl Anchor<'_> {
     }
 
     fn anchor_argument(&mut self, argument: &mut Expr) {
-        let location = match argument {
-            Expr::Value(literal) => literal.value.clone().into_string(),
-            Expr::Identifier(ident) if ident.quote_style == Some('"') => Some(ident.value.clone()),
+        let absolute = match argument {
+            Expr::Value(it) => {
+                it.value.clone().into_string().and_then(|text| self.absolute(&text, it.span))
+            }
+            Expr::Identifier(it) if it.quote_style == Some('"') => {
+                self.absolute(&it.value, it.span)
+            }
             Expr::Array(list) => {
                 return list.elem.iter_mut().for_each(|item| self.anchor_argument(item));
             }
@@ -83,7 +96,7 @@ impl Anchor<'_> {
             }
             _ => None,
         };
-        if let Some(absolute) = location.and_then(|location| self.absolute(&location)) {
+        if let Some(absolute) = absolute {
             *argument = build::text(absolute);
         }
     }
@@ -102,9 +115,11 @@ impl Anchor<'_> {
             name => {
                 let is_location = |text: &str| {
                     let has_directory = text.contains(['/', MAIN_SEPARATOR]) && !text.contains('"');
-                    has_directory || !is_prefix && has_file_extension(text)
+                    has_directory || !is_prefix && parse_table_name(text).is_none()
                 };
-                if text_in(name).is_some_and(is_location) {
+                if text_in(name).is_some_and(is_location)
+                    && (self.base_of)(name.span()).is_some_and(|base| base.is_explicit)
+                {
                     self.anchor_argument(name);
                 }
             }
@@ -113,9 +128,10 @@ impl Anchor<'_> {
 
     /// The text of a nested DESCRIBE or SUMMARIZE with absolute locations, if it has relative ones.
     fn anchor_nested_statement(&self, table: &TableFactor) -> Option<String> {
-        let mut nested = parse_nested_statement(table).filter(|_| self.base.is_explicit)?;
-        let has_changed =
-            parser::with_stack(|| anchor_locations(&mut nested, self.base, self.is_table));
+        let mut nested = parse_nested_statement(table)?;
+        let TableFactor::Table { args: Some(args), .. } = table else { return None };
+        let base = (self.base_of)(args.args.first()?.span()).filter(|base| base.is_explicit)?;
+        let has_changed = parser::with_stack(|| anchor_locations(&mut nested, base, self.is_table));
         let print = |statement: Statement| match statement {
             Statement::Describe(query) => Some(format!("DESCRIBE {query}")),
             Statement::Summarize(query) => Some(format!("SUMMARIZE {query}")),
@@ -126,14 +142,10 @@ impl Anchor<'_> {
         let reprinted = print(parser::parse(&printed).ok()?.pop()?)?;
         (reprinted == printed).then(|| location_parameters::unmark(&printed))
     }
-}
 
-impl VisitorMut for Anchor<'_> {
-    type Break = ();
-
-    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+    fn anchor_table(&mut self, table: &mut TableFactor) {
         let nested = self.anchor_nested_statement(table);
-        let TableFactor::Table { name, args, .. } = table else { return ControlFlow::Continue(()) };
+        let TableFactor::Table { name, args, .. } = table else { return };
         if let Some(args) = args {
             if let Some(text) = nested {
                 args.args = vec![build::argument(build::text(text))];
@@ -144,7 +156,7 @@ impl VisitorMut for Anchor<'_> {
                 let function = name.to_string().to_lowercase();
                 if takes_locations(&function) {
                     self.anchor_argument(first);
-                } else if function == "query_table" && self.base.is_explicit {
+                } else if function == "query_table" || function == "summary" {
                     self.anchor_table_name(first, false);
                 }
             }
@@ -157,10 +169,9 @@ impl VisitorMut for Anchor<'_> {
                 }
                 None => false,
             };
-            if is_location && let Some(absolute) = self.absolute(&ident.value) {
+            if is_location && let Some(absolute) = self.absolute(&ident.value, ident.span) {
                 (ident.value, ident.quote_style) = (absolute, Some('\''));
             }
         }
-        ControlFlow::Continue(())
     }
 }

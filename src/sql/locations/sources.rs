@@ -12,9 +12,8 @@ use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path};
 
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr,
-    FunctionArguments, Ident, ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value,
-    VisitorMut,
+    Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr, Ident,
+    ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::options::{OptionValue, ParseType, ReadOptions};
@@ -30,7 +29,7 @@ use crate::desugar::derived_tables;
 use crate::parser::markers::{NESTED_STATEMENT, is_marker};
 use crate::parser::parse;
 use crate::statement::Statement;
-use crate::statement::table_names::{CteScopes, DEFAULT_SCHEMA, change_references, other_schema};
+use crate::statement::table_names::{CteScopes, other_schema, qualify_references, visit_tables};
 
 /// A dataset that a statement reads.
 #[derive(Debug, Clone)]
@@ -172,30 +171,18 @@ pub struct Context<'a> {
 pub fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
     let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0 };
     result(walk_mut(statement, &mut binder))?;
-    Ok(binder.sources)
+    Ok(binder.sources.into_iter().map(|(source, _)| source).collect())
 }
+
+/// The table function and the options that a location is written with, if it has any.
+type Call = Option<(String, Vec<FunctionArg>)>;
 
 struct Binder<'a> {
     context: Context<'a>,
-    sources: Vec<Source>,
+    sources: Vec<(Source, Call)>,
     ctes: CteScopes,
     /// The views that have been inlined so far.
     views: usize,
-}
-
-/// Calls `change` with each table that a query names, up to the first error.
-fn each_table(
-    query: &mut Query,
-    change: &mut dyn FnMut(&mut TableFactor) -> Result<()>,
-) -> ControlFlow<Error> {
-    struct Each<'a>(&'a mut dyn FnMut(&mut TableFactor) -> Result<()>);
-    impl VisitorMut for Each<'_> {
-        type Break = Error;
-        fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
-            flow((self.0)(table))
-        }
-    }
-    walk_mut(query, &mut Each(change))
 }
 
 /// A statement that inlines more views than this is assumed to have a cycle of views.
@@ -239,21 +226,14 @@ impl Binder<'_> {
             build::alias_in_schema(build::name(ident.value.to_lowercase()), other_schema(name))
         });
         // A view does not see the CTEs around its name.
-        change_references(&mut query, &mut |name, _| {
-            if let [ObjectNamePart::Identifier(table)] = &name.0[..]
-                && table.quote_style != Some('\'')
-                && self.ctes.contains(table)
-            {
-                name.0.insert(0, ObjectNamePart::Identifier(Ident::new(DEFAULT_SCHEMA)));
-            }
-        });
+        qualify_references(&mut query, &|table| self.ctes.contains(table));
         if self.context.has_search_path {
             check_no_nested_statement(&query)?;
         }
         let query = match (self.context.is_materialized)(&lower) {
             true => {
                 let stored =
-                    self.add(vec![lower], ReadOptions::default(), Purpose::MaterializedView);
+                    self.add(vec![lower], ReadOptions::default(), Purpose::MaterializedView, None);
                 build::select_all(build::table(build::name(stored).into(), None, None))
             }
             false => query,
@@ -273,7 +253,7 @@ impl Binder<'_> {
             return Ok(());
         }
         let TableFactor::Table { name, alias, args, .. } = table else { return Ok(()) };
-        let mut purpose = Purpose::Read;
+        let (mut purpose, mut call) = (Purpose::Read, None);
         let (locations, options) = match args {
             Some(args) => {
                 let function = name.to_string().to_lowercase();
@@ -304,6 +284,7 @@ impl Binder<'_> {
                 }
                 let is_bare = purpose == Purpose::Rejects && args.args.len() == 1;
                 let earlier = is_bare.then(|| (self.context.rejecting)(&locations)).flatten();
+                call = Some((function, args.args[1..].to_vec()));
                 (locations, earlier.unwrap_or(options))
             }
             None if let Some(location) = (self.context.attached)(name) => {
@@ -322,7 +303,7 @@ impl Binder<'_> {
             };
             *alias = Some(build::alias(build::name(default_alias)));
         }
-        *name = ObjectName::from(vec![build::name(self.add(locations, options, purpose))]);
+        *name = ObjectName::from(vec![build::name(self.add(locations, options, purpose, call))]);
         *args = None;
         Ok(())
     }
@@ -363,17 +344,22 @@ impl Binder<'_> {
     }
 
     /// The table that replaces a location. Repeated locations share one table.
-    fn add(&mut self, locations: Vec<String>, options: ReadOptions, purpose: Purpose) -> String {
-        let same = |source: &&Source| {
-            (&source.locations, source.purpose) == (&locations, purpose)
-                && format!("{:?}", source.options) == format!("{options:?}")
-        };
-        if let Some(known) = self.sources.iter().find(same) {
+    fn add(
+        &mut self,
+        locations: Vec<String>,
+        options: ReadOptions,
+        purpose: Purpose,
+        call: Call,
+    ) -> String {
+        let key = (&locations, purpose, &call);
+        let mut known = self.sources.iter();
+        if let Some((known, _)) = known.find(|(it, call)| (&it.locations, it.purpose, call) == key)
+        {
             return known.table.clone();
         }
         let id = (self.context.next_id)();
         let table = format!("__swath_{id}");
-        self.sources.push(Source { id, table: table.clone(), locations, options, purpose });
+        self.sources.push((Source { id, table: table.clone(), locations, options, purpose }, call));
         table
     }
 
@@ -469,15 +455,13 @@ impl Binder<'_> {
 /// Checks a view under a search path. `(DESCRIBE t)` is held as a string, so its names cannot be
 /// pinned.
 pub fn check_no_nested_statement(view: &Query) -> Result<()> {
-    result(each_table(&mut view.clone(), &mut |table| match table {
-        TableFactor::Table { name, args: Some(_), .. }
-            if is_marker(&name.to_string(), NESTED_STATEMENT) =>
-        {
-            Err(Error::unsupported("a view over DESCRIBE, SUMMARIZE or SHOW under a search path")
-                .hint("RESET search_path, and qualify the table with its schema"))
-        }
-        _ => Ok(()),
-    }))
+    let mut is_found = false;
+    visit_tables(&mut view.clone(), &mut |it, _| is_found |= parse_nested_statement(it).is_some());
+    if !is_found {
+        return Ok(());
+    }
+    Err(Error::unsupported("a view over DESCRIBE, SUMMARIZE or SHOW under a search path")
+        .hint("RESET search_path, and qualify the table with its schema"))
 }
 
 /// The statement that a table holds as a string, if it is one such as `(DESCRIBE t)`.
@@ -491,14 +475,13 @@ pub(super) fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
 /// The queries that a view describes or summarizes, apart from those nested in them.
 pub fn nested_queries(mut view: Query) -> Vec<Query> {
     let mut queries = Vec::new();
-    let _ = each_table(&mut view, &mut |table| {
+    visit_tables(&mut view, &mut |table, _| {
         if let Some(Statement::Describe(mut query) | Statement::Summarize(mut query)) =
             parse_nested_statement(table)
         {
             derived_tables::expand_table_names(&mut *query);
             queries.push(*query);
         }
-        Ok(())
     });
     queries
 }
@@ -558,19 +541,9 @@ fn value(expr: &Expr) -> Result<OptionValue> {
             value(guess)?
         }
         // A typed parameter.
-        Expr::Function(call) if call.name.to_string() == "arrow_cast" => {
-            let FunctionArguments::List(list) = &call.args else { return Err(fail()) };
-            let [FunctionArg::Unnamed(FunctionArgExpr::Expr(plain)), _] = &list.args[..] else {
-                return Err(fail());
-            };
-            value(plain)?
-        }
+        _ if let Some([plain, _]) = args_of_call(expr, "arrow_cast").as_deref() => value(plain)?,
         // Control characters are hard to type: `delim => chr(1)`.
-        Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("chr") => {
-            let FunctionArguments::List(list) = &call.args else { return Err(fail()) };
-            let [FunctionArg::Unnamed(FunctionArgExpr::Expr(code))] = &list.args[..] else {
-                return Err(fail());
-            };
+        _ if let Some([code]) = args_of_call(expr, "chr").as_deref() => {
             let OptionValue::Number(code) = value(code)? else { return Err(fail()) };
             let character = u32::try_from(code).ok().and_then(char::from_u32).ok_or_else(fail)?;
             OptionValue::Text(character.to_string())

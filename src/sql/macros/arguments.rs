@@ -5,13 +5,14 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, MacroArg,
-    ObjectName, TableFactor, VisitMut, VisitorMut,
+    ObjectName, VisitMut, VisitorMut,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
 use crate::ast::visit::walk_mut;
 use crate::binder::identifiers::name_parts;
 use crate::statement::merge::visible_name;
+use crate::statement::table_names::visit_tables;
 
 /// The positional arguments, and the named arguments by lower-case name.
 type Args = (Vec<Expr>, Vec<(String, Expr)>);
@@ -76,28 +77,13 @@ pub(super) fn substitute_args(
         let value = values.get(idx).or(by_name).or(arg.default_expr.as_ref())?.clone();
         Some((lower, value))
     });
-    let mut tables = TableNames::default();
-    let _ = walk_mut(body, &mut tables);
-    let mut substitution = Substitution {
-        values: values.collect(),
-        tables: tables.0,
-        shadowed: Vec::new(),
-        fields: Vec::new(),
-    };
+    let mut tables = HashSet::new();
+    visit_tables(body, &mut |table, _| {
+        tables.extend(visible_name(table).map(|name| name.value.to_lowercase()));
+    });
+    let mut substitution =
+        Substitution { values: values.collect(), tables, shadowed: Vec::new(), fields: Vec::new() };
     let _ = walk_mut(body, &mut substitution);
-}
-
-/// The lower-case names of the tables in a body.
-#[derive(Default)]
-struct TableNames(HashSet<String>);
-
-impl VisitorMut for TableNames {
-    type Break = ();
-
-    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-        self.0.extend(visible_name(table).map(|name| name.value.to_lowercase()));
-        ControlFlow::Continue(())
-    }
 }
 
 struct Substitution {

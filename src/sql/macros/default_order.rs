@@ -6,7 +6,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut, VisitorMut,
+    AccessExpr, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut,
+    VisitorMut,
 };
 
 use super::call_rewrites::rewrite_method_chain;
@@ -66,7 +67,7 @@ pub struct DefaultOrder {
 
 impl DefaultOrder {
     /// Makes the order of all sort keys and list sorts explicit, unless it is the standard one.
-    pub fn apply(mut self, tree: &mut impl VisitMut) {
+    pub(super) fn apply(mut self, tree: &mut impl VisitMut) {
         if self != Self::default() {
             self.fill_sort_keys(tree);
             let _ = walk_mut(tree, &mut self);
@@ -113,7 +114,15 @@ impl VisitorMut for DefaultOrder {
     type Break = ();
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
-        rewrite_method_chain(expr);
+        // Any other `s.m(x)` may call a macro of the schema `s`.
+        let is_sort = |call: &Function| call.name.to_string().to_lowercase().ends_with("_sort");
+        let sorts =
+            |step: &AccessExpr| matches!(step, AccessExpr::Dot(Expr::Function(it)) if is_sort(it));
+        if matches!(&*expr, Expr::Function(call) if is_sort(call))
+            || matches!(&*expr, Expr::CompoundFieldAccess { access_chain: it, .. } if it.iter().any(sorts))
+        {
+            rewrite_method_chain(expr);
+        }
         self.fill_list_sort(expr);
         ControlFlow::Continue(())
     }

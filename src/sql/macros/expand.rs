@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, BinaryOperator, CaseWhen, DataType as SqlType, Expr, Function, FunctionArg,
     FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition,
-    NullTreatment, ObjectName, Query, TableFactor, ValueWithSpan, VisitorMut, WindowFrame,
+    NullTreatment, ObjectName, TableFactor, ValueWithSpan, VisitorMut, WindowFrame,
     WindowFrameBound, WindowFrameUnits, WindowType,
 };
 use swath_common::error::{Error, ErrorCode, Result};
@@ -23,10 +23,11 @@ use super::call_rewrites::{
     split_quantile_list,
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
+use super::origins::Origins;
 use super::query_function::{constant_text, fold_argument, parse_query};
 use super::switch::rewrite_switch;
-use super::variables::{variable_key, variable_value};
-use super::{Macro, Macros, hygiene};
+use super::variables::variable_value;
+use super::{DefaultOrder, Macro, Macros, hygiene};
 use crate::ast::build;
 use crate::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
 use crate::ast::visit::{flow, has, result, visit_expressions, visit_expressions_mut, walk_mut};
@@ -44,20 +45,22 @@ const NESTING_MAX: usize = 8;
 
 /// Expands the macros in a statement. `is_aggregate` decides by lower-case name whether a function
 /// is an aggregate or a window function, and `is_registered` whether it exists at all. `evaluate`
-/// turns a constant expression into a literal. Returns the macros and variables of `session_macros`
-/// that were used.
+/// turns a constant expression into a literal. Returns the `session_macros` that were called.
 ///
 /// # Errors
 /// When a macro is recursive or is called incorrectly.
 pub fn expand(
     statement: &mut Statement,
     session_macros: &Macros,
+    order: DefaultOrder,
     is_aggregate: &dyn Fn(&str) -> bool,
     is_registered: &dyn Fn(&str) -> bool,
     evaluate: &dyn Fn(&Expr) -> Result<Expr>,
 ) -> Result<Macros> {
     let mut expander = Expander {
         session_macros,
+        order,
+        origins: Origins::default(),
         is_aggregate,
         is_registered,
         evaluate,
@@ -65,13 +68,17 @@ pub fn expand(
         used: Macros::new(),
         is_folding: false,
     };
+    order.apply(statement);
     result(walk_mut(statement, &mut expander))?;
+    expander.origins.anchor(statement);
     super::named_types::expand_types(statement, session_macros);
     Ok(expander.used)
 }
 
 struct Expander<'a> {
     session_macros: &'a Macros,
+    order: DefaultOrder,
+    origins: Origins,
     is_aggregate: &'a dyn Fn(&str) -> bool,
     is_registered: &'a dyn Fn(&str) -> bool,
     evaluate: &'a dyn Fn(&Expr) -> Result<Expr>,
@@ -85,7 +92,7 @@ impl Expander<'_> {
     fn find(&self, name: &ObjectName, arg_count: usize) -> Option<&Macro> {
         let key = (written_name(name).to_lowercase(), arg_count);
         let builtin = || find_builtin(&key.0, arg_count).filter(|_| !self.is_replaced(&key.0));
-        self.session_macros.get(&key).or_else(builtin).or_else(|| {
+        self.session_macros.get(&key).map(|made| &**made).or_else(builtin).or_else(|| {
             // Trailing parameters may have defaults.
             self.session_macros
                 .iter()
@@ -94,7 +101,7 @@ impl Expander<'_> {
                         && made.args.len() > arg_count
                         && made.args[arg_count..].iter().all(|arg| arg.default_expr.is_some())
                 })
-                .map(|(_, made)| made)
+                .map(|(_, made)| &**made)
         })
     }
 
@@ -135,17 +142,20 @@ impl Expander<'_> {
         }
     }
 
-    /// Records the use of a variable, or of all macros of a lower-case name.
-    fn record_use(&mut self, name: String) {
-        for (key, defined) in self.session_macros.range((name.clone(), 0)..=(name, usize::MAX)) {
-            self.used.entry(key.clone()).or_insert_with(|| defined.clone());
+    /// A copy of the macro that a call refers to.
+    fn instantiate(&mut self, name: &ObjectName, arg_count: usize) -> Option<Macro> {
+        let mut copy = self.find(name, arg_count)?.clone();
+        let key = (written_name(name).to_lowercase(), copy.args.len());
+        if let Some(defined) = self.session_macros.get(&key) {
+            self.used.insert(key, defined.clone());
+            self.origins.mark(&mut copy);
+            self.order.apply(&mut copy.args);
+            self.order.apply(&mut copy.definition);
         }
+        Some(copy)
     }
 
     fn count(&mut self, name: &ObjectName) -> Result<()> {
-        if !self.session_macros.is_empty() {
-            self.record_use(written_name(name).to_lowercase());
-        }
         self.expansion_count += 1;
         if self.expansion_count > EXPANSIONS_MAX {
             return Err(Error::sql(format!(
@@ -176,7 +186,7 @@ impl Expander<'_> {
         check_binned_histogram(function)?;
         let Some((mut args, mut named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
-        let lower = name.to_string().to_lowercase();
+        let lower = written_name(&name).to_lowercase();
         let is_builtin = named.is_empty() && self.find(&name, args.len()).is_none();
         if is_builtin && let Some(case) = date_parts::rewrite_computed_part(&lower, &args) {
             *expr = case;
@@ -193,22 +203,20 @@ impl Expander<'_> {
             }
             ("getvariable", [Expr::Value(name)]) => {
                 let name = name.value.clone().into_string().unwrap_or_default();
-                // Otherwise the call stays, because a view may be read after the variable is set.
+                // The engine binds the other calls, after parameters.
                 if let Some(value) = variable_value(self.session_macros, &name) {
                     *expr = value;
-                    self.record_use(variable_key(&name));
                 }
                 return Ok(());
             }
             _ => self.resolve_date_call(&lower, &mut name, &mut args)?,
         }
-        let Some(Macro { args: names, definition: MacroDefinition::Expr(body) }) =
-            self.find(&name, args.len() + named.len())
+        let Some(Macro { args: names, definition: MacroDefinition::Expr(mut body), .. }) =
+            self.instantiate(&name, args.len() + named.len())
         else {
             return Ok(());
         };
-        let mut body = body.clone();
-        check_names(&name, names, &named)?;
+        check_names(&name, &names, &named)?;
         // No built-in macro uses an argument inside a lambda or a subquery.
         if self.session_macros.keys().any(|(key_name, _)| *key_name == lower)
             && hygiene::may_capture(&body)
@@ -218,7 +226,7 @@ impl Expander<'_> {
             }
             body = hygiene::annotate_body(body, self.expansion_count);
         }
-        substitute_args(&mut body, names, &args, &named);
+        substitute_args(&mut body, &names, &args, &named);
         let given = args.iter().chain(named.iter().map(|(_, value)| value));
         self.push_down_clauses(&mut body, function, &functions_in(given))?;
         let is_whole = matches!(body, Expr::Function(_) | Expr::Case { .. } | Expr::Cast { .. });
@@ -418,10 +426,12 @@ impl Expander<'_> {
         {
             return Ok(());
         }
+        let mut source = build::null();
         for argument in &mut args.args {
             if let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument {
                 result(walk_mut(value, self))?;
-                fold_argument(value, self.evaluate)?;
+                source = value.clone();
+                fold_argument(value, self.evaluate, &self.origins)?;
             }
         }
         let ("query", [FunctionArg::Unnamed(FunctionArgExpr::Expr(text))]) =
@@ -431,7 +441,9 @@ impl Expander<'_> {
         };
         let Some(text) = constant_text(text) else { return Ok(()) };
         self.count(name)?;
-        let (subquery, alias, sample) = (parse_query(&text)?, alias.take(), sample.take());
+        let (mut subquery, alias, sample) = (parse_query(&text)?, alias.take(), sample.take());
+        self.origins.inherit(&mut subquery, &source);
+        self.order.apply(&mut subquery);
         *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
         Ok(())
     }
@@ -442,15 +454,14 @@ impl Expander<'_> {
         if has_property(&name.to_string().to_lowercase(), Property::Series) {
             cast_series_step(&mut args.args);
         }
-        let Some(Macro { args: names, definition: MacroDefinition::Table(query) }) =
-            self.find(name, args.args.len())
+        let Some(Macro { args: names, definition: MacroDefinition::Table(mut query), .. }) =
+            self.instantiate(name, args.args.len())
         else {
             return Ok(());
         };
         let Some((values, named)) = split_args(&args.args) else { return Ok(()) };
-        check_names(name, names, &named)?;
-        let mut query: Box<Query> = query.clone();
-        substitute_args(query.as_mut(), names, &values, &named);
+        check_names(name, &names, &named)?;
+        substitute_args(query.as_mut(), &names, &values, &named);
         let alias =
             alias.clone().or_else(|| Some(build::alias(name.0.last()?.as_ident()?.clone())));
         let name = name.clone();

@@ -13,11 +13,13 @@ mod default_order;
 mod expand;
 mod hygiene;
 mod named_types;
+mod origins;
 mod query_function;
 mod switch;
 mod variables;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use arguments::substitute_args;
 use datafusion::sql::sqlparser::ast::{Expr, MacroArg, MacroDefinition};
@@ -28,6 +30,8 @@ pub use named_types::{define_type, expand_types, type_key, type_name};
 pub use variables::{define_variable, is_computed, is_variable, variable_key, variable_value};
 
 use super::ast::build;
+use super::binder::identifiers::written_name;
+use super::locations::relative::BaseDirectory;
 use super::statement::create::{CreateMacro, MacroForm, MacroParameter};
 
 /// The parameters and the body of a macro.
@@ -35,12 +39,14 @@ use super::statement::create::{CreateMacro, MacroForm, MacroParameter};
 pub struct Macro {
     args: Vec<MacroArg>,
     definition: MacroDefinition,
+    /// Where its relative locations start, if a catalog has recorded that.
+    pub base: Option<BaseDirectory>,
 }
 
 impl Macro {
     fn new(args: Vec<MacroArg>, mut definition: MacroDefinition) -> Self {
         super::ast::call_sites::forget_call_sites(&mut definition);
-        Macro { args, definition }
+        Macro { args, definition, base: None }
     }
 
     /// The length of its body as SQL.
@@ -50,20 +56,7 @@ impl Macro {
 }
 
 /// Macros by lower-case name and number of parameters.
-pub type Macros = BTreeMap<(String, usize), Macro>;
-
-/// The macros to expand a view with, if any that it has `used` was replaced since. A variable keeps
-/// the value that the view saw, and so does a macro that was dropped.
-pub fn updated(used: &Macros, mut current: Macros) -> Option<Macros> {
-    let mut has_changed = false;
-    for (key, old) in used {
-        match current.get(key).filter(|_| !is_variable(&key.0)) {
-            Some(new) => has_changed |= new != old,
-            None => _ = current.insert(key.clone(), old.clone()),
-        }
-    }
-    has_changed.then_some(current)
-}
+pub type Macros = BTreeMap<(String, usize), Arc<Macro>>;
 
 /// The name and syntax of each of a session's own macros, sorted by name. The forms of an
 /// overloaded macro are joined with " or ".
@@ -81,7 +74,7 @@ pub fn signatures(session_macros: &Macros) -> impl Iterator<Item = (String, Stri
 
 /// The key and the macro of each form of a CREATE MACRO or CREATE FUNCTION.
 pub fn define_macros(create: &CreateMacro) -> Vec<((String, usize), Macro)> {
-    let name = create.name.to_string().to_lowercase();
+    let name = written_name(&create.name).to_lowercase();
     create
         .forms
         .iter()
@@ -122,13 +115,12 @@ mod tests {
         let mut session_macros = Macros::new();
         let mut last = String::new();
         for mut statement in crate::parser::parse(sql).expect("parses") {
-            match &statement {
-                Statement::CreateMacro(create) => session_macros.extend(define_macros(create)),
-                Statement::SetVariable(name, value) => {
-                    session_macros.extend([define_variable(name, Expr::clone(value))]);
-                }
-                _ => {}
-            }
+            let defined = match &statement {
+                Statement::CreateMacro(create) => define_macros(create),
+                Statement::SetVariable(name, it) => vec![define_variable(name, Expr::clone(it))],
+                _ => Vec::new(),
+            };
+            session_macros.extend(defined.into_iter().map(|(key, it)| (key, Arc::new(it))));
             if statement.as_query().is_none() {
                 continue;
             }
@@ -136,6 +128,7 @@ mod tests {
             last = match expand(
                 &mut statement,
                 &session_macros,
+                DefaultOrder::default(),
                 &is_aggregate,
                 &is_aggregate,
                 &|value| Ok(value.clone()),

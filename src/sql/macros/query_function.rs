@@ -5,6 +5,7 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query};
 use swath_common::error::{Error, ErrorCode, Result};
 
 use super::hygiene::without_annotation;
+use super::origins::Origins;
 use crate::ast::build;
 use crate::ast::call_sites::forget_call_sites;
 use crate::ast::inspect::{is_subquery, unparenthesized};
@@ -30,11 +31,15 @@ pub(super) fn constant_text(expr: &Expr) -> Option<String> {
 pub(super) fn fold_argument(
     argument: &mut Expr,
     evaluate: &dyn Fn(&Expr) -> Result<Expr>,
+    origins: &Origins,
 ) -> Result<()> {
     match argument {
-        Expr::Nested(inner) => return fold_argument(inner, evaluate),
+        Expr::Nested(inner) => return fold_argument(inner, evaluate, origins),
         Expr::Array(list) => {
-            return list.elem.iter_mut().try_for_each(|item| fold_argument(item, evaluate));
+            return list
+                .elem
+                .iter_mut()
+                .try_for_each(|item| fold_argument(item, evaluate, origins));
         }
         _ => {}
     }
@@ -42,8 +47,10 @@ pub(super) fn fold_argument(
     let stays = matches!(value, Expr::Identifier(_) | Expr::CompoundIdentifier(_) | Expr::Value(_))
         || has(value, |part| is_subquery(part) || parameter_key(part).is_some());
     if !stays {
-        *argument =
+        let mut folded =
             constant_text(value).map_or_else(|| evaluate(value), |text| Ok(build::text(text)))?;
+        origins.inherit(&mut folded, value);
+        *argument = folded;
     }
     Ok(())
 }

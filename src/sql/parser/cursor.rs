@@ -12,7 +12,7 @@ use super::names::is_keyword;
 pub(crate) type Parse<T> = Result<T, ParserError>;
 
 /// Whether a token is an unquoted word, for words that sqlparser has no keyword for.
-pub(super) fn is_word(token: &Token, wanted: &str) -> bool {
+pub(crate) fn is_word(token: &Token, wanted: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
 }
 

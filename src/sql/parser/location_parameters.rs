@@ -26,7 +26,7 @@ struct Scope {
     /// Whether FROM belongs to a call, as in `substring(s FROM $n)`.
     is_call: bool,
     is_in_from: bool,
-    /// The word before a further location of the statement: TO for COPY, or USING.
+    /// The word before a further location of the statement: TO, USING or ON.
     preposition: Option<&'static str>,
     expects_location: bool,
 }
@@ -42,6 +42,7 @@ impl Scope {
             ("", "from" | "with") | (_, "select" | "union") => self.is_call = false,
             ("" | "explain" | "analyze", "copy") => self.preposition = Some("to"),
             ("delete", "from") | ("merge", "into") => self.preposition = Some("using"),
+            ("create" | "unique", "index") => self.preposition = Some("on"),
             _ => {}
         }
         self.expects_location = match word.as_str() {
@@ -61,6 +62,9 @@ impl Scope {
             }
             "batch" | "copy" | "into" | "join" | "optimize" | "overwrite" | "restore"
             | "summarize" | "table" | "tblproperties" | "truncate" | "update" | "vacuum" => true,
+            "describe" | "history" | "partitions" => true,
+            "if" => self.previous == "table",
+            "not" | "exists" => self.expects_location && matches!(&*self.previous, "if" | "not"),
             _ => false,
         };
         self.previous = word;

@@ -153,8 +153,8 @@ pub(crate) fn marker_args<'a>(expr: &'a Expr, marker: &str) -> Option<Vec<&'a Ex
     args_of_call(expr, marker).or_else(|| args_of_call(expr, marker.strip_prefix(PREFIX)?))
 }
 
-/// Printed SQL with the syntax that its markers stand for. The result is for people to read.
-pub fn without_markers(printed: &str) -> String {
+/// A printed expression with the syntax that its markers stand for, as the name of its column.
+pub(crate) fn without_markers(printed: &str) -> String {
     let mut text = printed.to_string();
     if text.contains("ASOF JOIN ") {
         text = restore_joins(&text);

@@ -19,8 +19,8 @@ pub mod merge;
 pub(crate) mod no_effect;
 pub mod on_conflict;
 pub mod prepare;
-pub mod rename_view;
 pub mod setting;
+pub mod source_text;
 #[cfg(feature = "delta")]
 pub mod spark_conditions;
 pub mod summarize;

@@ -13,6 +13,7 @@ pub enum StandardSetting {
     DefaultTransactionIsolation,
     MemoryLimit,
     PreserveInsertionOrder,
+    Schema,
     SearchPath,
     TempDirectory,
     Threads,
@@ -37,6 +38,7 @@ impl StandardSetting {
             "default_transaction_isolation" => Self::DefaultTransactionIsolation,
             "memory_limit" | "max_memory" => Self::MemoryLimit,
             "preserve_insertion_order" => Self::PreserveInsertionOrder,
+            "schema" => Self::Schema,
             "search_path" => Self::SearchPath,
             "temp_directory" => Self::TempDirectory,
             "threads" | "worker_threads" => Self::Threads,
@@ -72,7 +74,9 @@ impl StandardSetting {
             return None;
         }
         let strings = values.iter().map(|value| match value {
-            Expr::Identifier(word) if setting != Self::SearchPath => word.value.clone(),
+            Expr::Identifier(word) if !matches!(setting, Self::Schema | Self::SearchPath) => {
+                word.value.clone()
+            }
             Expr::Value(literal) => {
                 literal.value.clone().into_string().unwrap_or_else(|| value.to_string())
             }

@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::keywords::ALL_KEYWORDS;
 use swath_common::error::{Error, ErrorCode};
 
 use super::Statement;
+use super::maintain::MaintainedTable;
 use crate::ast::build;
 use crate::ast::visit::{visit_expressions_mut, walk_mut};
 use crate::binder::identifiers::{ctes_of, name_parts};
@@ -66,7 +67,11 @@ impl Statement {
             Statement::Delegated(delegated) => Vec::from_iter(delegated.table_mut()),
             Statement::Drop(drop) if drop.kind.is_relation() => drop.names.iter_mut().collect(),
             Statement::Rename(rename) => vec![&mut rename.old],
-            Statement::ShowCreate(name) => vec![name],
+            Statement::Maintenance(maintenance) => match &mut maintenance.table {
+                MaintainedTable::Name(name) => vec![name],
+                MaintainedTable::Location(_) => Vec::new(),
+            },
+            Statement::RefreshView(name) | Statement::ShowCreate(name) => vec![name],
             _ => Vec::new(),
         };
         names.into_iter().for_each(|name| change(name, false));
@@ -77,7 +82,31 @@ impl Statement {
 /// Calls `change` with each name that refers to an existing table, a view or a location, and with
 /// whether a CTE in scope has the same unqualified name. References to CTEs are skipped.
 pub fn change_references(tree: &mut impl VisitMut, change: &mut dyn FnMut(&mut ObjectName, bool)) {
-    let _ = walk_mut(tree, &mut References { change, scopes: CteScopes::default() });
+    visit_tables(tree, &mut |table, has_cte| {
+        if let TableFactor::Table { name, args: None, .. } = table
+            && (!has_cte || name.0.len() > 1)
+        {
+            change(name, has_cte);
+        }
+    });
+}
+
+/// Adds the default schema to some unqualified names, so that nothing else can capture them.
+pub fn qualify_references(query: &mut Query, is_wanted: &dyn Fn(&Ident) -> bool) {
+    change_references(query, &mut |name, _| {
+        if as_location(name).is_none() && matches!(&name_parts(name)[..], [it] if is_wanted(it)) {
+            name.0.insert(0, ObjectNamePart::Identifier(Ident::new(DEFAULT_SCHEMA)));
+        }
+    });
+}
+
+/// Calls `visit` with each table in a FROM clause, from the inside out, and with whether a CTE in
+/// scope has its unqualified name.
+pub(crate) fn visit_tables(
+    tree: &mut impl VisitMut,
+    visit: &mut dyn FnMut(&mut TableFactor, bool),
+) {
+    let _ = walk_mut(tree, &mut Tables { visit, scopes: CteScopes::default() });
 }
 
 /// The schema of a resolved name, unless it is the default one.
@@ -100,18 +129,11 @@ pub fn without_main(mut name: ObjectName) -> ObjectName {
 
 /// Removes `main.` from table functions.
 pub(crate) fn unqualify_functions(tree: &mut impl VisitMut) {
-    struct Functions;
-    impl VisitorMut for Functions {
-        type Break = ();
-
-        fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-            if let TableFactor::Table { name, args: Some(_), .. } = table {
-                *name = without_main(name.clone());
-            }
-            ControlFlow::Continue(())
+    visit_tables(tree, &mut |table, _| {
+        if let TableFactor::Table { name, args: Some(_), .. } = table {
+            *name = without_main(name.clone());
         }
-    }
-    let _ = walk_mut(tree, &mut Functions);
+    });
 }
 
 /// The name and the arguments of a table in a FROM clause.
@@ -135,41 +157,20 @@ pub fn replace_tables(
     tree: &mut impl VisitMut,
     find: &mut dyn FnMut(NamedTable<'_>) -> Option<Replacement>,
 ) {
-    struct Replacer<'a>(&'a mut dyn FnMut(NamedTable<'_>) -> Option<Replacement>, CteScopes);
-    impl VisitorMut for Replacer<'_> {
-        type Break = ();
-
-        fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
-            self.1.enter(query);
-            ControlFlow::Continue(())
-        }
-
-        fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
-            self.1.leave();
-            ControlFlow::Continue(())
-        }
-
-        fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-            let TableFactor::Table { name, alias, args, sample, .. } = table else {
-                return ControlFlow::Continue(());
-            };
-            let is_cte =
-                matches!(&name.0[..], [ObjectNamePart::Identifier(it)] if self.1.contains(it));
-            let argument_count = args.as_ref().map(|args| args.args.len());
-            if let Some(replacement) = (self.0)(NamedTable { name, argument_count, is_cte }) {
-                *alias = alias.take().or_else(|| name_parts(name).pop().map(build::alias));
-                match replacement {
-                    Replacement::Table(new) => (*name, *args) = (new, None),
-                    Replacement::Query(subquery) => {
-                        let (alias, sample) = (alias.take(), sample.take());
-                        *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
-                    }
-                }
+    visit_tables(tree, &mut |table, has_cte| {
+        let TableFactor::Table { name, alias, args, sample, .. } = table else { return };
+        let is_cte = has_cte && name.0.len() == 1;
+        let argument_count = args.as_ref().map(|args| args.args.len());
+        let Some(replacement) = find(NamedTable { name, argument_count, is_cte }) else { return };
+        *alias = alias.take().or_else(|| name_parts(name).pop().map(build::alias));
+        match replacement {
+            Replacement::Table(new) => (*name, *args) = (new, None),
+            Replacement::Query(subquery) => {
+                let (alias, sample) = (alias.take(), sample.take());
+                *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
             }
-            ControlFlow::Continue(())
         }
-    }
-    let _ = walk_mut(tree, &mut Replacer(find, CteScopes::default()));
+    });
 }
 
 /// Removes the schema from the columns of a table that has become an alias.
@@ -227,22 +228,12 @@ impl CteScopes {
     }
 }
 
-struct References<'a> {
-    change: &'a mut dyn FnMut(&mut ObjectName, bool),
+struct Tables<'a> {
+    visit: &'a mut dyn FnMut(&mut TableFactor, bool),
     scopes: CteScopes,
 }
 
-impl References<'_> {
-    fn visit_name(&mut self, name: &mut ObjectName) {
-        let last = name.0.last().and_then(ObjectNamePart::as_ident);
-        let has_cte = last.is_some_and(|last| self.scopes.contains(last));
-        if !has_cte || name.0.len() > 1 {
-            (self.change)(name, has_cte);
-        }
-    }
-}
-
-impl VisitorMut for References<'_> {
+impl VisitorMut for Tables<'_> {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
@@ -255,10 +246,10 @@ impl VisitorMut for References<'_> {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-        if let TableFactor::Table { name, args: None, .. } = table {
-            self.visit_name(name);
-        }
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+        let has_cte = matches!(&*table, TableFactor::Table { name, .. }
+            if name.0.last().and_then(|it| it.as_ident()).is_some_and(|it| self.scopes.contains(it)));
+        (self.visit)(table, has_cte);
         ControlFlow::Continue(())
     }
 }

@@ -3,20 +3,23 @@
 //! There `float` has 64 bits, and `numeric` any number of decimal places. Drivers write these names
 //! on their own, so a client of the PostgreSQL protocol gets that meaning or a notice.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     ArrayElemTypeDef, DataType, ExactNumberInfo, Expr, TypedString, VisitorMut,
 };
+use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::ast::visit::walk_mut;
+use crate::parser::cursor::{Cursor, is_word};
+use crate::parser::{parse, parse_with};
 use crate::statement::Statement;
 use crate::statement::prepare::PreparedAction;
+use crate::statement::source_text::splice;
 
 const NUMERIC_COLUMN: &str = "NUMERIC without a precision is DECIMAL(38,10): values are rounded to \
     10 decimal places";
-const FLOAT_IN_DEFINITION: &str = "FLOAT has 32 bits in a view, a macro or a type: for 64 bits, \
-    write DOUBLE PRECISION";
 
 /// Replaces FLOAT by DOUBLE. Returns notices about the names that keep their meaning.
 pub fn adapt(statement: &mut Statement) -> Vec<&'static str> {
@@ -25,19 +28,39 @@ pub fn adapt(statement: &mut Statement) -> Vec<&'static str> {
         prepared.types.iter_mut().for_each(|data_type| names.visit(data_type, false));
     }
     let statement = statement.innermost_mut();
-    names.is_definition = statement.is_definition();
     statement.column_types_mut().into_iter().for_each(|it| names.visit(it, true));
     if let Statement::CreateType(named) = statement {
         names.visit(&mut named.data_type, false);
+    }
+    if let Statement::CreateMacro(create) = statement {
+        for form in &mut create.forms {
+            let parameters = form.parameters.iter_mut().filter_map(|it| it.data_type.as_mut());
+            parameters.chain(&mut form.return_type).for_each(|it| names.visit(it, false));
+        }
     }
     let _ = walk_mut(statement, &mut names);
     names.notices
 }
 
+/// The text of an adapted definition, which must mean the same in every session. There is none if
+/// it uses FLOAT both as a type and as a name.
+pub fn adapt_source(source: &str, adapted: &Statement) -> Option<String> {
+    let mut edits = BTreeMap::new();
+    let _ = parse_with(source, |parser| {
+        while !parser.is_at_end() {
+            let word = parser.next_token();
+            if is_word(&word.token, "float") && *parser.ahead(0) != Token::LParen {
+                edits.insert(word.span, "DOUBLE".to_string());
+            }
+        }
+        Ok(())
+    });
+    let is_same = |text: &String| parse(text).is_ok_and(|all| all.first() == Some(adapted));
+    [splice(source, edits), source.to_string()].into_iter().find(is_same)
+}
+
 #[derive(Default)]
 struct TypeNames {
-    /// Set for a statement whose text is stored, and so must mean the same in every session.
-    is_definition: bool,
     notices: Vec<&'static str>,
 }
 
@@ -45,9 +68,6 @@ impl TypeNames {
     fn visit(&mut self, sql_type: &mut DataType, is_column: bool) {
         use ArrayElemTypeDef::{AngleBracket, SquareBracket};
         match sql_type {
-            DataType::Float(ExactNumberInfo::None) if self.is_definition => {
-                self.notify(FLOAT_IN_DEFINITION);
-            }
             DataType::Float(ExactNumberInfo::None) => {
                 *sql_type = DataType::Double(ExactNumberInfo::None);
             }
@@ -56,7 +76,7 @@ impl TypeNames {
             | DataType::Dec(ExactNumberInfo::None)
                 if is_column =>
             {
-                self.notify(NUMERIC_COLUMN);
+                self.notices = vec![NUMERIC_COLUMN];
             }
             DataType::Array(AngleBracket(item) | SquareBracket(item, _)) => {
                 self.visit(item, is_column);
@@ -69,12 +89,6 @@ impl TypeNames {
                 self.visit(value, is_column);
             }
             _ => {}
-        }
-    }
-
-    fn notify(&mut self, notice: &'static str) {
-        if !self.notices.contains(&notice) {
-            self.notices.push(notice);
         }
     }
 }

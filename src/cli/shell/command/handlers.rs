@@ -39,11 +39,11 @@ impl Shell<'_> {
             return Err(Error::usage("no path given").hint(format!("example: {example}")));
         }
         // Quote an argument that is a path rather than a table name.
-        let is_table =
-            || self.list_tables().iter().any(|(name, _)| name.eq_ignore_ascii_case(argument));
+        let exists = Path::new(argument).exists();
+        let is_like_path = argument.contains(['/', '.', '*', '~']);
         let is_path = !argument.contains(['\'', '"', '('])
-            && (argument.contains(['/', '.', '*', '~'])
-                || Path::new(argument).exists() && !is_table());
+            && (exists && is_like_path
+                || (exists || is_like_path) && !self.session.has_relation(argument));
         let argument = if is_path { quote_literal(argument) } else { argument.to_string() };
         Ok(self.run_sql(&sql.replace("{}", &argument)).then_some(Outcome::Continue))
     }

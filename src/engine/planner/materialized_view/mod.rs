@@ -175,8 +175,8 @@ pub(crate) fn discard_view_stores(
 }
 
 fn materialized_query(resolver: Resolver<'_>, name: &str) -> Result<Query> {
-    match resolver.view_definition(name) {
-        Some(view) if view.is_materialized => Ok(view.query),
+    match resolver.catalog.find_view(name) {
+        Some(view) if view.is_materialized => Ok(resolver.expand_view(&view)?.0),
         Some(_) => Err(Error::sql(format!("view `{name}` is not materialized"))
             .hint("an ordinary view is always computed from its files, and needs no refresh")),
         None => Err(Error::sql(format!("materialized view `{name}` does not exist"))
@@ -277,10 +277,8 @@ pub(crate) async fn plan_refresh(
     // It remains if there is no aggregate cache.
     planner.views.record_obstacle(Some("its partial aggregates cannot be cached".into()));
     planner.views.summaries = refresh.is_explained.then(ViewSummaries::default);
-    let mut statement = request.statement.parsed.clone();
-    planner.catalog.resolve_table_case(&mut statement);
     planner
-        .plan_with(&statement, request, async |planner, bound| {
+        .plan_with(&request.statement.parsed, request, async |planner, bound| {
             plan_view_query(planner, refresh, bound).await
         })
         .await

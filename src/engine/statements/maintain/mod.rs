@@ -174,11 +174,8 @@ fn vacuum_directory(executor: &Executor, command: &Command, location: &str) -> R
 
 /// The location that a name is, or that its view stands for.
 fn location_of(planner: &Planner<'_>, name: &ObjectName) -> Option<String> {
-    let resolved = planner.catalog.resolve_key(name);
-    // Only the name in the statement depends on the search path.
-    let first = std::cell::Cell::new(Some(resolved.as_str()));
     find_location(name, &|key| {
-        let view = planner.resolver().view_definition(first.take().unwrap_or(key))?;
+        let view = planner.resolver().view_definition(key)?;
         (!view.is_materialized).then_some(view.query)
     })
 }

@@ -8,6 +8,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 use super::definitions::system_table_oid;
 use super::syntax::{last_part, schema_of};
+use crate::postgres::tokens::Tokens;
 use crate::tables::{Key, Table};
 
 /// Lower OIDs belong to PostgreSQL's own objects.
@@ -138,14 +139,10 @@ impl Relation {
     /// The query of a view, without the CREATE VIEW before it.
     pub(super) fn query(&self) -> Option<&str> {
         let definition = self.table.view_definition.as_deref()?;
-        let upper = definition.to_ascii_uppercase();
-        let is_keyword = |(at, _): &(usize, &str)| {
-            upper[..*at].ends_with(char::is_whitespace)
-                && upper[at + 2..].starts_with(|next: char| next.is_whitespace() || next == '(')
-                && upper[..*at].matches('"').count().is_multiple_of(2)
-        };
-        let start = upper.match_indices("AS").find(is_keyword).map_or(0, |(at, _)| at + 2);
-        Some(definition[start..].trim())
+        let Ok(mut tokens) = Tokens::new(definition) else { return Some(definition) };
+        tokens.until(|token| token.to_string().eq_ignore_ascii_case("as"));
+        tokens.advance();
+        Some(tokens.rest())
     }
 
     pub(super) fn kind(&self) -> &'static str {

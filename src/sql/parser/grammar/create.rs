@@ -120,6 +120,20 @@ fn parse_macro(parser: &mut Parser<'_>, modifiers: Modifiers) -> Checked<Stateme
     Ok(Statement::CreateMacro(Box::new(CreateMacro { name, if_exists, is_temporary, forms })))
 }
 
+/// A statement for each overload in the text of a CREATE MACRO.
+pub fn split_overloads(text: &str) -> Result<Vec<String>, Error> {
+    crate::parser::parse_with(text, |parser| {
+        while !matches!(parser.ahead(0), Token::LParen | Token::EOF) {
+            parser.advance_token();
+        }
+        let head = parser.text_since(0);
+        parser.parse_comma_separated(|parser| {
+            let start = parser.index();
+            parse_macro_form(parser).map(|_| format!("{head}{}", parser.text_since(start)))
+        })
+    })
+}
+
 /// `([parameter [type] [:= default], ...]) AS {expression | TABLE query}`
 fn parse_macro_form(parser: &mut Parser<'_>) -> Parse<MacroForm> {
     let parameter = |parser: &mut Parser<'_>| {

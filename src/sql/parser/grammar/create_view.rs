@@ -3,13 +3,15 @@
 //! The clauses that other systems have for storage and privileges are accepted, because they do not
 //! change the rows of a view.
 
-use datafusion::sql::sqlparser::ast::Ident;
+use datafusion::sql::sqlparser::ast::{ColumnOption, Ident};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use swath_common::error::Error;
 
 use super::create::Modifiers;
 use super::query::parse_query;
+use super::{Checked, position, refuse};
 use crate::parser::cursor::{Cursor, Parse};
 use crate::statement::Statement;
 use crate::statement::create::CreateView;
@@ -22,7 +24,10 @@ pub(super) const VIEW_STARTS: [Keyword; 6] = {
 
 /// `[MATERIALIZED] VIEW [IF NOT EXISTS] name [(columns)] [WITH (options)] [COMMENT = text] AS
 /// query`
-pub(super) fn parse_create_view(parser: &mut Parser<'_>, modifiers: Modifiers) -> Parse<Statement> {
+pub(super) fn parse_create_view(
+    parser: &mut Parser<'_>,
+    modifiers: Modifiers,
+) -> Checked<Statement> {
     use Keyword::{
         AS, BINDING, BY, CLUSTER, COMMENT, COPY, EXISTS, GRANTS, IF, MATERIALIZED, NO, NOT, SCHEMA,
         SECURE, TO, VIEW, WITH,
@@ -46,7 +51,11 @@ pub(super) fn parse_create_view(parser: &mut Parser<'_>, modifiers: Modifiers) -
         parser.parse_parenthesized_column_list(IsOptional::Optional, false)
     })?;
     parser.parse_options(Keyword::OPTIONS)?;
-    parser.after(&[TO], |parser| parser.parse_object_name(false))?;
+    if parser.peek_keyword(TO) {
+        let error = Error::unsupported("a view that writes TO a table")
+            .hint("remove TO and the table, and query the view");
+        return refuse(error, position(parser));
+    }
     parser.after(&[COMMENT], |parser| {
         parser.expect_token(&Token::Eq)?;
         parser.parse_comment_value()
@@ -73,6 +82,14 @@ fn skip_mysql_parameters(parser: &mut Parser<'_>) -> Parse<()> {
 
 fn parse_column(parser: &mut Parser<'_>) -> Parse<Ident> {
     let name = parser.parse_identifier()?;
-    while parser.parse_optional_column_option()?.is_some() {}
+    let start = parser.peek_token();
+    while let Some(option) = parser.parse_optional_column_option()? {
+        if !matches!(
+            option,
+            ColumnOption::Comment(_) | ColumnOption::Null | ColumnOption::Options(_)
+        ) {
+            return parser.expected("a view column without a constraint or a default", start);
+        }
+    }
     Ok(name)
 }

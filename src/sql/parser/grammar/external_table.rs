@@ -53,12 +53,12 @@ pub(super) fn convert(table: CreateExternalTable) -> Result<Statement> {
         options,
         or_replace,
         if_not_exists,
+        temporary: is_temporary,
         unbounded,
         order_exprs,
         constraints,
         // Partition keys are found in the paths.
         table_partition_cols: _,
-        temporary: _,
     } = table;
     let clauses = [
         (unbounded, "UNBOUNDED"),
@@ -69,6 +69,7 @@ pub(super) fn convert(table: CreateExternalTable) -> Result<Statement> {
         return Err(Error::unsupported(clause).hint("remove it"));
     }
     let if_exists = IfExists::new(or_replace, if_not_exists);
-    let table = ExternalTable { name, if_exists, columns, file_type, locations, options };
+    let table =
+        ExternalTable { name, if_exists, is_temporary, columns, file_type, locations, options };
     Ok(Statement::CreateExternalTable(Box::new(table)))
 }

@@ -35,6 +35,7 @@ mod window;
 
 use std::cell::Cell;
 
+pub use create::split_overloads;
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Location;

@@ -31,6 +31,10 @@ pub(super) fn parse_other(outer: &mut DFParser<'_>) -> Checked<Statement> {
         DfStatement::Statement(Box::new(parser.parse_rollback()?))
     } else if parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
         DfStatement::Statement(Box::new(ast::Statement::Analyze(parser.parse_analyze()?)))
+    } else if matches!(parser.ahead(2), Token::SingleQuotedString(_))
+        && parser.parse_keywords(&[Keyword::SET, Keyword::SCHEMA])
+    {
+        return Ok(Statement::Set(StandardSetting::Schema, Some(parser.parse_literal_string()?)));
     } else {
         if let Some(set) = parse_pragma_assignment(parser)? {
             return convert(ast::Statement::Set(set)).or_else(|error| refuse(error, start));
