@@ -99,6 +99,8 @@ pub struct Spool {
     /// For each batch, the only rows that scans return.
     selection: Option<Arc<[BooleanArray]>>,
     bounds: Arc<ArrayBounds>,
+    /// The estimated number of rows, if they have not been computed.
+    pending_count: Option<usize>,
 }
 
 impl fmt::Debug for Spool {
@@ -116,11 +118,25 @@ impl Spool {
             parts,
             selection: None,
             bounds: Arc::default(),
+            pending_count: None,
         }
     }
 
     pub fn from_batches(schema: &Schema, batches: &[RecordBatch]) -> Self {
         Spool::new(schema, batches.iter().cloned().map(Part::InMemory).collect())
+    }
+
+    /// A spool without rows that is planned like one with this many, for EXPLAIN.
+    pub fn pending(schema: &Schema, row_count: usize) -> Self {
+        Spool { pending_count: Some(row_count), ..Spool::from_batches(schema, &[]) }
+    }
+
+    pub fn is_pending(&self) -> bool {
+        self.pending_count.is_some()
+    }
+
+    fn row_count(&self) -> usize {
+        self.pending_count.unwrap_or_else(|| self.batch_lens().sum())
     }
 
     /// Lets scans use the bounds that those of earlier statements have computed.
@@ -159,7 +175,7 @@ impl Spool {
     }
 
     fn estimate(&self, schema: &Schema) -> Statistics {
-        let row_count = Precision::Inexact(self.batch_lens().sum());
+        let row_count = Precision::Inexact(self.row_count());
         Statistics::new_unknown(schema).with_num_rows(row_count)
     }
 }
@@ -197,7 +213,7 @@ impl Spool {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let all = || (0..self.schema.fields().len()).collect();
         let projection = projection.cloned().unwrap_or_else(all);
-        let useful_count = self.batch_lens().sum::<usize>() / PARTITION_ROWS_MIN;
+        let useful_count = self.row_count() / PARTITION_ROWS_MIN;
         let partition_count = useful_count.min(state.config().target_partitions()).max(1);
         let properties = PlanProperties::new(
             EquivalenceProperties::new(Arc::new(self.schema.project(&projection)?)),

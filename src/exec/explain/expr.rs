@@ -39,7 +39,7 @@ const DEFAULT_FRAMES: [&str; 2] = [
     "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
 ];
 /// Replacements for default sort options and for internal names.
-const REPLACEMENTS: [(&str, &str); 16] = [
+const REPLACEMENTS: [(&str, &str); 19] = [
     ("count(1)", "count(*)"),
     (" ASC NULLS LAST", ""),
     (" DESC NULLS LAST", " DESC"),
@@ -55,6 +55,9 @@ const REPLACEMENTS: [(&str, &str); 16] = [
     ("DynamicFilter [ empty ]", "(dynamic filter)"),
     ("DynamicFilter [", "[dynamic filter:"),
     (swath_common::units::HIDDEN, ""),
+    (swath_common::row_edits::ROW_ID, "#row"),
+    ("__swath_first_row_id", "#file"),
+    ("__swath_position", "#position"),
     (swath_functions::comparison::keyed::PREFIX, ""),
 ];
 

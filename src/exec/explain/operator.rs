@@ -196,6 +196,11 @@ fn describe_other(plan: &Arc<dyn ExecutionPlan>) -> String {
         "PlaceholderRowExec" => "Single row".into(),
         "EmptyExec" => "Empty result".into(),
         "UnnestExec" | "ListUnnestExec" => "Unnest".into(),
+        "SpoolScanExec" => {
+            let schema = plan.schema();
+            let columns = expr::list(schema.fields().iter().map(|field| field.name()));
+            format!("Scan memory: columns {columns}")
+        }
         "UnpivotExec" => "Unpivot".into(),
         "CrossJoinExec" => "Cross join".into(),
         "ScalarSubqueryExec" => "Scalar subqueries".into(),
@@ -295,8 +300,10 @@ pub(crate) fn summarize_scan(config: &FileScanConfig) -> Scan {
     });
     let plans = Vec::from_iter(plans);
     let names: HashSet<&str> = plans.iter().map(|(file, _)| file.name.as_str()).collect();
+    let show =
+        |name: &str| if name.starts_with("__swath_") { expr::to_sql(name) } else { name.into() };
     let columns = match config.projected_schema() {
-        Ok(schema) => schema.fields().iter().map(|field| field.name().clone()).collect(),
+        Ok(schema) => schema.fields().iter().map(|field| show(field.name())).collect(),
         Err(_) => Vec::new(),
     };
     Scan {

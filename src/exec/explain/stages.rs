@@ -46,8 +46,12 @@ type Plan = Arc<dyn ExecutionPlan>;
 
 /// Splits a plan into stages at its exchanges. With `measured`, includes their metrics so far.
 pub fn split(plan: &Plan, measured: bool) -> StageGraph {
-    let mut splitter =
-        StageSplitter { graph: StageGraph::default(), measured, shared: HashMap::new() };
+    split_after(StageGraph::default(), plan, measured)
+}
+
+/// The same for a plan that runs after the stages of `graph`.
+pub fn split_after(graph: StageGraph, plan: &Plan, measured: bool) -> StageGraph {
+    let mut splitter = StageSplitter { graph, measured, shared: HashMap::new() };
     splitter.stage(plan, Exchange::Answer);
     splitter.graph
 }
