@@ -45,10 +45,7 @@ pub(super) async fn list_all(
         tables.insert((schema, name), Table::default());
     }
     for [schema, name, sql] in string_rows(&query("table_name, definition", "views", "").await?)? {
-        // DataFusion also lists the tables in memory here, without a definition.
-        if schema == "public" || !sql.is_empty() {
-            tables.entry((schema, name)).or_default().view_definition = Some(sql);
-        }
+        tables.entry((schema, name)).or_default().view_definition = Some(sql);
     }
     if with_columns {
         let columns = "table_name, column_name, data_type, is_nullable";

@@ -166,7 +166,8 @@ fn locations_in_query_table_and_nested_statements_start_at_the_base_directory() 
     }
     let create = "CREATE TABLE t AS SELECT 7 AS n; CREATE VIEW n AS FROM query_table('t');
         CREATE VIEW q AS FROM query_table('x.csv');
-        CREATE VIEW s AS SELECT max FROM (SUMMARIZE 'x.csv');
+        CREATE MACRO r(p) AS TABLE FROM read_csv(p);
+        CREATE VIEW s AS SELECT max FROM (SUMMARIZE SELECT - -a FROM r('x.csv'));
         CREATE VIEW d AS SELECT column_name FROM (DESCRIBE FROM read_csv('x.csv'))";
     stdout(swath(&project).args(["--catalog", "../db", create]));
     let query = |sql: &str| stdout(swath(&other).args(["--catalog", "../db", sql]));

@@ -19,6 +19,7 @@ use swath_formats::csv::reject::OnError;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::has;
 use swath_sql::binder::{HiddenColumns, VirtualColumns, identifiers};
+use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
 use swath_sql::locations::scan_hints::NamedJoinKeys;
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::params::Params;
@@ -196,10 +197,15 @@ impl<'a> Planner<'a> {
         source: &Source,
         request: Request<'_>,
     ) -> Result<OpenTable> {
-        let sql = source.locations.join("");
-        let statement = self.runner.parse(&sql)?.pop();
-        let statement =
+        let sql = &source.locations[0];
+        let statement = self.runner.parse(sql)?.pop();
+        let mut statement =
             statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
+        if let Some(path) = source.locations.get(1) {
+            let base = BaseDirectory { path: path.into(), is_explicit: true };
+            self.resolver().expand(&mut statement.parsed, &self.executor.notes)?;
+            anchor_locations(&mut statement.parsed, &base, &|name| self.catalog.is_relation(name));
+        }
         // The parameters of a statement do not reach into the views that it reads.
         let is_written = has(&request.statement.parsed, |part| text_in(part) == Some(sql.as_str()));
         let params = if is_written { request.params } else { &Params::new() };

@@ -13,6 +13,7 @@ use swath_dataset::provider::file_bytes;
 use swath_optimizer::logical::tie_break;
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::identifiers::view_key;
+use swath_sql::differences::remark_on_syntax;
 use swath_sql::locations::sources::check_no_nested_statement;
 use swath_sql::macros::type_name;
 use swath_sql::statement::create::{CreateView, IfExists};
@@ -37,6 +38,7 @@ pub(super) async fn create_view(
         (planner.catalog, planner.resolver(), view_key(&definition.name));
     let CreateView { if_exists, is_materialized, is_temporary, .. } = *definition;
     let is_stored = catalog.has_catalog() && !is_temporary;
+    remark_on_syntax(&request.statement.parsed, &planner.executor.notes);
     let mut view = View::new(definition.renamed_query(), is_materialized);
     let search_path = catalog.search_path();
     let (query, mut macros) = resolver.expand_view(&View { search_path, ..view.clone() })?;

@@ -9,11 +9,12 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use swath_common::platform::paths::{path_text, strip_home, with_slashes};
 use swath_dataset::listing::is_stdin;
 
-use super::sources::{parse_nested_statement, takes_locations};
+use super::sources::takes_locations;
 use crate::ast::build;
 use crate::ast::inspect::text_in;
 use crate::desugar::derived_tables::{expand_table_names, parse_table_name};
-use crate::parser::{self, location_parameters};
+use crate::parser::location_parameters;
+use crate::parser::markers::{NESTED_STATEMENT, is_marker};
 use crate::statement::Statement;
 use crate::statement::table_names::visit_tables;
 
@@ -126,38 +127,23 @@ impl Anchor<'_> {
         }
     }
 
-    /// The text of a nested DESCRIBE or SUMMARIZE with absolute locations, if it has relative ones.
-    fn anchor_nested_statement(&self, table: &TableFactor) -> Option<String> {
-        let mut nested = parse_nested_statement(table)?;
-        let TableFactor::Table { args: Some(args), .. } = table else { return None };
-        let base = (self.base_of)(args.args.first()?.span()).filter(|base| base.is_explicit)?;
-        let has_changed = parser::with_stack(|| anchor_locations(&mut nested, base, self.is_table));
-        let print = |statement: Statement| match statement {
-            Statement::Describe(query) => Some(format!("DESCRIBE {query}")),
-            Statement::Summarize(query) => Some(format!("SUMMARIZE {query}")),
-            _ => None,
-        };
-        let printed = has_changed.then_some(nested).and_then(print)?;
-        // Some syntax is printed with another meaning: `- -a` becomes a comment.
-        let reprinted = print(parser::parse(&printed).ok()?.pop()?)?;
-        (reprinted == printed).then(|| location_parameters::unmark(&printed))
-    }
-
     fn anchor_table(&mut self, table: &mut TableFactor) {
-        let nested = self.anchor_nested_statement(table);
         let TableFactor::Table { name, args, .. } = table else { return };
         if let Some(args) = args {
-            if let Some(text) = nested {
-                args.args = vec![build::argument(build::text(text))];
-                self.has_changed = true;
-            } else if let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) =
-                args.args.first_mut()
+            if let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) = args.args.first_mut()
             {
                 let function = name.to_string().to_lowercase();
                 if takes_locations(&function) {
                     self.anchor_argument(first);
                 } else if function == "query_table" || function == "summary" {
                     self.anchor_table_name(first, false);
+                } else if is_marker(&function, NESTED_STATEMENT)
+                    && let Expr::Value(text) = first
+                    && let Some(base) = (self.base_of)(text.span).filter(|it| it.is_explicit)
+                {
+                    // The statement is expanded when it runs, so it takes the directory with it.
+                    *first = build::array([first.clone(), build::text(path_text(&base.path))]);
+                    self.has_changed = true;
                 }
             }
         } else if let [ObjectNamePart::Identifier(ident)] = &mut name.0[..] {

@@ -114,7 +114,8 @@ pub enum Purpose {
     History,
     /// The rows of a materialized view. The location is the name of the view.
     MaterializedView,
-    /// The result of a nested statement, as in `FROM (DESCRIBE t)`. The location is its SQL text.
+    /// The result of a nested statement, as in `FROM (DESCRIBE t)`. The locations are its SQL text
+    /// and, in a stored definition, its base directory.
     Answer,
 }
 
@@ -311,14 +312,14 @@ impl Binder<'_> {
     /// Rejects a nested statement that would change something, or that names an enclosing CTE,
     /// which it cannot see.
     fn check_nested_statement(&self, statement: &[String]) -> Result<()> {
-        let text = statement.join(" ").to_lowercase();
+        let text = statement[0].to_lowercase();
         let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
         let verb = text.split(is_separator).next().unwrap_or_default();
-        // A stored view has absolute locations, in which directories can have any name.
-        let parts = text.split('\'').filter(|part| !Path::new(part).is_absolute());
+        // Directories can have any name. With a base directory, any string may be one.
+        let parts = text.split('\'').step_by(if statement.len() > 1 { 2 } else { 1 });
+        let parts = parts.filter(|part| !Path::new(part).is_absolute());
         let mut words = parts.flat_map(|part| part.split(is_separator)).skip(1);
-        let is_single =
-            !text.contains(';') || parse(&statement.concat()).is_ok_and(|all| all.len() == 1);
+        let is_single = !text.contains(';') || parse(&statement[0]).is_ok_and(|all| all.len() == 1);
         if !["describe", "desc", "summarize", "show"].contains(&verb) || !is_single {
             return Err(Error::sql(format!("{verb} cannot be used as a table"))
                 .hint("use FROM (DESCRIBE t), FROM (SUMMARIZE t) or FROM (SHOW TABLES)"));
@@ -465,10 +466,14 @@ pub fn check_no_nested_statement(view: &Query) -> Result<()> {
 }
 
 /// The statement that a table holds as a string, if it is one such as `(DESCRIBE t)`.
-pub(super) fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
+fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
     let TableFactor::Table { name, args: Some(args), .. } = table else { return None };
     let argument = args.args.first().filter(|_| is_marker(&name.to_string(), NESTED_STATEMENT))?;
-    let mut statements = parse(text_in(positional(argument)?)?).ok()?;
+    let text = match positional(argument)? {
+        Expr::Array(with_base) => with_base.elem.first()?,
+        text => text,
+    };
+    let mut statements = parse(text_in(text)?).ok()?;
     statements.pop().filter(|_| statements.is_empty())
 }
 
