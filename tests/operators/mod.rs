@@ -5,6 +5,7 @@ mod join_spill;
 mod many_threads;
 mod nested_scans;
 mod range_joins;
+mod row_order;
 mod selective_scans;
 mod sorts;
 mod window_spill;
