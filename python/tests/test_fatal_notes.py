@@ -49,3 +49,10 @@ def test_a_note_after_the_commit_is_only_shown(con):
     with warnings.catch_warnings(record=True) as shown:
         con.sql(f"BEGIN; {'; '.join(TABLES.values())}; COMMIT")
     assert [each.message.kind for each in shown] == ["committed"]
+
+
+def test_a_remark_on_a_difference_is_only_shown(con):
+    with warnings.catch_warnings(record=True) as shown:
+        con.sql("CREATE TABLE joined AS SELECT listagg('a') AS x")
+    assert [note.message.kind for note in shown] == ["difference"]
+    assert con.sql("FROM joined").fetchall() == [("a",)]

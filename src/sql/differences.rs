@@ -3,8 +3,9 @@
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr};
 use swath_common::notes::{Difference, Notes};
 use swath_functions::registry::{Property, has_property};
+use swath_functions::string::re2;
 
-use crate::ast::inspect::{arguments, is_called, positional, text_in};
+use crate::ast::inspect::{arguments, is_called, positional, text_in, unparenthesized};
 use crate::ast::visit::has;
 use crate::statement::Statement;
 
@@ -18,12 +19,16 @@ pub fn remark_on_syntax(statement: &Statement, notes: &Notes) {
 
 fn find_difference(expr: &Expr) -> Option<Difference> {
     use BinaryOperator::{PGRegexIMatch, PGRegexMatch, PGRegexNotIMatch, PGRegexNotMatch};
-    let in_regex = |it: &Expr| has_escape(it, '\\', "<>").then_some(Difference::AngleBracketEscape);
+    // A pattern that RE2 rejects is not translated, and keeps its word boundaries.
+    let has_literal_bracket =
+        |text: &str| has_escape(text, '\\', "<>") && re2::translate(text) != text;
+    let in_regex =
+        |it: &Expr| has_string(it, &has_literal_bracket).then_some(Difference::AngleBracketEscape);
     match expr {
         Expr::BinaryOp { op: PGRegexMatch | PGRegexNotMatch, right, .. }
         | Expr::BinaryOp { op: PGRegexIMatch | PGRegexNotIMatch, right, .. } => in_regex(right),
         Expr::SimilarTo { pattern, escape_char: None, .. } => {
-            let has_percent = has(&**pattern, |it| text_in(it).is_some_and(|it| it.contains('%')));
+            let has_percent = has_string(pattern, &|text| text.contains('%'));
             if has_percent { Some(Difference::SimilarToPercent) } else { in_regex(pattern) }
         }
         Expr::Function(call) if is_called(call, "listagg") => {
@@ -31,7 +36,8 @@ fn find_difference(expr: &Expr) -> Option<Difference> {
         }
         Expr::Function(call) if is_called(call, "strftime") => {
             let mut args = arguments(call).iter().filter_map(positional);
-            args.any(|arg| has_escape(arg, '%', "cnx")).then_some(Difference::TimeSpecifier)
+            args.any(|arg| has_string(arg, &|text| has_escape(text, '%', "cnx")))
+                .then_some(Difference::TimeSpecifier)
         }
         Expr::Function(call) => in_regex(positional(arguments(call).get(1)?)?)
             .filter(|_| has_property(&call.name.to_string().to_lowercase(), Property::TakesRegex)),
@@ -39,12 +45,18 @@ fn find_difference(expr: &Expr) -> Option<Difference> {
     }
 }
 
-/// Whether a string literal, or one in a concatenation, has `escape` before one of `letters`.
-fn has_escape(expr: &Expr, escape: char, letters: &str) -> bool {
-    if let Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } = expr {
-        return has_escape(right, escape, letters) || has_escape(left, escape, letters);
+/// Whether an expression is a certain string literal, or a concatenation with one.
+fn has_string(expr: &Expr, is_wanted: &dyn Fn(&str) -> bool) -> bool {
+    match unparenthesized(expr) {
+        Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } => {
+            has_string(right, is_wanted) || has_string(left, is_wanted)
+        }
+        other => text_in(other).is_some_and(is_wanted),
     }
-    let mut rest = text_in(expr).unwrap_or_default().chars();
+}
+
+fn has_escape(text: &str, escape: char, letters: &str) -> bool {
+    let mut rest = text.chars();
     let next_escaped = || rest.find(|it| *it == escape).and_then(|_| rest.next());
     std::iter::from_fn(next_escaped).any(|it| letters.contains(it))
 }

@@ -2,6 +2,7 @@
 
 mod casts;
 mod comparisons;
+mod differences;
 mod expression_bounds;
 mod function_examples;
 mod logical_types;

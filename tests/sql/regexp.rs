@@ -39,6 +39,8 @@ const PATTERNS: &[(&str, &str, &str)] = &[
     (r"^a\\$", r"a\", "a"),
     (r"x|\x5c", r"\", "y"),
     (r"a\.b", "a.b", "a-b"),
+    // Above the default size limit of the `regex` crate.
+    (r"^\w{1,255}$", "café", "a-b"),
 ];
 
 /// Conditions that hold for the first string of a pattern, and not for the second.
@@ -114,4 +116,13 @@ fn patterns_mean_the_same_for_column_names() {
             assert_eq!(query(&session, &sql), [[expected]], "{sql}");
         }
     }
+}
+
+#[test]
+fn the_size_of_a_pattern_has_a_stated_limit() {
+    let session = Engine::open().expect("an engine").session();
+    assert_eq!(query(&session, r"SELECT repeat('é', 1000) ~ '^\w{1000}'"), [["true"]]);
+    let error = session.query(r"SELECT 'a' ~ '(\w{1000}){9}'").expect_err("too large");
+    assert!(error.message().contains("the limit of 64 MiB"), "{error}");
+    assert_eq!(query(&session, "SELECT 'a' ~ '([[:word:]]{1000}){9}'"), [["false"]]);
 }

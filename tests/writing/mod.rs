@@ -2,6 +2,7 @@
 
 mod append_types;
 mod compact;
+mod copy_options;
 mod parquet_templates;
 mod parquet_units;
 mod partition_spill;

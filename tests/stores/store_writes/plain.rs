@@ -164,3 +164,13 @@ fn overwrite_or_ignore_replaces_only_its_own_objects() {
         assert_eq!((error.code(), bucket.keys()), (ErrorCode::DuplicateFile, before));
     }
 }
+
+#[test]
+fn an_object_of_a_pattern_takes_a_free_name() {
+    let bucket = Bucket::default();
+    for rows in ["('a', 1)", "('a', 2)"] {
+        bucket.run(&copy(rows, "FORMAT csv, FILENAME_PATTERN 's_{i}', APPEND"));
+    }
+    let files = "SELECT parse_filename(filename), n FROM 's3://b/d' ORDER BY n";
+    assert_eq!(bucket.run(files), "s_0.csv 1 s_1.csv 2");
+}
