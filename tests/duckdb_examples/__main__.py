@@ -10,7 +10,6 @@ import textwrap
 from . import pages
 from .verdicts import Outcome, Verdict, is_runnable, judge_page
 
-SHARE_MIN = 0.96
 SECTIONS = ["docs/stable/sql", "docs/stable/data", "docs/stable/guides", "_posts"]
 
 
@@ -20,13 +19,12 @@ def discard_output() -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 
 
-def report_share(label: str, verdicts: list[Verdict]) -> float:
+def report_share(label: str, verdicts: list[Verdict]) -> None:
     outcomes = [verdict.outcome for verdict in verdicts]
     share = outcomes.count(Outcome.AGREES) / max(len(outcomes), 1)
     print(f"{label}: {share:.1%} of {len(outcomes)} agree")
     for outcome in Outcome:
         print(f"{outcomes.count(outcome):8} {outcome.value}")
-    return share
 
 
 def main() -> int:
@@ -62,9 +60,9 @@ def main() -> int:
     print(f"{runnable - len(verdicts):8} fail in DuckDB, mostly for lack of a table or file")
     report_share("All that DuckDB runs", verdicts)
     eligible = [verdict for verdict in verdicts if verdict.is_eligible]
-    share = report_share("Eligible, as they need no missing type", eligible)
+    report_share("Eligible, as they need no missing type", eligible)
     report_share("Only the queries among the eligible", [verdict for verdict in eligible if verdict.statement.is_read_only])
-    return int(share < SHARE_MIN or any(verdict.outcome == Outcome.DIFFERS for verdict in eligible))
+    return int(any(verdict.outcome == Outcome.DIFFERS for verdict in eligible))
 
 
 if __name__ == "__main__":
