@@ -10,6 +10,7 @@
 | `clock_changes` | Adding a day to an instant so that the result is unambiguous |
 | `shapes` | Templates for rules and edge cases that the grammar rarely reaches; it collects those of `*_shapes` |
 | `shorthands` | Templates for each shorthand of the grammar and its long form |
+| `invariants` | Templates for rows with ties, and what must hold however those are broken |
 | `samples` | A small table of awkward values of every type |
 | `registry`, `signatures` | The functions that swath lists, the operators, and what their parameters take |
 | `calls` | Typed expression trees over `samples` |
@@ -18,6 +19,6 @@
 | `settings`, `runner` | The ways to run swath, and its processes |
 | `comparison`, `values`, `coverage` | Whether a result is right; which rules and operators ran |
 
-Every generated query has exactly one right result: whatever depends on the order of rows gets an order
-in which only equal rows tie, and sums of doubles are exact.
+Every generated query has exactly one right result. Outside `invariants`, whatever depends on the order of rows
+gets an order in which only equal rows tie, and sums of doubles are exact.
 """

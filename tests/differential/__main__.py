@@ -4,6 +4,7 @@ import argparse
 import collections
 import concurrent.futures
 import heapq
+import itertools
 import math
 import pathlib
 import random
@@ -15,7 +16,7 @@ from collections.abc import Sequence
 import duckdb
 
 from . import registry, settings, shorthands
-from .cases import Case, function_of, make_case, shorthand_of
+from .cases import Case, function_of, is_invariant, make_case, shorthand_of
 from .coverage import Coverage
 from .runner import Runner
 from .workspace import Workspace
@@ -106,6 +107,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--queries", type=int, metavar="COUNT", help=f"how many queries to run (default: {DEFAULT_QUERIES})")
     add("--first", type=int, default=0, metavar="NUMBER", help="the number of the first query")
     add("--setting", choices=settings.BY_NAME, help="run every query under this setting alone")
+    add("--invariants", action="store_true", help="run only queries that check an invariant; implies --no-coverage")
     add("--no-coverage", action="store_true", help="do not check which rules, operators, functions and shorthands ran")
     add("--overloads", action="store_true", help="print the calls that DuckDB binds and swath does not")
     add("--keep", type=pathlib.Path, metavar="DIR", help="keep the files and the SQL scripts in this new directory")
@@ -122,7 +124,8 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> int:
     arguments = parse_arguments()
     print(f"seed: {arguments.seed}", flush=True)
-    numbers = range(arguments.first, arguments.first + arguments.queries)
+    wanted = (it for it in itertools.count(arguments.first) if not arguments.invariants or is_invariant(it))
+    numbers = list(itertools.islice(wanted, arguments.queries))
     step = max(min(BATCH_QUERIES_MAX, math.ceil(len(numbers) / arguments.jobs / 2)), 25)
     batches = [numbers[start : start + step] for start in range(0, len(numbers), step)]
     with tempfile.TemporaryDirectory() as scratch:
@@ -130,7 +133,7 @@ def main() -> int:
         directory.mkdir(exist_ok=not arguments.keep)
         workspace = Workspace(directory, arguments.seed)
         functions = registry.load(arguments.program.resolve(), workspace)
-        coverage = None if arguments.no_coverage else Coverage()
+        coverage = None if arguments.no_coverage or arguments.invariants else Coverage()
         with (
             Runner(arguments.program.resolve(), workspace, coverage, arguments.port) as runner,
             concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool,

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import duckdb
 import pyarrow
 
-from . import exclusions, queries, settings, shapes, shorthands, tables
+from . import exclusions, invariants, queries, settings, shapes, shorthands, tables
 from .calls import Builder
 from .comparison import difference
 from .model import LARGE, SMALL, TINY, Draw, Relation, Shape, oracle_sql
@@ -29,6 +29,8 @@ SIZE_WEIGHTS = {LARGE: 1, SMALL: 7, TINY: 2}
 # Every sixth is a shorthand. Its two forms run under one setting, which costs as much as one query under two.
 SHORTHAND_EVERY = 6
 SHORTHAND_SIZES = (SMALL, TINY, TINY)
+# Another sixth checks an invariant.
+INVARIANT_EVERY = 6
 REJECTIONS = (
     duckdb.BinderException,
     duckdb.DataError,
@@ -46,15 +48,19 @@ class Case:
     time_zone: str
     needs_file_order: bool
     settings: list[Setting]
-    expected: pyarrow.Table
+    expected: pyarrow.Table | None
     function: Function | None = None
     probes: tuple[str, ...] = ()
     long_form: "Case | None" = None
+    # How many more columns the long form has.
+    added_columns: int = 0
 
     def forms(self) -> list["Case"]:
         return [self, self.long_form] if self.long_form else [self]
 
     def difference(self, duck: duckdb.DuckDBPyConnection, found: pyarrow.Table) -> str | None:
+        if self.expected is None:
+            return None
         if not self.function:
             return difference(duck, self.query, self.expected, found)
         return values_difference(self.expected, found, exclusions.is_interpolating(self.function.names))
@@ -65,6 +71,7 @@ class Case:
             return f"the long form failed: {long}"
         if isinstance(found, str):
             return None
+        long = long.select(range(long.num_columns - self.added_columns))
         # `difference` casts to the expected types, and Arrow has no casts to some of swath's encodings.
         decoded = duck.from_arrow(long.rename_columns([f"c{it}" for it in range(long.num_columns)])).to_arrow_table()
         problem = difference(duck, self.query, decoded, found)
@@ -92,11 +99,17 @@ def shorthand_of(number: int) -> str | None:
     return list(shorthands.PAIRS)[rounds % len(shorthands.PAIRS)] if is_shorthand else None
 
 
+def is_invariant(number: int) -> bool:
+    return number % ROUND >= CALLS_PER_ROUND and turn_of(number) % INVARIANT_EVERY == INVARIANT_EVERY - 1
+
+
 def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, functions: Sequence[Function], number: int, attempt: int = 0) -> Case:
     if function := function_of(functions, number):
         return make_call(workspace, duck, functions, function, number, attempt)
     if name := shorthand_of(number):
         return make_shorthand(workspace, duck, number, shorthands.PAIRS[name])
+    if is_invariant(number):
+        return make_invariant(workspace, duck, number)
     return make_query(workspace, duck, number, turn_of(number))
 
 
@@ -150,6 +163,26 @@ def make_shorthand(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number
             long_form = Case(number, long, time_zone, False, chosen, expected)
             return dataclasses.replace(long_form, query=short, long_form=long_form)
     raise RuntimeError(f"DuckDB has no result for query {number}: {short.sql}") from rejection
+
+
+def make_invariant(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int) -> Case:
+    """It runs with lowered size thresholds, and under one more setting."""
+    rng = random.Random(f"{workspace.seed} invariant {number}")
+    kind = invariants.KINDS[turn_of(number) // INVARIANT_EVERY % len(invariants.KINDS)]
+    duck.execute("SET SESSION TimeZone = 'UTC'")
+    for _ in range(ATTEMPTS_MAX):
+        draw = Draw(rng, rng.choices([LARGE, SMALL, TINY], [1, 20, 9])[0])
+        invariant = kind(draw)
+        workspace.create_tables(invariant.query)
+        expected = run_oracle(workspace, duck, Relation(invariant.oracle, [], 0, [])) if invariant.oracle else None
+        if isinstance(expected, duckdb.Error):
+            continue
+        chosen = [settings.BY_NAME["low-thresholds"], rng.choice(choose_settings(draw, None))]
+        case = Case(number, Relation(invariant.query, [], 0, []), "UTC", draw.needs_file_order, chosen, expected)
+        if invariant.wider:
+            case.long_form, case.added_columns = dataclasses.replace(case, query=Relation(invariant.wider, [], 0, [])), 1
+        return case
+    raise RuntimeError(f"DuckDB has no result for query {number}: {invariant.oracle}")
 
 
 def run_oracle(workspace: Workspace, duck: duckdb.DuckDBPyConnection, query: Relation) -> pyarrow.Table | duckdb.Error:

@@ -29,6 +29,12 @@ class Setting:
         return f"{self.name} ({'; '.join([self.flags, *self.statements])})"
 
 
+# Small tables then take the paths of large ones: several tasks, divided files and many batches.
+LOW_THRESHOLDS = (
+    "SET swath.single_task_bytes = 0",
+    "SET datafusion.optimizer.repartition_file_min_size = 1",
+    "SET datafusion.execution.batch_size = 200",
+)
 # Every query runs under one of these, which use our own operators on local Parquet files,
 LOCAL = [
     Setting("threads-1", 2, "--threads 1 --no-cache"),
@@ -36,12 +42,14 @@ LOCAL = [
     Setting("threads-8", 1, "--threads 8 --no-cache"),
     Setting("threads-64", 1, "--threads 64 --no-cache"),
     Setting("small-batches", 2, "--threads 2 --no-cache", ("SET datafusion.execution.batch_size = 1000",)),
+    Setting("low-thresholds", 1, "--threads 3 --no-cache", LOW_THRESHOLDS),
 ]
 # and under one of these, which add to that plan.
 SPECIAL = [
     Setting("spill", 4, "--threads 3 --no-cache", ("SET swath.frugal = on",)),
     Setting("memory", 3, "--threads 2 --no-cache --memory 100MB"),
     Setting("csv", 2, "--threads 3", format="csv"),
+    Setting("csv-low-thresholds", 1, "--threads 3", LOW_THRESHOLDS, format="csv"),
     Setting("csv-cached", 1, "--threads 2", format="csv", repeats=3),
     Setting("delta", 3, "--threads 2", format="delta", has_file_order=False),
     Setting("reuse", 2, "--threads 2 --reuse", passes=2),

@@ -94,6 +94,14 @@ def write_csv(duck: Duck, rng: random.Random, name: str, directory: pathlib.Path
     return f"SELECT {columns} FROM read_csv('csv/{name}/**/*.csv', types => {declared})"
 
 
+def write_formatted(duck: Duck, _: random.Random, name: str, directory: pathlib.Path) -> str:
+    """The numbers have a currency sign or thousands separators, and their types are inferred."""
+    directory.mkdir(parents=True)
+    columns = "id, format('${:,.2f}', abs(price)::DOUBLE * 41) AS price, '€' || abs(qty) * 4 AS fee, format('{:,}', item * id * id * 37 % 3000000) AS units"
+    duck.execute(f"COPY (SELECT {columns} FROM {name} ORDER BY rowid) TO '{directory}/0.csv'")
+    return f"FROM 'formatted/{name}/0.csv'"
+
+
 def write_delta(duck: Duck, _: random.Random, name: str, directory: pathlib.Path) -> str:
     """The table has a commit for each part, after a first version whose rows are deleted."""
     # Delta Lake has no unsigned types.
@@ -111,5 +119,6 @@ def write_delta(duck: Duck, _: random.Random, name: str, directory: pathlib.Path
 WRITERS: dict[str, Callable[[Duck, random.Random, str, pathlib.Path], str]] = {
     "parquet": write_parquet,
     "csv": write_csv,
+    "formatted": write_formatted,
     "delta": write_delta,
 }

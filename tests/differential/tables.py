@@ -89,6 +89,7 @@ TABLES = [
     Table("items", 2_000, 2, Column("item", "int", domain="item"), "i::INTEGER", "store qty price weight wide odd tag code zip bytes spot parts"),
     Table("rates", 6_400, 1, Column("clock", "timestamp", domain="calendar"), RATE_TIME, "store price odd"),
     Table("baskets", 40_000, 0, ID, "i", "qty buyer lines labels"),
+    Table("formatted", 30_000, 0, ID, "i", "price qty item"),
     Table("stores", 10, 1, Column("store", "int", domain="store"), "(i - 1)::SMALLINT", "qty day due tag flag year"),
 ]  # fmt: skip
 BY_NAME = {size.prefix + table.name: (table, size) for table in TABLES for size in (LARGE, SMALL, TINY)}

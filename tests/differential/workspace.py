@@ -43,7 +43,7 @@ class Workspace:
         """The statements that define, in swath, the tables which some SQL names."""
         statements = [f"CREATE TABLE {samples.NAME} AS {self._samples}"] if samples.NAME in sql else []
         for name in tables.named_in(sql):
-            query = self._write(name, setting.format)
+            query = self._write(name, "formatted" if name.endswith("formatted") else setting.format)
             if setting.is_in_store:
                 query = query.replace(f"'{setting.format}/", f"'s3://{setting.format}/")
             statements.append(f"CREATE VIEW {name} AS {query}")
