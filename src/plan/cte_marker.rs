@@ -1,30 +1,30 @@
-//! Markers on the plans of common table expressions that may have to be computed only once.
+//! Markers on the plans of common table expressions, and on other plans that are read twice.
 //!
-//! Each reference to a CTE gets a copy of its plan. The marker records that the copies are one
-//! table, so that `optimizer::logical::shared_ctes` can replace them before other rules change
-//! them in different ways. A marked plan is not correlated and reads no enclosing recursion.
+//! Each reader gets a copy of the plan. The marker records that the copies are one table, so that
+//! `optimizer::logical::shared_ctes` can replace them before other rules change them in different
+//! ways. Only a plan marked as [`Sharing::Dependent`] is correlated or reads an enclosing recursion.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{LogicalPlan, SubqueryAlias};
-use swath_common::traverse::TraverseSubqueries;
 
-use super::expr_properties::is_volatile_call;
-use super::inspect::{any_expr, any_node};
+use super::inspect::any_node;
+use super::outer_refs::outer_columns;
 use super::work_table::WorkTable;
 
-/// Why a CTE is computed once.
+/// Why a plan is computed once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sharing {
-    /// Two evaluations could return different rows: it is volatile, sampled or limited.
+    /// It is read twice, and is not [repeatable](crate::repeatable).
     Required,
+    /// Likewise, but it is computed once for each outer row, or for each iteration of a recursion.
+    Dependent,
     /// It is declared `AS MATERIALIZED`.
     Requested,
-    /// It has several references, so it is shared if that is cheaper.
+    /// It may have several references, and is then shared if that is cheaper.
     Optional,
 }
 
@@ -32,6 +32,7 @@ impl Sharing {
     fn prefix(self) -> &'static str {
         match self {
             Self::Required => "__swath_cte_",
+            Self::Dependent => "__swath_dependent_cte_",
             Self::Requested => "__swath_materialized_cte_",
             Self::Optional => "__swath_repeated_cte_",
         }
@@ -55,7 +56,8 @@ impl Marker {
     /// The marker that a node is, if it is one.
     pub fn from_plan(node: &LogicalPlan) -> Option<Self> {
         let LogicalPlan::SubqueryAlias(subquery) = node else { return None };
-        [Sharing::Required, Sharing::Requested, Sharing::Optional].into_iter().find_map(|sharing| {
+        let kinds = [Sharing::Required, Sharing::Dependent, Sharing::Requested, Sharing::Optional];
+        kinds.into_iter().find_map(|sharing| {
             let id = subquery.alias.table().strip_prefix(sharing.prefix())?.parse().ok()?;
             Some(Marker { id, sharing })
         })
@@ -68,23 +70,19 @@ pub fn is_expensive(node: &LogicalPlan) -> bool {
     matches!(node, Aggregate(_) | Distinct(_) | Join(_) | Subquery(_) | Window(_))
 }
 
-pub fn is_volatile(plan: &LogicalPlan) -> bool {
-    any_node(plan, |node| any_expr(node, |expr| Ok(is_volatile_call(expr)))).unwrap_or_default()
+/// The highest id of the markers in a plan.
+pub fn last_id(plan: &LogicalPlan) -> Result<usize> {
+    let mut last = 0;
+    any_node(plan, |node| {
+        last = Marker::from_plan(node).map_or(last, |marker| marker.id.max(last));
+        Ok(false)
+    })?;
+    Ok(last)
 }
 
-/// Whether a plan is volatile or limited, other than through the marked plans in it.
-pub fn may_vary(plan: &LogicalPlan) -> bool {
-    let mut varies = false;
-    // The closure does not fail.
-    let _ = plan.apply_deep(|node| {
-        varies |= matches!(node, LogicalPlan::Limit(_))
-            || any_expr(node, |expr| Ok(is_volatile_call(expr)))?;
-        Ok(match Marker::from_plan(node) {
-            Some(_) => TreeNodeRecursion::Jump,
-            None => TreeNodeRecursion::Continue,
-        })
-    });
-    varies
+/// Whether the rows of a plan depend on an outer row or on the iteration of a recursion.
+pub fn is_dependent(plan: &LogicalPlan) -> Result<bool> {
+    Ok(reads_work_table(plan) || !outer_columns(plan)?.is_empty())
 }
 
 /// Whether a plan reads the previous iteration of a recursion around it.

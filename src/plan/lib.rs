@@ -11,6 +11,8 @@ pub mod expr_properties;
 pub mod input_order;
 pub mod inspect;
 pub mod outer_refs;
+pub mod repeatable;
+pub mod total_order;
 pub mod using_key;
 pub mod work_table;
 

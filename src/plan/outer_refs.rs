@@ -9,7 +9,7 @@ use datafusion::logical_expr::logical_plan::Subquery;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::traverse::Traverse;
 
-use super::cte_marker::Marker;
+use super::cte_marker::{Marker, Sharing};
 use super::inspect::schema_within;
 
 /// A LATERAL subquery in a FROM clause, and its alias.
@@ -26,7 +26,7 @@ pub fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&TableRef
 
 /// The outer columns that a plan refers to.
 pub fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
-    if Marker::from_plan(plan).is_some() {
+    if Marker::from_plan(plan).is_some_and(|marker| marker.sharing != Sharing::Dependent) {
         return Ok(Vec::new());
     }
     let mut found: Vec<Column> = Vec::new();

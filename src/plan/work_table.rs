@@ -26,7 +26,7 @@ use super::using_key::has_key;
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// The iterations whose rows a scan returns.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Iterations {
     Previous,
     /// `recurring.name`

@@ -172,7 +172,7 @@ fn a_view_or_subquery_with_several_references() {
 fn a_cte_with_several_references() {
     for body in [
         SUMS,
-        "SELECT k, a - lag(a) OVER (ORDER BY id) AS v FROM t",
+        "SELECT k, a - min(a) OVER (ORDER BY id) AS v FROM t",
         "SELECT k, v FROM (VALUES (1, 5), (4, 6), (4, 7)) x(k, v) JOIN (VALUES (1), (4)) y(k) USING (k)",
         "SELECT DISTINCT k, a % 3 AS v FROM t",
     ] {

@@ -23,10 +23,10 @@ use datafusion::logical_expr::{
 use swath_common::traverse::Traverse;
 use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
-use swath_plan::cte_marker::is_volatile;
 use swath_plan::expr_properties::{is_volatile_call, may_need_guard};
 use swath_plan::inspect::any_node;
 use swath_plan::outer_refs::{outer_columns, subquery_of};
+use swath_plan::repeatable::is_volatile;
 
 use super::load_paths::PathColumns;
 

@@ -119,7 +119,7 @@ impl Planner<'_> {
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
-        if !shared_ctes::has_markers(&logical)? {
+        if !shared_ctes::may_share(&logical)? {
             let (passes, state) = self.prepare_passes(state).await?;
             let optimized = passes.optimize(&state, logical).map_err(not_decorrelated)?;
             let optimized = self.prune_partitions(&state, optimized, &mut shared).await?;
@@ -135,7 +135,8 @@ impl Planner<'_> {
             passes.target == PlanTarget::Local && self.views.aggregate_cache().is_none();
         let (optimized, ctes) = {
             let optimizers = Optimizers {
-                statement: &|plan| passes.optimize(&state, plan),
+                analyze: &|plan| passes.analyze(&state, plan),
+                state: &state,
                 analyze_cte: &|plan| cte_passes.analyze(&cte_state, plan),
                 cte_state: &cte_state,
                 shares_for_speed,

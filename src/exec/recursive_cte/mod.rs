@@ -12,6 +12,7 @@
 mod keyed_rows;
 mod row_ids;
 
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -42,6 +43,7 @@ use swath_plan::work_table::{Iterations, WorkTableScanExec};
 
 use self::keyed_rows::KeyedRows;
 use self::row_ids::RowIds;
+use super::shared_subplan::SharedSubplanExec;
 use super::{Expr, YieldTimer};
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -152,12 +154,31 @@ impl Recursion {
         Ok(futures::stream::iter(batches).boxed())
     }
 
-    /// Executes a copy of the step that has no state, and whose scans hold the collected rows.
     fn start_step(&mut self) -> Result<()> {
         self.work_table.clear();
         std::mem::swap(&mut self.work_table, &mut self.rows);
         self.is_anchor = false;
-        let step = Arc::clone(self.query.recursive_term()).transform_up(|operator| {
+        let step = self.renew(self.query.recursive_term(), &mut HashMap::new())?;
+        self.input = Some(execute_term(step, Arc::clone(&self.context))?);
+        Ok(())
+    }
+
+    /// A copy of a part of the step that has no state, and whose scans hold the collected rows.
+    /// `renewed` has the copies of shared subplans, by their identity.
+    fn renew(&self, plan: &Plan, renewed: &mut HashMap<usize, Plan>) -> Result<Plan> {
+        let copy = Arc::clone(plan).transform_up(|operator| {
+            if let Some(shared) = operator.downcast_ref::<SharedSubplanExec>()
+                && shared.work_tables.iter().any(|(name, _)| name == self.query.name())
+            {
+                if let Some(known) = renewed.get(&shared.identity()) {
+                    return Ok(Transformed::yes(Arc::clone(known)));
+                }
+                let inner = self.renew(shared.inner(), renewed)?;
+                let copy: Plan =
+                    Arc::new(SharedSubplanExec::new(shared.id(), inner, shared.schema()));
+                renewed.insert(shared.identity(), Arc::clone(&copy));
+                return Ok(Transformed::yes(copy));
+            }
             if let Some(scan) = operator.downcast_ref::<WorkTableScanExec>()
                 && scan.cte_name() == self.query.name()
             {
@@ -169,9 +190,30 @@ impl Recursion {
             }
             operator.reset_state().map(Transformed::yes)
         })?;
-        self.input = Some(execute_term(step.data, Arc::clone(&self.context))?);
-        Ok(())
+        Ok(copy.data)
     }
+}
+
+/// Work tables, by the names of their recursions.
+pub(crate) type WorkTables = HashSet<(String, Iterations)>;
+
+/// The work tables that a plan reads, without those of the recursions within it.
+pub(crate) fn find_work_tables(plan: &Plan) -> WorkTables {
+    let mut found = WorkTables::new();
+    // The closure does not fail.
+    let _ = plan.apply(|operator| {
+        if let Some(scan) = operator.downcast_ref::<WorkTableScanExec>() {
+            found.insert((scan.cte_name().to_string(), scan.iterations));
+        } else if let Some(shared) = operator.downcast_ref::<SharedSubplanExec>() {
+            found.extend(shared.work_tables.iter().cloned());
+        } else if let Some(recursion) = operator.downcast_ref::<RecursiveCteExec>() {
+            let within = operator.children().into_iter().flat_map(find_work_tables);
+            found.extend(within.filter(|(name, _)| name != recursion.cte_name()));
+            return Ok(TreeNodeRecursion::Jump);
+        }
+        Ok(TreeNodeRecursion::Continue)
+    });
+    found
 }
 
 /// Executes the anchor or a step. With a key the last row wins, so sorted rows must stay in order.
@@ -290,11 +332,8 @@ impl ExecutionPlan for RecursiveCteExec {
         let is_keyed = has_key(&self.schema());
         let seen = (self.query.is_distinct() && !is_keyed)
             .then(|| SeenRows::new(&self.schema(), memory.new_empty()));
-        let reads_recurring = self.query.recursive_term().exists(|operator| {
-            Ok(operator.downcast_ref::<WorkTableScanExec>().is_some_and(|scan| {
-                scan.cte_name() == self.cte_name() && scan.iterations == Iterations::All
-            }))
-        })?;
+        let reads_recurring = find_work_tables(self.query.recursive_term())
+            .contains(&(self.cte_name().to_string(), Iterations::All));
         let recursion = Recursion {
             query: self.query.clone(),
             context,

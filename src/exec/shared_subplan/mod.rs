@@ -3,6 +3,7 @@
 //!
 //! The first consumer starts it on separate tasks, so that it finishes regardless of which consumer
 //! is polled. The batches are kept until the statement ends, in spill files if they are large.
+//! A plan that reads the work table of a recursion is computed once in each iteration.
 
 mod table;
 
@@ -33,6 +34,8 @@ use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 pub use table::{SharedTable, column_name, numbered_schema};
+
+use crate::recursive_cte::{WorkTables, find_work_tables};
 
 /// The batches are spilled if they take more than the memory limit divided by this, because other
 /// operators cannot reclaim their memory.
@@ -74,13 +77,15 @@ impl fmt::Debug for State {
 pub(crate) struct SharedSubplanExec {
     id: usize,
     inner: Arc<dyn ExecutionPlan>,
+    /// The work tables of enclosing recursions that `inner` reads.
+    pub(crate) work_tables: WorkTables,
     state: Arc<State>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl SharedSubplanExec {
-    fn new(id: usize, inner: Arc<dyn ExecutionPlan>, schema: SchemaRef) -> Self {
+    pub(crate) fn new(id: usize, inner: Arc<dyn ExecutionPlan>, schema: SchemaRef) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(schema),
             Partitioning::UnknownPartitioning(1),
@@ -89,6 +94,7 @@ impl SharedSubplanExec {
         );
         SharedSubplanExec {
             id,
+            work_tables: find_work_tables(&inner),
             inner,
             state: Arc::default(),
             properties: Arc::new(properties),
@@ -100,6 +106,7 @@ impl SharedSubplanExec {
         Arc::new(SharedSubplanExec {
             id: self.id,
             inner: Arc::clone(&self.inner),
+            work_tables: self.work_tables.clone(),
             state: Arc::clone(&self.state),
             properties: Arc::clone(&self.properties),
             metrics: ExecutionPlanMetricsSet::new(),

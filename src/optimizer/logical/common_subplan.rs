@@ -14,7 +14,8 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::traverse::TraverseSubqueries;
-use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::inspect::any_node;
+use swath_plan::repeatable::is_volatile;
 
 use crate::synthetic_scan::{ScanId, scan_in_place_of};
 
@@ -37,7 +38,7 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
     let mut is_recursive = false;
     plan.apply_deep(|node| {
         is_recursive |= matches!(node, LogicalPlan::RecursiveQuery(_));
-        if aggregate_of(node).is_some() && !copies_may_differ(node)? {
+        if aggregate_of(node).is_some() && can_merge(node)? {
             *counts.entry(node.clone()).or_default() += 1;
         }
         Ok(TreeNodeRecursion::Continue)
@@ -74,16 +75,15 @@ fn aggregate_of(plan: &LogicalPlan) -> Option<&LogicalPlan> {
     matches!(input, LogicalPlan::Aggregate(_)).then_some(input)
 }
 
-/// Whether equal copies of a plan may return different rows.
-pub(super) fn copies_may_differ(plan: &LogicalPlan) -> Result<bool> {
-    any_node(plan, |node| {
+/// Whether one evaluation can serve all plans that are equal to this one.
+pub(super) fn can_merge(plan: &LogicalPlan) -> Result<bool> {
+    let has_parameters = any_node(plan, |node| {
         // Calls of one table function have one name, whatever their arguments: `range()`.
         let is_call =
             matches!(node, LogicalPlan::TableScan(scan) if scan.table_name.table().contains('('));
-        Ok(is_call
-            || node.contains_outer_reference()
-            || any_expr(node, |expr| Ok(expr.is_volatile_node()))?)
-    })
+        Ok(is_call || node.contains_outer_reference())
+    })?;
+    Ok(!has_parameters && !is_volatile(plan))
 }
 
 /// Replaces each copy of a subplan by a scan of a table.

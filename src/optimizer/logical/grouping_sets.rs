@@ -20,9 +20,8 @@ use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Projection, Union, lit};
 use swath_common::traverse::Traverse;
 use swath_functions::aggregate::partial_state::Decomposed;
-use swath_plan::inspect::any_node;
 
-use super::common_subplan::copies_may_differ;
+use super::common_subplan::can_merge;
 use crate::cardinality::estimate;
 
 /// Each set is a branch of the plan, so more of them take too long to plan.
@@ -87,9 +86,7 @@ fn derive(aggregate: &Aggregate) -> Result<Option<(LogicalPlan, LogicalPlan)>> {
     let named = named.map(|(idx, key)| Expr::clone(key).unalias().alias(key_name(idx)));
     let finest = Aggregate::try_new(Arc::clone(&aggregate.input), named.collect(), states)?;
     let finest = Arc::new(LogicalPlan::Aggregate(finest));
-    // Without enough memory to share it, each set computes it again and must get the same rows.
-    let is_limit = |node: &LogicalPlan| Ok(matches!(node, LogicalPlan::Limit(_)));
-    if copies_may_differ(&finest)? || any_node(&finest, is_limit)? {
+    if !can_merge(&finest)? {
         return Ok(None);
     }
     let mut branches = Vec::new();

@@ -18,8 +18,8 @@ use datafusion::logical_expr::{
     Expr, Filter, Join, JoinType, LogicalPlan, LogicalPlanBuilder, cast, lit, scalar_subquery, when,
 };
 use swath_common::traverse::TraverseSubqueries;
+use swath_plan::repeatable::is_repeatable;
 
-use super::common_subplan::copies_may_differ;
 use crate::cardinality::estimate;
 
 /// Fewer rows are put into a hash table in less time than the second subquery takes to start.
@@ -33,7 +33,7 @@ const RATIO_MIN: f64 = 4.0;
 /// When the plan cannot be rebuilt.
 pub(crate) fn use_plain_anti_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_up_deep(|node| match node {
-        LogicalPlan::Join(join) if is_worthwhile(&join) && !copies_may_differ(&join.right)? => {
+        LogicalPlan::Join(join) if is_worthwhile(&join) && is_repeatable(&join.right) => {
             rewrite(join).map(Transformed::yes)
         }
         other => Ok(Transformed::no(other)),
@@ -56,7 +56,7 @@ fn is_worthwhile(join: &Join) -> bool {
 
 fn is_filtered_scan(plan: &LogicalPlan) -> bool {
     match plan {
-        LogicalPlan::TableScan(scan) => scan.fetch.is_none(),
+        LogicalPlan::TableScan(_) => true,
         LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::SubqueryAlias(_) => {
             !swath_plan::inspect::any_expr(plan, |expr| Ok(matches!(expr, Expr::ScalarSubquery(_))))
                 .unwrap_or(true)

@@ -12,6 +12,7 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, TableScanBuilder};
 use swath_common::traverse::Traverse;
+use swath_plan::cte_marker::{Marker, Sharing};
 use swath_plan::inspect::{any_expr, any_node};
 
 type Names = HashSet<String>;
@@ -56,6 +57,10 @@ impl Pruner {
         }
         let mut node_names = Names::new();
         let mut used = match &plan {
+            // One copy will replace the others.
+            _ if Marker::from_plan(&plan).is_some_and(|it| it.sharing == Sharing::Dependent) => {
+                None
+            }
             LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) => Some(&mut node_names),
             LogicalPlan::Filter(_)
             | LogicalPlan::Join(_)

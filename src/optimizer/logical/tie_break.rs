@@ -7,13 +7,14 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, Result};
-use datafusion::logical_expr::{Distinct, Expr, FetchType, LogicalPlan, Sort, SortExpr};
+use datafusion::logical_expr::{Expr, FetchType, LogicalPlan, Sort, SortExpr};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
-use swath_functions::registry::{Property, has_property};
 use swath_plan::inspect::any_node;
+use swath_plan::repeatable::depends_on_row_order;
+use swath_plan::total_order::{group_keys, has_total_order, last_sort, position};
 
 /// Which ties are broken. Each additional sort key costs time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,41 +54,11 @@ pub fn needs_single_task(plan: &LogicalPlan, ties: Ties) -> bool {
 
 /// Whether the result, or the order of its rows, may depend on which task finishes first.
 fn has_unbroken_ties(plan: &LogicalPlan) -> bool {
-    let is_order_sensitive = |expr: &Expr| {
-        Ok(
-            matches!(expr, Expr::AggregateFunction(call) if !has_property(call.func.name(), Property::OrderInsensitive)),
-        )
+    let chooses = |node: &LogicalPlan| {
+        Ok(matches!(node, LogicalPlan::Window(_)) || depends_on_row_order(node))
     };
-    let seen = plan.apply_deep(|node| {
-        let chooses = match node {
-            LogicalPlan::Limit(limit) => !has_total_order(&limit.input),
-            LogicalPlan::Aggregate(groups) => {
-                groups.aggr_expr.iter().any(|call| call.exists(is_order_sensitive).unwrap_or(true))
-            }
-            LogicalPlan::Window(_) | LogicalPlan::Distinct(Distinct::On(_)) => true,
-            _ => false,
-        };
-        Ok(if chooses { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    });
-    !matches!(seen, Ok(TreeNodeRecursion::Continue)) || !has_total_order(plan)
-}
-
-fn has_total_order(plan: &LogicalPlan) -> bool {
-    let is_total = |sort: &Sort| {
-        tie_breaking_keys(&sort.input, &sort.expr, Ties::All).is_some_and(|keys| keys.is_empty())
-    };
-    matches!(plan.max_rows(), Some(0 | 1)) || last_sort(plan).is_some_and(is_total)
-}
-
-/// The sort that determines the output order of a plan.
-fn last_sort(plan: &LogicalPlan) -> Option<&Sort> {
-    match plan {
-        LogicalPlan::Sort(sort) => Some(sort),
-        LogicalPlan::Projection(projection) => last_sort(&projection.input),
-        LogicalPlan::Limit(limit) => last_sort(&limit.input),
-        LogicalPlan::SubqueryAlias(alias) => last_sort(&alias.input),
-        _ => None,
-    }
+    let is_ordered = matches!(plan.max_rows(), Some(0 | 1)) || has_total_order(plan);
+    !is_ordered || any_node(plan, chooses).unwrap_or(true)
 }
 
 fn add_tie_breakers(plan: LogicalPlan, ties: Ties) -> Result<Transformed<LogicalPlan>> {
@@ -126,33 +97,4 @@ fn tie_breaking_keys(rows: &LogicalPlan, order: &[SortExpr], ties: Ties) -> Opti
         (!schema.field(idx).data_type().is_nested()).then(|| column.sort(true, false))
     };
     candidates.into_iter().map(key).collect()
-}
-
-/// If the rows of a plan are groups, the output position of each group key, or `None` for one that
-/// is projected away.
-fn group_keys(plan: &LogicalPlan) -> Option<Vec<Option<usize>>> {
-    match plan {
-        // Groups without aggregate functions are emitted before all rows are read; a sort would
-        // wait.
-        LogicalPlan::Aggregate(groups) if !groups.aggr_expr.is_empty() => {
-            Some((0..groups.group_expr_len().ok()?).map(Some).collect())
-        }
-        LogicalPlan::Filter(filter) => group_keys(&filter.input),
-        LogicalPlan::SubqueryAlias(alias) => group_keys(&alias.input),
-        LogicalPlan::Projection(projection) => {
-            let (input, exprs) = (&projection.input, &projection.expr);
-            let projected =
-                |key: usize| exprs.iter().position(|expr| position(expr, input) == Some(key));
-            Some(group_keys(input)?.into_iter().map(|key| projected(key?)).collect())
-        }
-        _ => None,
-    }
-}
-
-/// The index of the column of a plan that an expression refers to, if it is a column.
-fn position(expr: &Expr, plan: &LogicalPlan) -> Option<usize> {
-    match expr {
-        Expr::Alias(alias) => position(&alias.expr, plan),
-        _ => plan.schema().maybe_index_of_column(expr.try_as_col()?),
-    }
 }

@@ -45,7 +45,9 @@ fn rewrite_node(
     }
     crate::trace::record_rule("not_in_nulls");
     let rewrite_condition = |condition: Expr| match condition {
-        Expr::InSubquery(ref test) if is_constant(test) => rewrite_in_as_counts(condition, schema),
+        Expr::InSubquery(ref test) if is_constant(test) => {
+            rewrite_in_as_counts(condition, schema, &mut 0)
+        }
         Expr::InSubquery(test) if hides_nulls(&test, schema) => with_nullable_subquery(test),
         other => Ok(other),
     };

@@ -13,7 +13,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::Error;
 use swath_plan::cte_marker::{self, Marker, Sharing};
-use swath_plan::outer_refs::outer_columns;
+use swath_plan::repeatable::{is_repeatable, is_volatile, make_repeatable};
 use swath_plan::work_table::{Iterations, WorkTable};
 
 use super::identifiers::{is_same_name, normalize, written_name};
@@ -37,30 +37,6 @@ pub(super) struct Cte {
     /// Set while the step of its recursion is bound.
     recurring: Option<Relation>,
     reference_count: usize,
-    /// Set if its copies could differ and it cannot be computed once, which allows one reference.
-    dependency: Option<Dependency>,
-}
-
-/// What prevents a CTE from being computed once for the whole statement.
-#[derive(Clone, Copy)]
-enum Dependency {
-    OuterRow,
-    WorkTable,
-}
-
-impl Dependency {
-    fn second_reference_error(self, name: &str) -> Error {
-        match self {
-            Self::OuterRow => Error::unsupported(format!(
-                "a second reference to the volatile and correlated CTE `{name}`"
-            ))
-            .hint("move the volatile part to a CTE of the outermost query"),
-            Self::WorkTable => Error::unsupported(format!(
-                "a second reference to the volatile or limited CTE `{name}` in a recursion"
-            ))
-            .hint("if its rows are deterministic, define a separate CTE for each reference"),
-        }
-    }
 }
 
 impl Binder<'_> {
@@ -99,37 +75,26 @@ impl Binder<'_> {
                     self.bind_query(&cte.query, outer)?.with_column_list(&alias, self.state)?
                 }
             };
-            let mut dependency = None;
             let is_repeated = mentions.get(&name.to_lowercase()).is_some_and(|count| *count > 1);
             let sharing = match cte.materialized {
-                _ if cte_marker::may_vary(&rows.plan) => Some(Sharing::Required),
                 Some(ast::CteAsMaterialized::Materialized) => Some(Sharing::Requested),
-                Some(ast::CteAsMaterialized::NotMaterialized) => None,
-                None => is_repeated.then_some(Sharing::Optional),
+                None if is_repeated => Some(Sharing::Optional),
+                _ if is_repeated => (!is_repeatable(&rows.plan)).then_some(Sharing::Optional),
+                // COLUMNS and PIVOT can bind one mention several times.
+                _ => is_volatile(&rows.plan).then_some(Sharing::Optional),
+            };
+            let sharing = match sharing {
+                Some(_) if cte_marker::is_dependent(&rows.plan)? => {
+                    (is_repeated && !is_repeatable(&rows.plan)).then_some(Sharing::Dependent)
+                }
+                other => other,
             };
             if let Some(sharing) = sharing {
-                let varies = sharing == Sharing::Required;
-                if cte_marker::reads_work_table(&rows.plan) {
-                    dependency = varies.then_some(Dependency::WorkTable);
-                } else if outer_columns(&rows.plan)?.is_empty() {
-                    rows.plan = Marker { id: self.next_id(), sharing }.mark(rows.plan)?;
-                } else if varies && cte_marker::is_volatile(&rows.plan) {
-                    dependency = Some(Dependency::OuterRow);
-                }
+                rows.plan = Marker { id: self.next_id(), sharing }.mark(rows.plan)?;
             }
-            self.ctes.push(Cte { name, rows, recurring: None, reference_count: 0, dependency });
+            self.ctes.push(Cte { name, rows, recurring: None, reference_count: 0 });
         }
         Ok(())
-    }
-
-    /// Marks a volatile subquery, so that it is computed once even if the plan comes to read it
-    /// twice. One that depends on an outer row or on an iteration must be computed for each.
-    pub(super) fn mark_if_volatile(&mut self, plan: LogicalPlan) -> Result<LogicalPlan> {
-        let is_in_step = self.ctes.iter().any(|cte| cte.recurring.is_some());
-        if is_in_step || !cte_marker::is_volatile(&plan) || !outer_columns(&plan)?.is_empty() {
-            return Ok(plan);
-        }
-        Ok(Marker { id: self.next_id(), sharing: Sharing::Required }.mark(plan)?)
     }
 
     /// The rows of the innermost CTE with this name, if there is one.
@@ -140,14 +105,15 @@ impl Binder<'_> {
         let position = position.or_else(|| {
             self.ctes.iter().rposition(|cte| !is_table && is_same_name(&cte.name, &exact))
         });
+        let is_in_step = self.ctes.iter().any(|cte| cte.recurring.is_some());
         let Some(cte) = position.map(|position| &mut self.ctes[position]) else { return Ok(None) };
         cte.reference_count += 1;
-        if let Some(dependency) = cte.dependency
-            && cte.reference_count > 1
-        {
-            return Err(error_at(dependency.second_reference_error(&exact), name));
+        let mut rows = cte.rows.clone();
+        // Each iteration reads it again.
+        if is_in_step && !cte_marker::is_dependent(&rows.plan)? {
+            rows.plan = make_repeatable(rows.plan, &mut self.last_id)?;
         }
-        Ok(Some(cte.rows.clone()))
+        Ok(Some(rows))
     }
 
     /// The rows of `recurring.name` in the step of a recursion.
@@ -194,7 +160,6 @@ impl Binder<'_> {
                 rows: scan(Iterations::Previous)?,
                 recurring: has_recurring.then(|| scan(Iterations::All)).transpose()?,
                 reference_count: 0,
-                dependency: None,
             });
             let step = self.bind_body(step, &[], outer)?;
             if self.ctes.pop().is_some_and(|anchor_part| anchor_part.reference_count == 0) {

@@ -11,6 +11,7 @@ use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use datafusion::sql::sqlparser::tokenizer::Token;
 use swath_common::error::{Error, ErrorCode};
+use swath_plan::repeatable::is_repeatable;
 
 use super::columns::column_references;
 use super::expr::check_one_column;
@@ -63,7 +64,8 @@ impl Binder<'_> {
             )?,
         };
         let mut items: Vec<_> = groups.iter().cloned().map(ast::SelectItem::UnnamedExpr).collect();
-        for (names, conditions) in self.combine_values(keys, source, &scope)? {
+        let mut guards = Vec::new();
+        for (names, conditions) in self.combine_values(keys, source, &scope, &mut guards)? {
             let (name, condition) = (names.join("_"), build::conjunction(conditions));
             for (value, alias) in &aggregates {
                 let name = match alias {
@@ -79,6 +81,7 @@ impl Binder<'_> {
         }
         let select = ast::Select {
             group_by: ast::GroupByExpr::Expressions(groups, Vec::new()),
+            selection: (!guards.is_empty()).then(|| build::conjunction(guards)),
             ..build::select(items, [])
         };
         self.bind_select_over(&select, input, Modifiers::default(), outer)
@@ -108,6 +111,7 @@ impl Binder<'_> {
         keys: &[ast::Expr],
         source: &ast::PivotValueSource,
         scope: &Scope<'_>,
+        guards: &mut Vec<ast::Expr>,
     ) -> Result<Vec<(Vec<String>, Vec<ast::Expr>)>> {
         let mut combinations = vec![(Vec::new(), Vec::new())];
         let key_count = keys.len();
@@ -117,7 +121,11 @@ impl Binder<'_> {
             let values = match source {
                 ast::PivotValueSource::Any(_) => {
                     let value = self.bind_expr(key, scope)?;
-                    self.distinct_values(scope.input.plan.clone(), value, key)?
+                    let values = self.distinct_values(scope.input.plan.clone(), value, key)?;
+                    if !is_repeatable(&scope.input.plan) {
+                        guards.push(reject_other_values(key, &values, scope));
+                    }
+                    values
                 }
                 ast::PivotValueSource::List(values)
                     if !has_rows
@@ -403,4 +411,22 @@ fn as_literals(values: &[ScalarValue]) -> Result<Vec<ast::ExprWithAlias>> {
         .iter()
         .map(|value| Ok(ast::ExprWithAlias { expr: desugar::literal(value)?, alias: None }))
         .collect()
+}
+
+/// A condition that fails for a row whose key has no column. The values come from an earlier
+/// evaluation of the input, which may have had other rows.
+fn reject_other_values(
+    key: &ast::Expr,
+    values: &[ast::ExprWithAlias],
+    scope: &Scope<'_>,
+) -> ast::Expr {
+    const MESSAGE: &str = "PIVOT found other values when it read its input again; \
+        list them with IN (...), or store the input in a table first";
+    let list = values.iter().map(|it| as_key_value(&it.expr, scope)).collect::<Vec<_>>();
+    let is_other = match list.is_empty() {
+        true => ast::Expr::IsNotNull(Box::new(key.clone())),
+        false => ast::Expr::InList { expr: Box::new(key.clone()), list, negated: true },
+    };
+    let failure = build::call("error", [build::text(MESSAGE)]);
+    build::case([(is_other, failure)], Some(build::boolean(true)))
 }

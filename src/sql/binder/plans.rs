@@ -14,9 +14,9 @@ use datafusion::logical_expr::{
 use swath_common::traverse::Traverse;
 use swath_common::units::HIDDEN;
 use swath_plan::builders::projected;
-use swath_plan::cte_marker;
 use swath_plan::expr_properties::is_volatile_call;
 use swath_plan::outer_refs::{outer_columns, subquery_of};
+use swath_plan::repeatable;
 
 use super::Result;
 
@@ -227,7 +227,7 @@ pub(super) fn is_subquery(expr: &Expr) -> bool {
 /// Whether a call or a subquery may return another value each time it is evaluated.
 pub(super) fn is_volatile(expr: &Expr) -> bool {
     match subquery_of(expr) {
-        Some(subquery) => cte_marker::is_volatile(&subquery.subquery),
+        Some(subquery) => repeatable::is_volatile(&subquery.subquery),
         None => is_volatile_call(expr),
     }
 }

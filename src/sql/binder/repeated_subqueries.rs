@@ -11,10 +11,11 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{self, Visitor};
 use swath_plan::cte_marker::{self, Marker, Sharing};
 use swath_plan::inspect::any_node;
-use swath_plan::outer_refs::outer_columns;
+use swath_plan::repeatable::{is_repeatable, is_volatile};
 
 use super::{Binder, Result};
 use crate::ast::visit::walk;
+use crate::desugar::COMPARED_ROWS;
 
 /// The subqueries in the FROM clauses of a statement, by the hash of their syntax.
 #[derive(Default)]
@@ -41,9 +42,10 @@ impl Binder<'_> {
     pub(super) fn mark_if_repeated(
         &mut self,
         syntax: &ast::Query,
+        alias: Option<&ast::TableAlias>,
         plan: LogicalPlan,
     ) -> Result<LogicalPlan> {
-        if !any_node(&plan, |node| Ok(cte_marker::is_expensive(node)))? {
+        if !any_node(&plan, |node| Ok(cte_marker::is_expensive(node)))? && is_repeatable(&plan) {
             return Ok(plan);
         }
         let statement = self.statement;
@@ -52,12 +54,11 @@ impl Binder<'_> {
             let _ = walk(statement, &mut found);
             found
         });
-        // Unlike a CTE, a volatile view is evaluated for each reference.
+        // Unlike a CTE, a volatile view is evaluated for each reference. The subqueries of a row
+        // comparison are copies of one reference.
         if known.counts.get(&known.hasher.hash_one(syntax)).is_none_or(|count| *count < 2)
-            || cte_marker::may_vary(&plan)
-            || cte_marker::is_volatile(&plan)
-            || cte_marker::reads_work_table(&plan)
-            || !outer_columns(&plan)?.is_empty()
+            || is_volatile(&plan) && alias.is_none_or(|it| it.name.value != COMPARED_ROWS)
+            || cte_marker::is_dependent(&plan)?
         {
             return Ok(plan);
         }

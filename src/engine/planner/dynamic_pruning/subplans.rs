@@ -20,8 +20,8 @@ use swath_dataset::provider::{DatasetTable, file_bytes, file_count};
 use swath_exec::shared_subplan::SharedTable;
 use swath_optimizer::logical::common_subplan::replace_with_table;
 use swath_optimizer::synthetic_scan::ScanId;
-use swath_plan::cte_marker::is_volatile;
 use swath_plan::inspect::any_node;
+use swath_plan::repeatable::is_volatile;
 
 use super::Pruner;
 use super::keys::ScanKey;

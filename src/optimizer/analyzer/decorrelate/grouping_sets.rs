@@ -8,13 +8,13 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::utils::enumerate_grouping_sets;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Union, lit};
 use swath_plan::builders::{column, columns_of, count_star, projected};
-use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::repeatable::make_repeatable;
 
 use super::unsupported_in_subquery;
 use crate::logical::grouping_sets::{SETS_MAX, grouping_id};
 
 /// A plan with the same rows and columns as an aggregate with grouping sets.
-pub(super) fn as_union(aggregate: &Aggregate) -> Result<LogicalPlan> {
+pub(super) fn as_union(aggregate: &Aggregate, last_marker_id: &mut usize) -> Result<LogicalPlan> {
     let group_exprs = enumerate_grouping_sets(aggregate.group_expr.clone())?;
     let [Expr::GroupingSet(all @ GroupingSet::GroupingSets(sets))] = &group_exprs[..] else {
         return Err(unsupported_in_subquery("this form of GROUPING SETS"));
@@ -22,15 +22,13 @@ pub(super) fn as_union(aggregate: &Aggregate) -> Result<LogicalPlan> {
     if sets.len() > SETS_MAX {
         return Err(unsupported_in_subquery(&format!("more than {SETS_MAX} grouping sets")));
     }
-    // Each set would get other rows.
-    if any_node(&aggregate.input, |node| any_expr(node, |expr| Ok(expr.is_volatile_node())))? {
-        return Err(unsupported_in_subquery("a volatile function below GROUPING SETS"));
-    }
+    let mut aggregate = aggregate.clone();
+    aggregate.input = Arc::new(make_repeatable(aggregate.input.as_ref().clone(), last_marker_id)?);
     let keys = all.distinct_expr();
     let sets: Vec<Vec<bool>> =
         sets.iter().map(|set| keys.iter().map(|key| set.contains(key)).collect()).collect();
     let branch =
-        |idx: usize| one_set(aggregate, &keys, &sets[idx], grouping_id(&sets, idx)).map(Arc::new);
+        |idx: usize| one_set(&aggregate, &keys, &sets[idx], grouping_id(&sets, idx)).map(Arc::new);
     let mut branches = (0..sets.len()).map(branch).collect::<Result<Vec<_>>>()?;
     let rows = match branches.len() {
         1 => Arc::unwrap_or_clone(branches.remove(0)),

@@ -9,7 +9,8 @@ use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
 use swath_common::traverse::Traverse;
 use swath_plan::builders::{column, columns_of, filter, projected, to_outer_refs};
-use swath_plan::outer_refs::{outer_columns, subquery_from, subquery_of};
+use swath_plan::outer_refs::{outer_columns, subquery_from, subquery_of, with_subquery};
+use swath_plan::repeatable::make_repeatable;
 
 use super::{Decorrelator, is_constant};
 use crate::analyzer::volatile_calls::{contains_call, join_subquery_error};
@@ -67,12 +68,20 @@ impl Decorrelator {
     /// A full join as the union of a left join and the unmatched right rows.
     fn rewrite_full_join(&mut self, join: &Join) -> Result<LogicalPlan> {
         check_not_volatile(join)?;
+        let last_id = &mut self.last_marker_id;
+        let mut repeatable = |plan: &LogicalPlan| make_repeatable(plan.clone(), last_id);
+        let (left, right) = (repeatable(&join.left)?, repeatable(&join.right)?);
+        let condition = join.filter.clone().unwrap_or_else(|| lit(true)).transform_up(|part| {
+            let Some(subquery) = subquery_of(&part) else { return Ok(Transformed::no(part)) };
+            let rows = repeatable(&subquery.subquery)?;
+            Ok(Transformed::yes(with_subquery(part, rows)))
+        })?;
         let mut part = |join_type: JoinType| -> Result<LogicalPlan> {
             let part = Join::try_new(
-                Arc::clone(&join.left),
-                Arc::clone(&join.right),
+                Arc::new(left.clone()),
+                Arc::new(right.clone()),
                 join.on.clone(),
-                join.filter.clone(),
+                Some(condition.data.clone()),
                 join_type,
                 join.join_constraint,
                 join.null_equality,

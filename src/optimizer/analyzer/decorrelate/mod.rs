@@ -16,6 +16,7 @@
 //! This rule also gives IN and EXISTS their SQL semantics. DataFusion supports them only in
 //! predicates, and treats NULL as false.
 
+mod domain;
 mod grouping_sets;
 mod join_conditions;
 pub(crate) mod outer_refs;
@@ -36,9 +37,10 @@ use datafusion::logical_expr::logical_plan::{Subquery, Unnest};
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{
     Aggregate, Distinct, DistinctOn, Expr, ExprFunctionExt, ExprSchemable, Join, JoinType, Limit,
-    LogicalPlan, LogicalPlanBuilder, Projection, SubqueryAlias, Union, Window, cast, lit, when,
+    LogicalPlan, Projection, SubqueryAlias, Union, Window, cast, lit, when,
 };
 use datafusion::optimizer::AnalyzerRule;
+use domain::{Domain, OuterRows};
 use join_conditions::has_subquery;
 use outer_refs::{has_plain_filters, is_simple_scalar_subquery};
 pub(crate) use scalar_subquery::rewrite_in_as_counts;
@@ -47,14 +49,11 @@ use swath_common::error::Error;
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_common::units::HIDDEN;
 use swath_functions::single_row_check;
-use swath_plan::builders::{column, columns_of, filter, joined, outer, projected, same};
-use swath_plan::cte_marker::reads_work_table;
-use swath_plan::inspect::{any_expr, any_node, schema_within};
-use swath_plan::outer_refs::{
-    lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
-};
-
-use crate::with_expressions;
+use swath_plan::builders::{column, columns_of, filter, joined, projected, same};
+use swath_plan::cte_marker::{self, Marker};
+use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::outer_refs::{lateral_of, outer_columns, subquery_from, subquery_of};
+use swath_plan::repeatable::depends_on_row_order;
 
 /// The rule. It runs after type coercion, so the operands of comparisons already have one type.
 #[derive(Debug)]
@@ -72,79 +71,16 @@ impl AnalyzerRule for Decorrelate {
         if !any_node(&plan, |node| any_expr(node, is_any))? {
             return Ok(plan);
         }
-        let mut decorrelator = Decorrelator { name_count: 0 };
+        let mut decorrelator =
+            Decorrelator { name_count: 0, last_marker_id: cte_marker::last_id(&plan)? };
         plan.transform_up_deep(|node| decorrelator.rewrite_node(node.recompute_schema()?)).data()
-    }
-}
-
-/// The distinct values of the outer references of a subquery.
-struct Domain {
-    /// The plan that computes them. Its columns are unqualified.
-    rows: LogicalPlan,
-    /// Each outer column, and its name in `rows`.
-    keys: Vec<(Column, String)>,
-}
-
-impl Domain {
-    fn columns(&self) -> Vec<Expr> {
-        self.keys.iter().map(|(_, name)| column(name)).collect()
-    }
-
-    fn is_referenced_in(&self, plan: &LogicalPlan) -> Result<bool> {
-        let outer_refs = outer_columns(plan)?;
-        Ok(self.keys.iter().any(|(outer_ref, _)| outer_refs.contains(outer_ref)))
-    }
-
-    /// The conditions that join the outer rows with the domain.
-    fn conditions(&self) -> Vec<Expr> {
-        let same = |(outer_ref, name): &(Column, String)| {
-            same(Expr::Column(outer_ref.clone()), column(name))
-        };
-        self.keys.iter().map(same).collect()
-    }
-
-    /// Replaces the outer references in an expression of `node` by the columns of the domain.
-    fn replace_outer_refs(&self, expr: Expr, node: &LogicalPlan) -> Result<Expr> {
-        let within = schema_within(node)?;
-        let key = |outer_ref: &Column| self.keys.iter().find(|(known, _)| known == outer_ref);
-        // In nested subqueries they remain outer references, unless nearer columns shadow them.
-        let replace_nested = |part: Expr| {
-            Ok(match &part {
-                Expr::OuterReferenceColumn(field, outer_ref) if !within.has_column(outer_ref) => {
-                    let key = key(outer_ref).map(|(_, name)| Column::new_unqualified(name));
-                    key.map_or(Transformed::no(part.clone()), |key| {
-                        Transformed::yes(Expr::OuterReferenceColumn(Arc::clone(field), key))
-                    })
-                }
-                _ => Transformed::no(part),
-            })
-        };
-        expr.transform_up(|part| {
-            if let Expr::OuterReferenceColumn(_, outer_ref) = &part {
-                return Ok(match key(outer_ref) {
-                    Some((_, name)) => Transformed::yes(column(name)),
-                    None => Transformed::no(part),
-                });
-            }
-            let Some(subquery) = subquery_of(&part) else { return Ok(Transformed::no(part)) };
-            let plan = subquery.subquery.as_ref();
-            if outer_columns(plan)?
-                .iter()
-                .all(|outer_ref| within.has_column(outer_ref) || key(outer_ref).is_none())
-            {
-                return Ok(Transformed::no(part));
-            }
-            let plan =
-                plan.clone().transform_up_deep(|node| with_expressions(node, replace_nested));
-            Ok(Transformed::yes(with_subquery(part, plan.data()?)))
-        })
-        .data()
     }
 }
 
 struct Decorrelator {
     /// The number of generated names.
     name_count: usize,
+    last_marker_id: usize,
 }
 
 impl Decorrelator {
@@ -176,36 +112,45 @@ impl Decorrelator {
         let can_stay = is_filter || matches!(plan, LogicalPlan::Projection(_));
         // DataFusion supports subqueries in no other nodes.
         let supports_subqueries = can_stay || matches!(plan, LogicalPlan::Aggregate(_));
-        let base = plan.inputs()[0].clone();
-        let mut input = base.clone();
+        let mut outer = OuterRows::new(plan.inputs()[0].clone());
+        let (within, mut hoisted) = (Arc::clone(outer.base.schema()), Vec::new());
         let names = NamePreserver::new(&plan);
         let changed = plan.map_expressions(|expr| {
             let name = names.save(&expr);
             let expr = match is_filter {
-                true => rewrite_predicate(expr, base.schema())?,
-                false => rewrite_as_counts(expr, base.schema())?,
+                true => rewrite_predicate(expr, &within, &mut self.last_marker_id)?,
+                false => rewrite_as_counts(expr, &within, &mut self.last_marker_id)?,
             };
             let expr = expr.transform_up(|part| match part {
                 Expr::ScalarSubquery(subquery) => {
                     if supports_subqueries && is_constant(&subquery)? {
                         return Ok(Transformed::yes(constant(subquery)));
                     }
-                    self.rewrite_scalar_subquery(subquery, &base, &mut input, can_stay)
+                    self.rewrite_scalar_subquery(subquery, &mut outer, can_stay)
                         .map(Transformed::yes)
                 }
                 Expr::Exists(Exists { subquery, negated }) => {
-                    let subquery = self.rewrite_predicate_subquery(subquery, &base)?;
+                    let subquery = self.rewrite_predicate_subquery(subquery, &mut outer)?;
                     Ok(Transformed::yes(Expr::Exists(Exists { subquery, negated })))
                 }
                 Expr::InSubquery(InSubquery { expr, subquery, negated }) => {
                     let subquery =
-                        qualify_output(self.rewrite_predicate_subquery(subquery, &base)?)?;
+                        qualify_output(self.rewrite_predicate_subquery(subquery, &mut outer)?)?;
                     Ok(Transformed::yes(Expr::InSubquery(InSubquery { expr, subquery, negated })))
+                }
+                // The simplifier repeats the operands of these, as in `coalesce`.
+                Expr::Between(_) | Expr::InList(_) | Expr::ScalarFunction(_) => {
+                    part.transform_up(|operand| self.hoist_if_varying(operand, &mut hoisted))
                 }
                 other => Ok(Transformed::no(other)),
             })?;
             Ok(Transformed::yes(name.restore(expr.data)))
         })?;
+        let mut input = outer.into_plan()?;
+        if !hoisted.is_empty() {
+            let items = columns_of(input.schema()).into_iter().chain(hoisted).collect();
+            input = projected(input, items)?;
+        }
         let changed = match changed.data {
             LogicalPlan::Distinct(Distinct::On(on)) => {
                 LogicalPlan::Distinct(Distinct::On(DistinctOn { input: Arc::new(input), ..on }))
@@ -218,31 +163,41 @@ impl Decorrelator {
         }))
     }
 
+    /// Replaces a correlated subquery that chooses among ties by a column, which it adds to `items`.
+    fn hoist_if_varying(&mut self, expr: Expr, items: &mut Vec<Expr>) -> Result<Transformed<Expr>> {
+        let Expr::ScalarSubquery(subquery) = &expr else { return Ok(Transformed::no(expr)) };
+        if is_constant(subquery)?
+            || !any_node(&subquery.subquery, |node| Ok(depends_on_row_order(node)))?
+        {
+            return Ok(Transformed::no(expr));
+        }
+        let name = self.unique_name("value");
+        items.push(expr.alias(&name));
+        Ok(Transformed::yes(column(&name)))
+    }
+
     /// Returns a scalar subquery itself if DataFusion can decorrelate it. Otherwise joins it with
-    /// `input`, and returns the column that has its value.
+    /// `outer`, and returns the column that has its value.
     fn rewrite_scalar_subquery(
         &mut self,
         subquery: Subquery,
-        base: &LogicalPlan,
-        input: &mut LogicalPlan,
+        outer: &mut OuterRows,
         can_stay: bool,
     ) -> Result<Expr> {
         let outer_refs = outer_columns(&subquery.subquery)?;
         let plan = enforce_single_row(subquery.subquery.as_ref().clone())?;
         if can_stay
             && !outer_refs.is_empty()
-            && outer_refs.iter().all(|outer_ref| base.schema().has_column(outer_ref))
+            && outer_refs.iter().all(|outer_ref| outer.base.schema().has_column(outer_ref))
             && is_simple_scalar_subquery(&plan)?
         {
             return Ok(Expr::ScalarSubquery(subquery_from(plan)));
         }
-        let domain = self.build_domain(&outer_refs, base)?;
-        let rows = self.push_dependent_join(&plan, &domain)?;
+        let (domain, rows) = self.join_with_domain(&plan, outer)?;
         let value = self.unique_name("value");
         let mut items = vec![columns_of(rows.schema()).swap_remove(0).alias(&value)];
         items.extend(domain.columns());
-        let (left, right) = (std::mem::take(input), projected(rows, items)?);
-        *input = joined(left, right, JoinType::Left, domain.conditions())?;
+        outer.joins.push((projected(rows, items)?, domain.conditions()));
         Ok(column(&value))
     }
 
@@ -250,11 +205,11 @@ impl Decorrelator {
     fn rewrite_predicate_subquery(
         &mut self,
         subquery: Subquery,
-        base: &LogicalPlan,
+        outer: &mut OuterRows,
     ) -> Result<Subquery> {
         let plan = subquery.subquery.as_ref();
         let outer_refs = outer_columns(plan)?;
-        let is_in_base = |outer_ref: &&Column| base.schema().has_column(outer_ref);
+        let is_in_base = |outer_ref: &&Column| outer.base.schema().has_column(outer_ref);
         if outer_refs.is_empty() || outer_refs.iter().filter(is_in_base).count() == 0 {
             return Ok(subquery);
         }
@@ -263,21 +218,8 @@ impl Decorrelator {
         {
             return Ok(subquery_from(plan.clone()));
         }
-        let domain = self.build_domain(&outer_refs, base)?;
-        // Its output columns may be outer columns, and would then have the same names.
-        let name = self.unique_name("item");
-        let rows = self.push_dependent_join(plan, &domain)?;
-        let outputs = columns_of(plan.schema()).into_iter().enumerate();
-        let outputs = outputs.map(|(idx, item)| item.alias(format!("{name}_{idx}")));
-        let rows = projected(rows, outputs.chain(domain.columns()).collect())?;
-        let items = columns_of(rows.schema()).into_iter().take(plan.schema().fields().len());
-        let items = items.collect();
-        let same = |(outer_ref, name): &(Column, String)| {
-            Ok(same(outer(outer_ref, base.schema())?, column(name)))
-        };
-        let conditions = domain.keys.iter().map(same).collect::<Result<Vec<_>>>()?;
-        let rows = filter(rows, conditions)?;
-        Ok(subquery_from(projected(rows, items)?))
+        let (domain, rows) = self.join_with_domain(plan, outer)?;
+        domain.correlate(rows, &self.unique_name("item")).map(subquery_from)
     }
 
     /// Decorrelates the join of a LATERAL subquery with the tables before it.
@@ -296,8 +238,8 @@ impl Decorrelator {
         if is_plain && !is_forced && !filter_has_subquery {
             return Ok(Transformed::no(LogicalPlan::Join(join)));
         }
-        let domain = self.build_domain(&outer_refs, &join.left)?;
-        let mut right = self.push_dependent_join(plan, &domain)?;
+        let mut outer = OuterRows::new(join.left.as_ref().clone());
+        let (domain, mut right) = self.join_with_domain(plan, &mut outer)?;
         if let Some(alias) = alias {
             right = aliased(right, alias, &domain, &self.unique_name("key"))?;
         }
@@ -306,7 +248,7 @@ impl Decorrelator {
         conditions.extend(join.filter.clone());
         let filter = conjunction(conditions);
         let join = Join::try_new(
-            join.left,
+            Arc::new(outer.into_plan()?),
             Arc::new(right),
             join.on,
             filter,
@@ -317,48 +259,6 @@ impl Decorrelator {
         )?;
         projected(self.rewrite_join_condition(join)?.data, columns_of(&schema))
             .map(Transformed::yes)
-    }
-
-    /// The domain of those outer columns that `base` provides.
-    fn build_domain(&mut self, outer_refs: &[Column], base: &LogicalPlan) -> Result<Domain> {
-        let outer_refs: Vec<Column> = outer_refs
-            .iter()
-            .filter(|outer_ref| base.schema().has_column(outer_ref))
-            .cloned()
-            .collect();
-        if outer_refs.is_empty() {
-            let rows = LogicalPlanBuilder::empty(true).build()?;
-            return Ok(Domain { rows, keys: Vec::new() });
-        }
-        // Volatile columns that the subquery does not use are no part of its domain.
-        let base = match base {
-            LogicalPlan::Projection(projection)
-                if projection.expr.iter().any(Expr::is_volatile)
-                    && outer_refs
-                        .iter()
-                        .all(|used| projection.expr.contains(&Expr::Column(used.clone()))) =>
-            {
-                projection.input.as_ref()
-            }
-            other => other,
-        };
-        if any_node(base, |node| any_expr(node, |part| Ok(part.is_volatile_node())))? {
-            let error = Error::unsupported(
-                "a correlated subquery over rows computed with a volatile function",
-            );
-            return Err(error.hint("store the outer rows first: CREATE TABLE t AS ...").into());
-        }
-        let name = self.unique_name("outer");
-        let keys: Vec<(Column, String)> = outer_refs
-            .into_iter()
-            .enumerate()
-            .map(|(idx, outer_ref)| (outer_ref, format!("{name}_{idx}")))
-            .collect();
-        let items =
-            keys.iter().map(|(outer_ref, name)| Expr::Column(outer_ref.clone()).alias(name));
-        let rows = projected(base.clone(), items.collect())?;
-        let rows = LogicalPlan::Distinct(Distinct::All(Arc::new(rows)));
-        Ok(Domain { rows, keys })
     }
 
     fn unique_name(&mut self, what: &str) -> String {
@@ -379,6 +279,9 @@ impl Decorrelator {
                 }
                 _ => joined(plan.clone(), domain.rows.clone(), JoinType::Inner, Vec::new()),
             };
+        }
+        if let Some(rows) = self.switch_large_keys(plan, domain)? {
+            return Ok(rows);
         }
         let replace_outer_refs = |expr: Expr| domain.replace_outer_refs(expr, plan);
         let names = NamePreserver::new(plan);
@@ -416,7 +319,9 @@ impl Decorrelator {
                     .iter()
                     .any(|group| matches!(group, Expr::GroupingSet(_))) =>
             {
-                return self.push_dependent_join(&grouping_sets::as_union(aggregate)?, domain);
+                let sets = grouping_sets::as_union(aggregate, &mut self.last_marker_id)?;
+                let sets = self.share_dependent_plans(&sets, domain)?;
+                return self.push_dependent_join(&sets, domain);
             }
             LogicalPlan::Aggregate(aggregate) => {
                 let aggregates = aggregate
@@ -520,7 +425,7 @@ impl Decorrelator {
                 let plan = Projection::try_new(projection.expr.clone(), input)?;
                 return self.push_dependent_join(&LogicalPlan::Projection(plan), domain);
             }
-            LogicalPlan::SubqueryAlias(named) => {
+            LogicalPlan::SubqueryAlias(named) if Marker::from_plan(&limit.input).is_none() => {
                 let plan = SubqueryAlias::try_new(below(&named.input), named.alias.clone())?;
                 return self.push_dependent_join(&LogicalPlan::SubqueryAlias(plan), domain);
             }
@@ -567,7 +472,10 @@ impl Decorrelator {
         use JoinType::{Full, Inner, Right, RightAnti, RightMark, RightSemi};
         let join = match self.rewrite_lateral(join.clone(), true)?.data {
             LogicalPlan::Join(join) => join,
-            other => return self.push_dependent_join(&other, domain),
+            other => {
+                let other = self.share_dependent_plans(&other, domain)?;
+                return self.push_dependent_join(&other, domain);
+            }
         };
         let plan = LogicalPlan::Join(join.clone());
         let (in_left, in_right) =
@@ -664,7 +572,7 @@ pub(super) fn qualify_output(subquery: Subquery) -> Result<Subquery> {
 /// Whether a subquery has one result for the whole statement. DataFusion evaluates an uncorrelated
 /// scalar subquery only once, so one that reads the work table of a recursion must become a join.
 fn is_constant(subquery: &Subquery) -> Result<bool> {
-    Ok(outer_columns(&subquery.subquery)?.is_empty() && !reads_work_table(&subquery.subquery))
+    Ok(!cte_marker::is_dependent(&subquery.subquery)?)
 }
 
 /// The expression for an uncorrelated scalar subquery.

@@ -15,10 +15,8 @@ use swath_common::traverse::Traverse;
 use swath_common::units::HIDDEN;
 use swath_functions::single_row_check;
 use swath_plan::builders::{column, columns_of, count_star, filter, projected, to_outer_refs};
-use swath_plan::inspect::{any_expr, any_node};
 use swath_plan::outer_refs::{outer_columns, subquery_from};
-
-use crate::analyzer::volatile_calls::is_per_outer_row;
+use swath_plan::repeatable::{is_repeatable, make_repeatable};
 
 /// Whether a plan returns a row regardless of the data.
 pub(super) fn always_has_a_row(plan: &LogicalPlan) -> bool {
@@ -91,16 +89,20 @@ pub(super) fn first_row(limit: &Limit) -> Result<LogicalPlan> {
 /// Rewrites the IN subqueries of a predicate that DataFusion would evaluate incorrectly. It turns
 /// them into joins and treats NULL as false, which is harmless below AND and OR. It handles the
 /// NULLs of NOT IN only in an uncorrelated subquery.
-pub(super) fn rewrite_predicate(condition: Expr, within: &DFSchema) -> Result<Expr> {
-    fn rewrite_operands(expr: Expr, within: &DFSchema) -> Result<Expr> {
+pub(super) fn rewrite_predicate(
+    condition: Expr,
+    within: &DFSchema,
+    last_marker_id: &mut usize,
+) -> Result<Expr> {
+    fn rewrite_operands(expr: Expr, within: &DFSchema, last_marker_id: &mut usize) -> Result<Expr> {
         match expr {
             Expr::InSubquery(ref in_subquery) if !in_subquery.negated => Ok(expr),
             Expr::BinaryExpr(mut both) if matches!(both.op, Operator::And | Operator::Or) => {
-                both.left = Box::new(rewrite_operands(*both.left, within)?);
-                both.right = Box::new(rewrite_operands(*both.right, within)?);
+                both.left = Box::new(rewrite_operands(*both.left, within, last_marker_id)?);
+                both.right = Box::new(rewrite_operands(*both.right, within, last_marker_id)?);
                 Ok(Expr::BinaryExpr(both))
             }
-            other => rewrite_in_as_counts(other, within),
+            other => rewrite_in_as_counts(other, within, last_marker_id),
         }
     }
     let parts = split_conjunction_owned(condition).into_iter().map(|part| {
@@ -119,7 +121,7 @@ pub(super) fn rewrite_predicate(condition: Expr, within: &DFSchema) -> Result<Ex
             {
                 Ok(part)
             }
-            _ => rewrite_operands(part, within),
+            _ => rewrite_operands(part, within, last_marker_id),
         }
     });
     let parts = parts.collect::<Result<Vec<_>>>()?;
@@ -127,7 +129,11 @@ pub(super) fn rewrite_predicate(condition: Expr, within: &DFSchema) -> Result<Ex
 }
 
 /// Rewrites IN and EXISTS as counts, for use outside predicates, where DataFusion supports neither.
-pub(super) fn rewrite_as_counts(expr: Expr, within: &DFSchema) -> Result<Expr> {
+pub(super) fn rewrite_as_counts(
+    expr: Expr,
+    within: &DFSchema,
+    last_marker_id: &mut usize,
+) -> Result<Expr> {
     let exists = |part| match part {
         Expr::Exists(Exists { subquery, negated }) => {
             let found = count_subquery(subquery.subquery.as_ref().clone(), None)?;
@@ -136,12 +142,17 @@ pub(super) fn rewrite_as_counts(expr: Expr, within: &DFSchema) -> Result<Expr> {
         }
         other => Ok(Transformed::no(other)),
     };
-    rewrite_in_as_counts(expr, within)?.transform_up(exists).data()
+    rewrite_in_as_counts(expr, within, last_marker_id)?.transform_up(exists).data()
 }
 
 /// Rewrites each IN subquery of an expression as counts. The result is true if a row equals the
 /// value, NULL if a comparison is unknown because a row or the value is NULL, and otherwise false.
-pub(crate) fn rewrite_in_as_counts(expr: Expr, within: &DFSchema) -> Result<Expr> {
+/// A value without columns never causes a marker, so the optimizer may pass one after the analyzer.
+pub(crate) fn rewrite_in_as_counts(
+    expr: Expr,
+    within: &DFSchema,
+    last_marker_id: &mut usize,
+) -> Result<Expr> {
     let is_in = |part| {
         let Expr::InSubquery(InSubquery { expr: value, subquery, negated }) = part else {
             return Ok(Transformed::no(part));
@@ -152,10 +163,14 @@ pub(crate) fn rewrite_in_as_counts(expr: Expr, within: &DFSchema) -> Result<Expr
         let (rows, member) =
             (projected(subquery.subquery.as_ref().clone(), vec![member])?, column(&name));
         let probe = to_outer_refs(value.as_ref().clone(), within)?;
-        if any_node(&rows, |node| any_expr(node, |part| Ok(is_per_outer_row(part))))? {
+        let shared = make_repeatable(rows.clone(), last_marker_id)?;
+        // The counts of a correlated subquery have different domains, and so cannot share rows.
+        if !is_repeatable(&shared) && !outer_columns(&rows)?.is_empty()
+            || !value.any_column_refs() && !is_repeatable(&rows)
+        {
             return any_true(rows, member.eq(probe), negated).map(Transformed::yes);
         }
-        let count = |condition| count_subquery(rows.clone(), condition);
+        let count = |condition| count_subquery(shared.clone(), condition);
         let (equal, nulls) = (member.clone().eq(probe), member.is_null());
         let (zero, unknown) = (lit(0_i64), lit(ScalarValue::Boolean(None)));
         let result = when(count(Some(equal))?.gt(zero.clone()), lit(!negated))

@@ -33,7 +33,7 @@ use swath_plan::builders::{column, columns_of, filter, projected};
 use swath_plan::inspect::{any_expr, any_node};
 use swath_plan::outer_refs::lateral_of;
 
-pub(crate) use self::outer_rows::is_per_outer_row;
+use self::outer_rows::is_per_outer_row;
 pub(crate) use self::parameters::join_subquery_error;
 use crate::tree::{rewrite_exprs, with_expressions};
 

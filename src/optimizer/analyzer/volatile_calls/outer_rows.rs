@@ -2,8 +2,7 @@
 //!
 //! Decorrelation computes a subquery once for each distinct set of outer values. So the outer rows
 //! with equal values are numbered, and the annotation of each call gets that number as one more
-//! outer reference. The outer rows need not be stored: in whatever order they are read, they give
-//! the same combinations of values and numbers.
+//! outer reference.
 //!
 //! An uncorrelated subquery, view or CTE within the subquery is still evaluated once.
 
@@ -20,6 +19,7 @@ use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_common::units::HIDDEN;
 use swath_functions::annotation::{self, CALL_SITE};
 use swath_plan::builders::{column, columns_of, outer, projected};
+use swath_plan::cte_marker::Marker;
 use swath_plan::inspect::any_expr;
 use swath_plan::outer_refs::{
     lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
@@ -29,7 +29,7 @@ use super::{filter_above, join_subquery_error};
 use crate::tree::{map_named_expressions, with_expressions};
 
 /// Whether an expression is a call that is evaluated for each outer row.
-pub(crate) fn is_per_outer_row(expr: &Expr) -> bool {
+pub(super) fn is_per_outer_row(expr: &Expr) -> bool {
     annotation::parts(expr, CALL_SITE).is_some_and(|(_, args)| args.len() > 3)
 }
 
@@ -110,7 +110,10 @@ fn correlate(
     *rows = number_rows(std::mem::take(rows), keys, &name)?;
     let number = outer(&Column::new_unqualified(name), rows.schema())?;
     let changed = subquery.clone().transform_down_deep(|node| {
-        if is_evaluated_once(&node)? {
+        // The copies of a CTE of an enclosing subquery must stay equal.
+        let is_outer_cte = Marker::from_plan(&node).is_some()
+            && !outer_columns(&node)?.iter().any(|key| rows.schema().has_column(key));
+        if is_outer_cte || is_evaluated_once(&node)? {
             return Ok(Transformed::new(node, false, TreeNodeRecursion::Jump));
         }
         with_expressions(node, |mut part| {
@@ -125,34 +128,17 @@ fn correlate(
 }
 
 fn number_rows(rows: LogicalPlan, keys: Vec<Expr>, name: &str) -> Result<LogicalPlan> {
-    match rows {
-        // Hoisted calls stay on top, where decorrelation leaves them out of the outer values.
-        LogicalPlan::Projection(mut projection)
-            if projection.expr.iter().any(Expr::is_volatile)
-                && keys.iter().all(|key| projection.expr.contains(key)) =>
-        {
-            projection.expr.push(column(name));
-            projected(
-                number_rows(Arc::unwrap_or_clone(projection.input), keys, name)?,
-                projection.expr,
-            )
-        }
-        other => {
-            let number = row_number().partition_by(keys).build()?;
-            // DataFusion would move equal calls of adjacent window nodes into a projection.
-            if let LogicalPlan::Window(below) = &other
-                && let Some(known) = below
-                    .window_expr
-                    .iter()
-                    .find(|existing| (*existing).clone().unalias() == number)
-            {
-                let mut items = columns_of(other.schema());
-                items.push(column(&known.schema_name().to_string()).alias(name));
-                return projected(other, items);
-            }
-            Window::try_new(vec![number.alias(name)], Arc::new(other)).map(LogicalPlan::Window)
-        }
+    let number = row_number().partition_by(keys).build()?;
+    // DataFusion would move equal calls of adjacent window nodes into a projection.
+    if let LogicalPlan::Window(below) = &rows
+        && let Some(known) =
+            below.window_expr.iter().find(|existing| (*existing).clone().unalias() == number)
+    {
+        let mut items = columns_of(rows.schema());
+        items.push(column(&known.schema_name().to_string()).alias(name));
+        return projected(rows, items);
     }
+    Window::try_new(vec![number.alias(name)], Arc::new(rows)).map(LogicalPlan::Window)
 }
 
 fn is_volatile_subquery(expr: &Expr) -> Result<bool> {

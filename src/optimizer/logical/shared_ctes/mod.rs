@@ -1,5 +1,6 @@
-//! Shared CTEs: a common table expression with several references is computed once, if its rows
-//! could vary, if it is declared `AS MATERIALIZED`, or if that is cheaper.
+//! Shared CTEs: a common table expression with several references is computed once, if it is
+//! declared `AS MATERIALIZED` or if that is cheaper. Otherwise its copies share the parts that are
+//! not [repeatable](swath_plan::repeatable), as do the copies that the analyzer makes of any plan.
 //!
 //! ```text
 //! 1. innermost first   optimize each CTE, and replace its copies by scans of a table
@@ -19,30 +20,35 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, TableReference};
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
+use datafusion::logical_expr::{LogicalPlan, TableScan};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_exec::shared_subplan::SharedTable;
-use swath_plan::cte_marker::{self, Marker, Sharing};
-use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::cte_marker::{Marker, Sharing};
+use swath_plan::inspect::any_node;
+use swath_plan::outer_refs::outer_columns;
+use swath_plan::repeatable::make_repeatable;
 
 use crate::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::{cardinality, trace};
 
-type Optimize<'a> = &'a dyn Fn(LogicalPlan) -> Result<LogicalPlan>;
+type Analyze<'a> = &'a dyn Fn(LogicalPlan) -> Result<LogicalPlan>;
 
 /// How the parts of a statement are optimized.
 pub struct Optimizers<'a> {
-    pub statement: Optimize<'a>,
-    /// Only analyzes. A shared CTE runs in this process, even if the statement does not.
-    pub analyze_cte: Optimize<'a>,
+    pub analyze: Analyze<'a>,
+    pub state: &'a SessionState,
+    /// A shared CTE runs in this process, even if the statement does not.
+    pub analyze_cte: Analyze<'a>,
     pub cte_state: &'a SessionState,
-    /// Otherwise only the CTEs whose rows could vary are shared.
+    /// Otherwise only the plans that are not repeatable are shared.
     pub shares_for_speed: bool,
 }
 
 /// A CTE that is computed once.
 pub struct SharedCte {
     marker: Marker,
+    /// Whether a recursion may run one scan of it repeatedly, and must get the same rows each time.
+    may_be_rescanned: bool,
     /// The plan before the optimizer, whose join order depends on the filters that are added to it.
     analyzed: LogicalPlan,
     /// The name of its scans.
@@ -55,8 +61,10 @@ pub struct SharedCte {
 }
 
 /// Whether [`optimize`] could share anything.
-pub fn has_markers(plan: &LogicalPlan) -> Result<bool> {
-    any_node(plan, |node| Ok(Marker::from_plan(node).is_some()))
+pub fn may_share(plan: &LogicalPlan) -> Result<bool> {
+    any_node(plan, |node| {
+        Ok(matches!(node, LogicalPlan::Subquery(_)) || Marker::from_plan(node).is_some())
+    })
 }
 
 /// The optimized statement and its shared CTEs, each of which scans only earlier ones.
@@ -75,9 +83,18 @@ pub fn optimize(
             rejected: &rejected,
             replacements: HashMap::new(),
             shared: Vec::new(),
+            last_id: references.counts.keys().copied().max().unwrap_or(0),
         };
-        let statement = (optimizers.statement)(extractor.replace_copies(plan.clone(), false)?)?;
-        let (mut scans, mut shared, rejected_count) = (Vec::new(), Vec::new(), rejected.len());
+        let statement = extractor.replace_copies(plan.clone(), false)?;
+        let statement = extractor.analyze(statement, optimizers.analyze)?;
+        let state = optimizers.state;
+        let mut statement = match statement {
+            // Only this records the plans that EXPLAIN VERBOSE shows.
+            LogicalPlan::Explain(_) => state.optimize(&statement)?,
+            _ => state.optimizer().optimize(statement, state, |_, _| {})?,
+        };
+        let (mut scans, mut shared) = (Vec::new(), Vec::<SharedCte>::new());
+        let rejected_count = rejected.len();
         collect_scans(&statement, &mut scans)?;
         for mut cte in extractor.shared.into_iter().rev() {
             let reads_cte =
@@ -86,8 +103,19 @@ pub fn optimize(
             if cte_scans.is_empty() {
                 continue;
             }
+            if cte.marker.sharing == Sharing::Required
+                && !cte.may_be_rescanned
+                && let Some(copies) =
+                    pushdown::consistent_copies(&cte, &cte_scans, optimizers.cte_state)?
+            {
+                for reader in shared.iter_mut().map(|it| &mut it.plan).chain([&mut statement]) {
+                    *reader = replace_scans(std::mem::take(reader), &copies)?;
+                }
+                copies.iter().try_for_each(|(_, copy)| collect_scans(copy, &mut scans))?;
+                continue;
+            }
             let keeps_copies = match cte.marker.sharing {
-                Sharing::Required => false,
+                Sharing::Required | Sharing::Dependent => false,
                 _ if pushdown::may_lose_guard(&cte, &cte_scans)? => true,
                 Sharing::Requested => false,
                 Sharing::Optional => {
@@ -121,22 +149,28 @@ fn collect_scans(plan: &LogicalPlan, scans: &mut Vec<TableScan>) -> Result<()> {
     .map(drop)
 }
 
+fn replace_scans(plan: LogicalPlan, copies: &[(TableScan, LogicalPlan)]) -> Result<LogicalPlan> {
+    plan.transform_up_deep(|node| {
+        let LogicalPlan::TableScan(scan) = &node else { return Ok(Transformed::no(node)) };
+        Ok(match copies.iter().find(|(known, _)| known == scan) {
+            Some((_, copy)) => Transformed::yes(copy.clone()),
+            None => Transformed::no(node),
+        })
+    })
+    .data()
+}
+
 /// The references to marked plans as they are written, not as they are copied.
 struct References {
     counts: HashMap<usize, usize>,
-    /// Recursion, decorrelation and IN also evaluate a single reference repeatedly.
-    has_loop: bool,
+    has_recursion: bool,
 }
 
 impl References {
     fn count(plan: &LogicalPlan) -> Result<Self> {
-        let (mut counts, mut has_loop) = (HashMap::new(), false);
+        let (mut counts, mut has_recursion) = (HashMap::new(), false);
         plan.apply_deep(|node| {
-            has_loop |= matches!(node, LogicalPlan::RecursiveQuery(_))
-                || node.contains_outer_reference()
-                || any_expr(node, |expr| {
-                    Ok(matches!(expr, Expr::InSubquery(_) | Expr::SetComparison(_)))
-                })?;
+            has_recursion |= matches!(node, LogicalPlan::RecursiveQuery(_));
             let Some(marker) = Marker::from_plan(node) else {
                 return Ok(TreeNodeRecursion::Continue);
             };
@@ -144,7 +178,7 @@ impl References {
             *count += 1;
             Ok(if *count > 1 { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue })
         })?;
-        Ok(References { counts, has_loop })
+        Ok(References { counts, has_recursion })
     }
 
     fn are_several(&self, marker: Marker) -> bool {
@@ -160,13 +194,15 @@ struct Extractor<'a> {
     /// The replacement of each marked plan: a scan, or the plan itself.
     replacements: HashMap<usize, LogicalPlan>,
     shared: Vec<SharedCte>,
+    last_id: usize,
 }
 
 impl Extractor<'_> {
     /// `may_be_copied` is set within a CTE that has several references and need not be shared.
     fn replace_copies(&mut self, plan: LogicalPlan, may_be_copied: bool) -> Result<LogicalPlan> {
         plan.transform_down_deep(|node| {
-            let Some(marker) = Marker::from_plan(&node) else { return Ok(Transformed::no(node)) };
+            let marker = Marker::from_plan(&node).filter(|it| it.sharing != Sharing::Dependent);
+            let Some(marker) = marker else { return Ok(Transformed::no(node)) };
             if !self.replacements.contains_key(&marker.id) {
                 let replace = || self.replacement(node, marker, may_be_copied);
                 let replacement = stacker::maybe_grow(1 << 20, 8 << 20, replace)?;
@@ -186,40 +222,101 @@ impl Extractor<'_> {
     ) -> Result<LogicalPlan> {
         let has_several = self.references.are_several(marker);
         let is_repeated = has_several || may_be_copied;
-        let is_certain = marker.sharing == Sharing::Required
-            && (is_repeated || self.references.has_loop && cte_marker::is_volatile(&marked));
+        let is_required = marker.sharing == Sharing::Required;
         let plan = marked
             .map_children(|input| {
-                self.replace_copies(input, is_repeated && !is_certain).map(Transformed::yes)
+                self.replace_copies(input, is_repeated && !is_required).map(Transformed::yes)
             })
             .data()?;
         let is_candidate = match marker.sharing {
-            Sharing::Required => is_certain,
+            Sharing::Required | Sharing::Dependent => true,
             _ if !self.optimizers.shares_for_speed || self.rejected.contains(&marker.id) => false,
             Sharing::Requested => is_repeated,
             Sharing::Optional => has_several && cost::has_expensive_operator(&plan)?,
         };
-        if !is_candidate {
+        if is_candidate {
+            // Its own marker would make a required plan count as repeatable.
+            let rows = if is_required { plan.inputs()[0] } else { &plan };
+            let analyzed = self.analyze(rows.clone(), self.optimizers.analyze_cte)?;
+            if let Some(scan) =
+                self.share(&plan, analyzed, marker, self.references.has_recursion)?
+            {
+                return Ok(scan);
+            }
+        }
+        if !has_several {
             return Ok(plan);
         }
-        let (analyzed, state) =
-            ((self.optimizers.analyze_cte)(plan.clone())?, self.optimizers.cte_state);
-        let optimized = state.optimizer().optimize(analyzed.clone(), state, |_, _| {})?;
+        plan.map_children(|input| {
+            let input = make_repeatable(input, &mut self.last_id)?;
+            self.replace_copies(input, false).map(Transformed::yes)
+        })
+        .data()
+    }
+
+    /// Analyzes a plan, and replaces the copies that decorrelation has made or freed of their outer
+    /// references.
+    fn analyze(&mut self, plan: LogicalPlan, analyze: Analyze<'_>) -> Result<LogicalPlan> {
+        let is_required =
+            |it: &Marker| matches!(it.sharing, Sharing::Required | Sharing::Dependent);
+        let required = |node: &LogicalPlan| Marker::from_plan(node).filter(is_required);
+        let plan = analyze(plan)?;
+        if !any_node(&plan, |node| Ok(required(node).is_some()))? {
+            return Ok(plan);
+        }
+        // The ids of the analyzer are unique only within this plan.
+        let mut scans: HashMap<usize, LogicalPlan> = HashMap::new();
+        plan.transform_up_deep(|node| {
+            let id = match required(&node) {
+                Some(marker) if outer_columns(&node)?.is_empty() => marker.id,
+                _ => return Ok(Transformed::no(node)),
+            };
+            if let Some(scan) = scans.get(&id) {
+                return Ok(Transformed::yes(scan.clone()));
+            }
+            self.last_id += 1;
+            let marker = Marker { id: self.last_id, sharing: Sharing::Required };
+            let scan = self.share(&node, node.inputs()[0].clone(), marker, false)?.unwrap_or(node);
+            scans.insert(id, scan.clone());
+            Ok(Transformed::yes(scan))
+        })
+        .data()
+    }
+
+    /// Makes a table of the analyzed rows of a marked plan, if they are worth keeping, and returns
+    /// its scan.
+    fn share(
+        &mut self,
+        marked: &LogicalPlan,
+        analyzed: LogicalPlan,
+        marker: Marker,
+        may_be_rescanned: bool,
+    ) -> Result<Option<LogicalPlan>> {
+        let state = self.optimizers.cte_state;
+        let plan = state.optimizer().optimize(analyzed.clone(), state, |_, _| {})?;
         let is_shared = match marker.sharing {
-            Sharing::Required => true,
-            Sharing::Requested => !cost::may_be_endless(&optimized)?,
-            Sharing::Optional => cost::is_worth_keeping(&optimized)?,
+            Sharing::Required | Sharing::Dependent => true,
+            Sharing::Requested => !cost::may_be_endless(&plan)?,
+            Sharing::Optional => cost::is_worth_keeping(&plan)?,
         };
         if !is_shared {
-            return Ok(plan);
+            return Ok(None);
         }
-        let estimate = cardinality::statistics(&optimized);
-        let table = Arc::new(SharedTable::unplanned(optimized.schema().as_arrow(), estimate));
+        let estimate = cardinality::statistics(&plan);
+        let table = Arc::new(SharedTable::unplanned(plan.schema().as_arrow(), estimate));
         let id = ScanId::Cte(marker.id);
         let name = id.table_name();
-        let scan = scan_in_place_of(&plan, id, Arc::clone(&table) as _)?;
-        let columns = (0..optimized.schema().fields().len()).collect();
-        self.shared.push(SharedCte { marker, analyzed, name, table, plan: optimized, columns });
-        Ok(scan)
+        let scan = scan_in_place_of(marked, id, Arc::clone(&table) as _)?;
+        let columns = (0..plan.schema().fields().len()).collect();
+        self.shared.push(SharedCte {
+            marker,
+            may_be_rescanned,
+            analyzed,
+            name,
+            table,
+            plan,
+            columns,
+        });
+        Ok(Some(scan))
     }
 }

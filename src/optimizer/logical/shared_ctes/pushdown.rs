@@ -9,9 +9,9 @@ use datafusion::logical_expr::utils::{conjunction, disjunction};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan};
 use swath_exec::shared_subplan::column_name;
 use swath_plan::builders::{columns_of, filter, projected};
-use swath_plan::cte_marker;
 use swath_plan::expr_properties::{can_fail, may_need_guard};
 use swath_plan::inspect::{any_node, schema_within};
+use swath_plan::repeatable::{has_side_effects, is_repeatable};
 
 use super::SharedCte;
 
@@ -21,8 +21,7 @@ pub(super) fn restrict(
     scans: &[&TableScan],
     state: &SessionState,
 ) -> Result<()> {
-    // Calls such as `nextval` must run for every row and column.
-    if cte_marker::is_volatile(&cte.plan) {
+    if has_side_effects(&cte.plan) {
         return Ok(());
     }
     let mut columns = columns_read(cte, scans);
@@ -37,6 +36,28 @@ pub(super) fn restrict(
         cte.columns = columns;
     }
     Ok(())
+}
+
+/// A plan for each scan of a CTE, if those plans cannot disagree: at most one of them needs the
+/// columns that are not repeatable.
+pub(super) fn consistent_copies(
+    cte: &SharedCte,
+    scans: &[&TableScan],
+    state: &SessionState,
+) -> Result<Option<Vec<(TableScan, LogicalPlan)>>> {
+    if has_side_effects(&cte.plan) {
+        return Ok(None);
+    }
+    let (mut copies, mut has_varying) = (Vec::new(), false);
+    for scan in scans {
+        let columns = scan.projection.as_ref().unwrap_or(&cte.columns);
+        let copy = with_filters(cte, scan.filters.clone(), columns, state)?;
+        if !is_repeatable(&copy) && std::mem::replace(&mut has_varying, true) {
+            return Ok(None);
+        }
+        copies.push((TableScan::clone(scan), copy));
+    }
+    Ok(Some(copies))
 }
 
 /// Whether the shared plan could fail on a row that the filters of every copy would have rejected:

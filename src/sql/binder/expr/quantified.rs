@@ -9,7 +9,7 @@ use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_ex
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::Error;
 use swath_common::units::HIDDEN;
-use swath_plan::cte_marker;
+use swath_plan::repeatable::{self, make_repeatable};
 
 use super::searched_case;
 use crate::binder::plans::{
@@ -32,14 +32,15 @@ impl Binder<'_> {
         let may_repeat = is_repeatable(value, self.state);
         let (value, rows) = self.bind_members(value, op, query, scope)?;
         let is_all = quantifier == SetQuantifier::All;
+        let shared = make_repeatable(rows.clone(), &mut self.last_id)?;
         if !may_repeat {
             if matches!(op, Operator::Eq | Operator::NotEq) {
                 return Err(Error::unsupported("= ALL or <> ANY with a volatile left operand")
                     .hint("compute the operand in a subquery: WITH a AS (SELECT ...) SELECT ...")
                     .into());
             }
-            let rows = as_subquery(self.mark_if_volatile(rows)?);
-            let comparison = SetComparison::new(Box::new(value), rows, op, quantifier);
+            let comparison =
+                SetComparison::new(Box::new(value), as_subquery(shared), op, quantifier);
             return Ok(Expr::SetComparison(comparison));
         }
 
@@ -47,12 +48,13 @@ impl Binder<'_> {
             Ok(self.state.udaf(name)?.call(vec![column_at(&rows, 0)]))
         };
         let calls = [of_member("min")?, of_member("max")?, of_member("count")?, self.count_rows()?];
-        let rows = Arc::new(rows);
+        let is_read_once = repeatable::is_volatile(&rows) || !repeatable::is_repeatable(&shared);
+        let rows = Arc::new(if is_read_once { rows } else { shared });
         let aggregate = |calls: Vec<Expr>| -> Result<LogicalPlan> {
             Ok(LogicalPlan::Aggregate(Aggregate::try_new(Arc::clone(&rows), Vec::new(), calls)?))
         };
-        if cte_marker::is_volatile(&rows) {
-            // The rows must be read once, so the whole comparison moves into the subquery.
+        if is_read_once {
+            // The whole comparison moves into the subquery.
             let summary = aggregate(calls.to_vec())?;
             let value = self.move_into_subquery(value, scope)?;
             let result = decide(value, op, is_all, &plan_columns(&summary));

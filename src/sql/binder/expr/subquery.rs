@@ -92,8 +92,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         let (value, rows) = self.bind_members(value, Operator::Eq, query, scope)?;
-        // The subquery is read again to tell false from NULL, so a volatile one is computed once.
-        let subquery = as_subquery(self.mark_if_volatile(rows)?);
+        let subquery = as_subquery(rows);
         Ok(Expr::InSubquery(InSubquery { expr: Box::new(value), subquery, negated }))
     }
 
