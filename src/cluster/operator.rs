@@ -1,11 +1,12 @@
 //! `ClusterExec`: the operator that runs a whole plan on the cluster, with a fallback to local
 //! execution.
 
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err};
 use datafusion::error::DataFusionError;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -15,7 +16,9 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::TryStreamExt;
 use swath_common::notes::{NoteKind, Notes};
+use swath_common::traverse::Traverse;
 use swath_exec::progress::RemoteProgress;
+use swath_exec::shared_subplan::SharedSubplanExec;
 use swath_optimizer::physical::row_order::{self, Scope};
 
 use super::client::Cluster;
@@ -36,11 +39,59 @@ pub(crate) struct ClusterExec {
 }
 
 /// Returns a [`ClusterExec`] if the plan can run on the cluster, and otherwise the local plan, with
-/// a note that says why.
+/// a note that says why. Each shared subplan is a job of its own, whose rows the client keeps.
 ///
 /// # Errors
 /// When the scheduler is unreachable, or the executors do not see the same files as the client.
 pub async fn submit(
+    plan: Arc<dyn ExecutionPlan>,
+    options: &ConfigOptions,
+    cluster: &Cluster,
+    notes: &Notes,
+    progress: &RemoteProgress,
+) -> swath_common::error::Result<Arc<dyn ExecutionPlan>> {
+    let (mut shared, mut placed) = (Vec::new(), HashMap::new());
+    find_shared(&plan, &mut HashSet::new(), &mut shared)?;
+    for subplan in shared {
+        let inner = replace_shared(Arc::clone(subplan.inner()), &placed)?;
+        let inner = place(inner, options, cluster, notes, progress).await?;
+        placed.insert(subplan.identity(), subplan.with_inner(inner));
+    }
+    place(replace_shared(plan, &placed)?, options, cluster, notes, progress).await
+}
+
+/// Collects the shared subplans of a plan, each after those that it reads.
+fn find_shared<'a>(
+    plan: &'a Arc<dyn ExecutionPlan>,
+    seen: &mut HashSet<usize>,
+    found: &mut Vec<&'a SharedSubplanExec>,
+) -> Result<TreeNodeRecursion> {
+    plan.apply(|node| {
+        if let Some(shared) = node.downcast_ref::<SharedSubplanExec>()
+            && seen.insert(shared.identity())
+        {
+            find_shared(shared.inner(), seen, found)?;
+            found.push(shared);
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })
+}
+
+fn replace_shared(
+    plan: Arc<dyn ExecutionPlan>,
+    by_identity: &HashMap<usize, Arc<dyn ExecutionPlan>>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| {
+        let identity = node.downcast_ref::<SharedSubplanExec>().map(SharedSubplanExec::identity);
+        Ok(match identity.and_then(|it| by_identity.get(&it)) {
+            Some(placed) => Transformed::yes(Arc::clone(placed)),
+            None => Transformed::no(node),
+        })
+    })
+    .data()
+}
+
+async fn place(
     plan: Arc<dyn ExecutionPlan>,
     options: &ConfigOptions,
     cluster: &Cluster,

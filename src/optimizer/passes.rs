@@ -123,14 +123,21 @@ impl Passes {
     }
 
     /// Runs the analyzer and the logical rules on a bound plan.
-    pub fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
+    pub(crate) fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
         state.optimize(&self.prune_columns(bound)?)
     }
 
     /// Like [`Passes::optimize`], without the logical rules.
-    pub fn analyze(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
+    pub(crate) fn analyze(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
         let plan = self.prune_columns(bound)?;
         state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})
+    }
+
+    /// Whether a repeatable CTE may be shared. Its readers would leave the cluster, or the cached
+    /// partial aggregates of a view.
+    pub(crate) fn shares_for_speed(&self) -> bool {
+        self.target == PlanTarget::Local
+            && self.cache.as_ref().is_none_or(|used| !used.cache.is_for_view())
     }
 
     fn prune_columns(&self, bound: LogicalPlan) -> Result<LogicalPlan> {

@@ -23,6 +23,7 @@ use swath_functions::window::general::GeneralWindow;
 use super::builders::{columns_of, projected};
 use super::cte_marker::{Marker, Sharing, is_dependent};
 use super::expr_properties::is_volatile_call;
+use super::input_order::is_order_sensitive;
 use super::inspect::{any_expr, any_node};
 use super::outer_refs::{lateral_of, outer_columns, subquery_of};
 use super::total_order::{has_total_order, identifies_rows};
@@ -173,7 +174,7 @@ pub fn depends_on_row_order(node: &LogicalPlan) -> bool {
 
 fn is_determined_aggregate(call: &AggregateFunction, rows: &LogicalPlan, keys: &[Expr]) -> bool {
     let (name, order) = (call.func.name(), &call.params.order_by);
-    if !has_property(name, Property::OrderSensitive) {
+    if !is_order_sensitive(name, None) {
         // `grouping` reads no rows.
         return ignores_order(name) || name == "grouping";
     }
@@ -186,11 +187,12 @@ fn is_determined_window(call: &WindowFunction, rows: &LogicalPlan) -> bool {
     let (name, frame) = (call.fun.name(), &call.params.window_frame);
     let treats_ties_alike = if GeneralWindow::in_call(call).is_some() {
         false
-    } else if matches!(call.fun, WindowFunctionDefinition::AggregateUDF(_)) || ignores_order(name) {
-        let is_whole = frame.start_bound.is_unbounded() && frame.end_bound.is_unbounded();
-        ignores_order(name) && (is_whole || frame.units != WindowFrameUnits::Rows)
+    } else if matches!(call.fun, WindowFunctionDefinition::AggregateUDF(_)) {
+        // Only a ROWS frame can end between ties.
+        let frame = (frame.units == WindowFrameUnits::Rows).then_some(frame);
+        ignores_order(name) && !is_order_sensitive(name, frame)
     } else {
-        !has_property(name, Property::OrderSensitive)
+        !is_order_sensitive(name, None)
     };
     is_built_in(name)
         && (treats_ties_alike || !has_ties(rows, &call.params.partition_by, &call.params.order_by))

@@ -32,7 +32,7 @@ class Setting:
 # Small tables then take the paths of large ones: several tasks, divided files and many batches.
 LOW_THRESHOLDS = (
     "SET swath.single_task_bytes = 0",
-    "SET datafusion.optimizer.repartition_file_min_size = 1",
+    "SET datafusion.optimizer.repartition_file_min_size = 0",
     "SET datafusion.execution.batch_size = 200",
 )
 # Every query runs under one of these, which use our own operators on local Parquet files,

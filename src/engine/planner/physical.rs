@@ -14,7 +14,7 @@ use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalType;
 use swath_dataset::provider::{decode_categoricals, file_count};
 use swath_exec::aggregate_cache::{self, AggregateCache};
-use swath_optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
+use swath_optimizer::logical::shared_ctes::{self, SharedCte};
 use swath_optimizer::logical::{constant_rows, decode_dictionaries, tie_break};
 use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
 use swath_optimizer::physical::row_order::{self, Scope};
@@ -28,7 +28,6 @@ use super::single_task::prefers_single_task;
 use super::{Planned, Planner};
 use crate::catalog::logical_types::with_embedded_json;
 use crate::runtime::borrowed_state::truncate_start_time;
-use crate::runtime::remote::Remote;
 
 impl Planner<'_> {
     /// Plans a desugared query over the open tables.
@@ -119,41 +118,34 @@ impl Planner<'_> {
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
-        if !shared_ctes::may_share(&logical)? {
-            let (passes, state) = self.prepare_passes(state).await?;
-            let optimized = passes.optimize(&state, logical).map_err(not_decorrelated)?;
-            let optimized = self.prune_partitions(&state, optimized, &mut shared).await?;
-            return self.plan_optimized(&passes, state, optimized, &mut shared.count).await;
-        }
-        let mut local = self.clone();
-        local.executor.remote = Remote::default();
-        local.views.end_refresh();
-        let (cte_passes, cte_state) = local.prepare_passes(state.clone()).await?;
+        let task_count = state.config().target_partitions();
         let (passes, state) = self.prepare_passes(state).await?;
-        // A shared CTE would leave the cluster, or the cached partial aggregates of a view.
-        let shares_for_speed =
-            passes.target == PlanTarget::Local && self.views.aggregate_cache().is_none();
-        let (optimized, ctes) = {
-            let optimizers = Optimizers {
-                analyze: &|plan| passes.analyze(&state, plan),
-                state: &state,
-                analyze_cte: &|plan| cte_passes.analyze(&cte_state, plan),
-                cte_state: &cte_state,
-                shares_for_speed,
-            };
-            shared_ctes::optimize(&logical, &optimizers).map_err(not_decorrelated)?
-        };
+        let (optimized, ctes) =
+            shared_ctes::optimize(logical, &passes, &state).map_err(not_decorrelated)?;
         for SharedCte { table, plan, columns, .. } in ctes {
-            let state = cte_state.clone();
             let plan = self.prune_partitions(&state, plan, &mut shared).await?;
             shared.add_cte(&table, &plan, &state);
-            let plan = local.plan_optimized(&cte_passes, state, plan, &mut shared.count).await?;
-            let plan = order_shared_plan(plan, &cte_state)?;
+            let plan = self.plan_part(task_count, plan, &mut shared.count).await?;
             shared.count += 1;
             table.set_plan(shared.count, plan, &columns)?;
         }
         let optimized = self.prune_partitions(&state, optimized, &mut shared).await?;
         self.plan_optimized(&passes, state, optimized, &mut shared.count).await
+    }
+
+    /// Plans a part of an optimized plan that runs separately, without the cache of a view.
+    pub(super) async fn plan_part(
+        &self,
+        task_count: usize,
+        optimized: LogicalPlan,
+        shared_count: &mut usize,
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
+        let mut planner = self.clone();
+        planner.views.end_refresh();
+        let state = with_partitions(self.catalog.context().state(), task_count);
+        let (passes, state) = planner.prepare_passes(state).await?;
+        let plan = planner.plan_optimized(&passes, state.clone(), optimized, shared_count).await?;
+        Ok(if self.executor.remote.is_set() { plan } else { order_shared_plan(plan, &state)? })
     }
 
     /// Prunes partitions by the rows of subqueries and joins. A load selects its own files.

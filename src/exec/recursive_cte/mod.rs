@@ -173,9 +173,7 @@ impl Recursion {
                 if let Some(known) = renewed.get(&shared.identity()) {
                     return Ok(Transformed::yes(Arc::clone(known)));
                 }
-                let inner = self.renew(shared.inner(), renewed)?;
-                let copy: Plan =
-                    Arc::new(SharedSubplanExec::new(shared.id(), inner, shared.schema()));
+                let copy = shared.with_inner(self.renew(shared.inner(), renewed)?);
                 renewed.insert(shared.identity(), Arc::clone(&copy));
                 return Ok(Transformed::yes(copy));
             }

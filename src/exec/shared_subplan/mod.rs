@@ -74,7 +74,7 @@ impl fmt::Debug for State {
 
 /// One use of a shared plan.
 #[derive(Debug)]
-pub(crate) struct SharedSubplanExec {
+pub struct SharedSubplanExec {
     id: usize,
     inner: Arc<dyn ExecutionPlan>,
     /// The work tables of enclosing recursions that `inner` reads.
@@ -85,7 +85,7 @@ pub(crate) struct SharedSubplanExec {
 }
 
 impl SharedSubplanExec {
-    pub(crate) fn new(id: usize, inner: Arc<dyn ExecutionPlan>, schema: SchemaRef) -> Self {
+    fn new(id: usize, inner: Arc<dyn ExecutionPlan>, schema: SchemaRef) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(schema),
             Partitioning::UnknownPartitioning(1),
@@ -100,6 +100,11 @@ impl SharedSubplanExec {
             properties: Arc::new(properties),
             metrics: ExecutionPlanMetricsSet::new(),
         }
+    }
+
+    /// A replacement for all uses of this subplan, which runs `inner` instead.
+    pub fn with_inner(&self, inner: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+        Arc::new(SharedSubplanExec::new(self.id, inner, self.schema()))
     }
 
     fn new_consumer(&self) -> Arc<Self> {
@@ -119,13 +124,13 @@ impl SharedSubplanExec {
     }
 
     /// The plan that is computed once.
-    pub(crate) fn inner(&self) -> &Arc<dyn ExecutionPlan> {
+    pub fn inner(&self) -> &Arc<dyn ExecutionPlan> {
         &self.inner
     }
 
     /// The same for all uses of one subplan. Ids are not unique: each materialized view has its
     /// own.
-    pub(crate) fn identity(&self) -> usize {
+    pub fn identity(&self) -> usize {
         Arc::as_ptr(&self.inner).addr()
     }
 

@@ -60,6 +60,13 @@ impl SharedTable {
         self.estimate = Some(unknown.with_num_rows(Precision::Inexact(count.max(1))));
     }
 
+    /// The estimated size of its values, or the largest number if that is unknown.
+    pub fn estimated_len_bytes(&self) -> u64 {
+        let row_count = self.estimate.as_ref().and_then(|it| it.num_rows.get_value());
+        let row_len = self.schema.fields().len() * size_of::<u64>();
+        row_count.map_or(u64::MAX, |count| count.saturating_mul(row_len) as u64)
+    }
+
     async fn plan_scan(
         &self,
         _state: &dyn Session,

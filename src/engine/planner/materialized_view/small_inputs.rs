@@ -13,7 +13,7 @@ use swath_common::error::Result;
 use swath_common::traverse::TraverseSubqueries;
 use swath_dataset::provider::{file_bytes, file_count};
 use swath_exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
-use swath_exec::shared_subplan::numbered_schema;
+use swath_exec::shared_subplan::{SharedTable, numbered_schema};
 use swath_optimizer::logical::common_subplan::replace_with_table;
 use swath_optimizer::synthetic_scan::ScanId;
 use swath_plan::cte_marker::reads_work_table;
@@ -36,10 +36,9 @@ pub(super) async fn read_small_inputs(
         Ok(TreeNodeRecursion::Continue)
     })?;
     let mut plain = planner.clone();
-    plain.views.end_refresh();
     plain.inherited.reuses_aggregates = false;
     for (idx, input) in inputs.iter().enumerate() {
-        let physical = Box::pin(plain.plan_in_order(input)).await?;
+        let physical = Box::pin(plain.plan_part(1, input.clone(), &mut 0)).await?;
         let batches = planner.executor.collect(physical).await?.concat();
         let written =
             batches.first().map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());
@@ -90,7 +89,8 @@ fn size(plan: &LogicalPlan) -> (usize, u64) {
             && let Ok(table) = source_as_provider(&scan.source)
         {
             count = count.max(file_count(table.as_ref()).unwrap_or(0));
-            len_bytes = len_bytes.saturating_add(file_bytes(table.as_ref()).unwrap_or(0));
+            let shared = table.downcast_ref::<SharedTable>().map(SharedTable::estimated_len_bytes);
+            len_bytes = len_bytes.saturating_add(shared.or(file_bytes(&*table)).unwrap_or(0));
         }
         Ok(TreeNodeRecursion::Continue)
     });

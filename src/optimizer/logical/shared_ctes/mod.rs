@@ -28,21 +28,9 @@ use swath_plan::inspect::any_node;
 use swath_plan::outer_refs::outer_columns;
 use swath_plan::repeatable::make_repeatable;
 
+use crate::passes::Passes;
 use crate::synthetic_scan::{ScanId, scan_in_place_of};
 use crate::{cardinality, trace};
-
-type Analyze<'a> = &'a dyn Fn(LogicalPlan) -> Result<LogicalPlan>;
-
-/// How the parts of a statement are optimized.
-pub struct Optimizers<'a> {
-    pub analyze: Analyze<'a>,
-    pub state: &'a SessionState,
-    /// A shared CTE runs in this process, even if the statement does not.
-    pub analyze_cte: Analyze<'a>,
-    pub cte_state: &'a SessionState,
-    /// Otherwise only the plans that are not repeatable are shared.
-    pub shares_for_speed: bool,
-}
 
 /// A CTE that is computed once.
 pub struct SharedCte {
@@ -61,7 +49,7 @@ pub struct SharedCte {
 }
 
 /// Whether [`optimize`] could share anything.
-pub fn may_share(plan: &LogicalPlan) -> Result<bool> {
+fn may_share(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| {
         Ok(matches!(node, LogicalPlan::Subquery(_)) || Marker::from_plan(node).is_some())
     })
@@ -72,13 +60,18 @@ pub fn may_share(plan: &LogicalPlan) -> Result<bool> {
 /// # Errors
 /// When an optimizer rule fails.
 pub fn optimize(
-    plan: &LogicalPlan,
-    optimizers: &Optimizers<'_>,
+    plan: LogicalPlan,
+    passes: &Passes,
+    state: &SessionState,
 ) -> Result<(LogicalPlan, Vec<SharedCte>)> {
-    let (references, mut rejected) = (References::count(plan)?, HashSet::new());
+    if !may_share(&plan)? {
+        return Ok((passes.optimize(state, plan)?, Vec::new()));
+    }
+    let (references, mut rejected) = (References::count(&plan)?, HashSet::new());
     loop {
         let mut extractor = Extractor {
-            optimizers,
+            passes,
+            state,
             references: &references,
             rejected: &rejected,
             replacements: HashMap::new(),
@@ -86,8 +79,7 @@ pub fn optimize(
             last_id: references.counts.keys().copied().max().unwrap_or(0),
         };
         let statement = extractor.replace_copies(plan.clone(), false)?;
-        let statement = extractor.analyze(statement, optimizers.analyze)?;
-        let state = optimizers.state;
+        let statement = extractor.analyze(statement)?;
         let mut statement = match statement {
             // Only this records the plans that EXPLAIN VERBOSE shows.
             LogicalPlan::Explain(_) => state.optimize(&statement)?,
@@ -105,8 +97,7 @@ pub fn optimize(
             }
             if cte.marker.sharing == Sharing::Required
                 && !cte.may_be_rescanned
-                && let Some(copies) =
-                    pushdown::consistent_copies(&cte, &cte_scans, optimizers.cte_state)?
+                && let Some(copies) = pushdown::consistent_copies(&cte, &cte_scans, state)?
             {
                 for reader in shared.iter_mut().map(|it| &mut it.plan).chain([&mut statement]) {
                     *reader = replace_scans(std::mem::take(reader), &copies)?;
@@ -118,14 +109,12 @@ pub fn optimize(
                 Sharing::Required | Sharing::Dependent => false,
                 _ if pushdown::may_lose_guard(&cte, &cte_scans)? => true,
                 Sharing::Requested => false,
-                Sharing::Optional => {
-                    cost::are_copies_cheaper(&cte, &cte_scans, optimizers.cte_state)?
-                }
+                Sharing::Optional => cost::are_copies_cheaper(&cte, &cte_scans, state)?,
             };
             if keeps_copies {
                 rejected.insert(cte.marker.id);
             }
-            pushdown::restrict(&mut cte, &cte_scans, optimizers.cte_state)?;
+            pushdown::restrict(&mut cte, &cte_scans, state)?;
             collect_scans(&cte.plan, &mut scans)?;
             shared.push(cte);
         }
@@ -187,7 +176,8 @@ impl References {
 }
 
 struct Extractor<'a> {
-    optimizers: &'a Optimizers<'a>,
+    passes: &'a Passes,
+    state: &'a SessionState,
     references: &'a References,
     /// The CTEs for which an earlier round found that copies are safer or cheaper.
     rejected: &'a HashSet<usize>,
@@ -230,14 +220,14 @@ impl Extractor<'_> {
             .data()?;
         let is_candidate = match marker.sharing {
             Sharing::Required | Sharing::Dependent => true,
-            _ if !self.optimizers.shares_for_speed || self.rejected.contains(&marker.id) => false,
+            _ if !self.passes.shares_for_speed() || self.rejected.contains(&marker.id) => false,
             Sharing::Requested => is_repeated,
             Sharing::Optional => has_several && cost::has_expensive_operator(&plan)?,
         };
         if is_candidate {
             // Its own marker would make a required plan count as repeatable.
             let rows = if is_required { plan.inputs()[0] } else { &plan };
-            let analyzed = self.analyze(rows.clone(), self.optimizers.analyze_cte)?;
+            let analyzed = self.analyze(rows.clone())?;
             if let Some(scan) =
                 self.share(&plan, analyzed, marker, self.references.has_recursion)?
             {
@@ -256,11 +246,11 @@ impl Extractor<'_> {
 
     /// Analyzes a plan, and replaces the copies that decorrelation has made or freed of their outer
     /// references.
-    fn analyze(&mut self, plan: LogicalPlan, analyze: Analyze<'_>) -> Result<LogicalPlan> {
+    fn analyze(&mut self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let is_required =
             |it: &Marker| matches!(it.sharing, Sharing::Required | Sharing::Dependent);
         let required = |node: &LogicalPlan| Marker::from_plan(node).filter(is_required);
-        let plan = analyze(plan)?;
+        let plan = self.passes.analyze(self.state, plan)?;
         if !any_node(&plan, |node| Ok(required(node).is_some()))? {
             return Ok(plan);
         }
@@ -292,7 +282,7 @@ impl Extractor<'_> {
         marker: Marker,
         may_be_rescanned: bool,
     ) -> Result<Option<LogicalPlan>> {
-        let state = self.optimizers.cte_state;
+        let state = self.state;
         let plan = state.optimizer().optimize(analyzed.clone(), state, |_, _| {})?;
         let is_shared = match marker.sharing {
             Sharing::Required | Sharing::Dependent => true,
