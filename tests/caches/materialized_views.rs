@@ -11,7 +11,7 @@ use swath::{Engine, Handle, Params, Session};
 use super::reuse::{rows, settle, write_csv};
 
 /// Each query, and the reason why it is recomputed if it is not incremental. `$d` is the directory.
-const VIEWS: [(&str, Option<&str>); 12] = [
+const VIEWS: [(&str, Option<&str>); 13] = [
     ("SELECT key, sum(number), avg(half), count(*), min(text) FROM '$d/logs' GROUP BY key", None),
     ("SELECT count(*), max(half) FROM '$d/logs' WHERE number > 500 AND flag", None),
     ("SELECT part, count(DISTINCT text) FROM '$d/logs' GROUP BY part HAVING part < 5", None),
@@ -21,6 +21,11 @@ const VIEWS: [(&str, Option<&str>); 12] = [
     (
         "SELECT a.name, b.name AS other, sum(number) FROM '$d/logs' l JOIN '$d/names.csv' a \
          ON l.key = a.key AND number > length(a.name) * 50 JOIN names b ON l.key = b.key GROUP BY ALL",
+        None,
+    ),
+    (
+        "WITH c AS (FROM '$d/names.csv') SELECT sum(number) FROM '$d/logs' JOIN \
+         (FROM c WHERE key = 'k0' UNION ALL FROM c WHERE key > 'k0') USING (key)",
         None,
     ),
     (

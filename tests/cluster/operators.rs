@@ -65,6 +65,7 @@ fn stages_give_the_local_rows_in_the_local_order() {
     for sql in [
         JOIN,
         WINDOW,
+        "WITH d AS (SELECT k, row_number() OVER (PARTITION BY g ORDER BY p) AS n FROM 'DIR/a') SELECT count(DISTINCT k) FROM (FROM d WHERE n = 1 UNION ALL FROM d WHERE n > 1)",
         "SELECT s FROM 'DIR/a' ORDER BY s DESC LIMIT 7",
         "SELECT k FROM 'DIR/a' WHERE k < 2000 ORDER BY k DESC OFFSET 1990",
         "SELECT g, sum(k) FROM (FROM 'DIR/a' ORDER BY k DESC OFFSET 500) GROUP BY ROLLUP (g) ORDER BY 1, 2",
