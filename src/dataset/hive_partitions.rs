@@ -173,7 +173,7 @@ fn type_key(
         None => {
             let key = partition_types::infer(values);
             note = partition_types::describe(name, values, key.as_ref());
-            key
+            key.map(|key| partition_types::with_local_times(key, values, *zone))
         }
     };
     Ok((key.map(|key| key.in_zone(*zone)), note))

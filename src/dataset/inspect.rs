@@ -9,12 +9,13 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::interruption::check_interruption;
-use swath_common::nested_types::map_scalar_types;
+use swath_common::nested_types::{contains_type, map_scalar_types};
 use swath_common::notes::Counts;
 use swath_common::time_zone::{UTC, in_time_zone};
-use swath_formats::FileLayout;
+use swath_formats::convert::Drift;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::source_file::SourceFile;
+use swath_formats::{FileColumn, FileLayout, Found};
 use swath_output::partition;
 use swath_storage::object_store::shown;
 
@@ -200,8 +201,34 @@ fn merge_columns(
             other => other.clone(),
         });
         column.data_type = in_time_zone(&column.data_type, request.zone.as_deref().unwrap_or(UTC));
+        if request.zone.is_some()
+            && column.drift == Drift::None
+            && has_local_times(column, readable)
+        {
+            column.drift = Drift::LocalTimes;
+        }
     }
     Ok(columns)
+}
+
+/// Whether files declare local times for a column that has instants. INT96 timestamps have no zone
+/// either, but their writers mean UTC.
+fn has_local_times(column: &ColumnSpec, readable: &[(&str, &FileLayout)]) -> bool {
+    if !contains_type(&column.data_type, |it| matches!(it, DataType::Timestamp(_, Some(_)))) {
+        return false;
+    }
+    let is_local = |it: &DataType| matches!(it, DataType::Date32 | DataType::Timestamp(_, None));
+    let mut is_found = false;
+    for (_, layout) in readable {
+        let stored = layout.columns.iter().find(|it| it.name.eq_ignore_ascii_case(&column.name));
+        let Some(FileColumn { name, found: Found::Typed(declared), .. }) = stored else { continue };
+        if layout.parquet().is_some_and(|file| file.has_int96(name)) {
+            return false;
+        }
+        is_found |= contains_type(declared, is_local)
+            && in_time_zone(declared, "UTC") != in_time_zone(&column.data_type, "UTC");
+    }
+    is_found
 }
 
 /// Whether a file records that its partition key is VARCHAR: in the metadata that COPY writes, or

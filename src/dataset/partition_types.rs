@@ -145,6 +145,20 @@ pub(super) fn declared<'a>(
     Ok(TypedKey { values, is_converted: false })
 }
 
+/// An inferred key, with the local times among its instants read in the session time zone.
+pub(super) fn with_local_times(
+    key: TypedKey,
+    values: &[&str],
+    zone: Option<&Arc<str>>,
+) -> TypedKey {
+    let (DataType::Timestamp(unit, Some(_)), Some(_)) = (key.values.data_type(), zone) else {
+        return key;
+    };
+    let instants = DataType::Timestamp(*unit, zone.cloned());
+    let local = declared(values, &instants, &Notation::default());
+    TypedKey { values: local.map_or(key.values, |it| it.values), is_converted: key.is_converted }
+}
+
 /// A note on the inferred type of a key, if it may surprise.
 pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> Option<FileNote> {
     let note = match key.map(|key| key.values.data_type()) {
@@ -171,7 +185,7 @@ pub(super) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> O
                 notation.moment(value.as_bytes(), DateOrder::Iso).is_some_and(|found| !found.zoned)
             })?;
             let message = format!(
-                "partition {name}={local} has no time zone, unlike others; its value is taken as UTC"
+                "partition {name}={local} has no time zone, unlike others; it is in the session time zone"
             );
             FileNote::new(NoteKind::Widened, message)
         }

@@ -336,7 +336,7 @@ fn map_columns(
             }
             (Wanted::Column(_), None) => Ok(new_null_array(field.data_type(), row_count)),
             (Wanted::Column(_), Some(idx)) => {
-                convert_named(field.name(), &one_nan(batch.column(*idx)), field.data_type())
+                convert_named(field.name(), &one_nan(batch.column(*idx)), field)
             }
         })
         .collect::<Result<Vec<_>, _>>()?;

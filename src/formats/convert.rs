@@ -1,10 +1,10 @@
 //! Column conversion: casts a column of a typed file to the type that it has in the dataset.
 //!
 //! It differs from Arrow's cast in these ways. Struct fields match by name, case-insensitively, and
-//! missing ones are NULL. Dates and timestamps without a time zone are taken as UTC, whatever zone
-//! the target displays. Timestamps become the strings that a SQL cast gives. A column of NULLs
-//! converts to any type, and a NULL stays NULL where single values become lists. Structs and maps
-//! convert to strings.
+//! missing ones are NULL. Dates and timestamps without a time zone are local times in a column with
+//! the mark [`LOCAL_TIMES`], and UTC in others, as table formats store them. Timestamps become the
+//! strings that a SQL cast gives. A column of NULLs converts to any type, and a NULL stays NULL
+//! where single values become lists. Structs and maps convert to strings.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use datafusion::arrow::array::{
     new_null_array,
 };
 use datafusion::arrow::compute::{CastOptions, can_cast_types, cast_with_options, is_null, nullif};
-use datafusion::arrow::datatypes::{DataType, FieldRef, Fields, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Int64Type, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::FormatOptions;
 use swath_common::error::{Detail, Error, ErrorCode};
@@ -21,8 +21,12 @@ use swath_common::nested_types::{find_counterpart, list_item, map_scalar_types};
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::display::Values;
+use swath_common::zone_offsets::ZoneOffsets;
 
 use super::csv::decode::strict_cast;
+
+/// The metadata key of a column with [`Drift::LocalTimes`].
+pub const LOCAL_TIMES: &str = "swath:local_times";
 
 /// How the type of a column of a dataset can fail the values of a file that declares another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,13 +36,15 @@ pub enum Drift {
     LargeIntegers,
     /// The files have no common type.
     Conflict,
+    /// The column has instants in a zone other than UTC, and some files have local times.
+    LocalTimes,
 }
 
-/// [`convert_column`] for a scan. The error for a timestamp that nanoseconds cannot hold has the
+/// [`convert_to_field`] for a scan. The error for a timestamp that nanoseconds cannot hold has the
 /// name of the column as its subject.
-pub fn convert_named(name: &str, array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
-    convert_column(array, to).map_err(|error| {
-        let coarser = with_time_unit(to, TimeUnit::Microsecond);
+pub fn convert_named(name: &str, array: &ArrayRef, to: &Field) -> Result<ArrayRef, ArrowError> {
+    convert_to_field(array, to).map_err(|error| {
+        let coarser = with_time_unit(to.data_type(), TimeUnit::Microsecond);
         if convert_column(array, &coarser).is_err() {
             return error;
         }
@@ -69,6 +75,16 @@ pub(crate) fn with_time_unit(data_type: &DataType, unit: TimeUnit) -> DataType {
 
 /// Converts a column. A value that does not fit is an error.
 pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
+    convert(false, array, to)
+}
+
+/// [`convert_column`] for a field that may have the mark [`LOCAL_TIMES`].
+pub fn convert_to_field(array: &ArrayRef, field: &Field) -> Result<ArrayRef, ArrowError> {
+    convert(field.metadata().contains_key(LOCAL_TIMES), array, field.data_type())
+}
+
+/// With `is_local`, values without a time zone are in the zone of `to`.
+fn convert(is_local: bool, array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
     if array.data_type() == to {
         return Ok(Arc::clone(array));
     }
@@ -76,17 +92,17 @@ pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, Arrow
         return Ok(new_null_array(to, array.len()));
     }
     match (array.data_type(), to) {
-        (DataType::Dictionary(_, values), _) => convert_column(&strict_cast(array, values)?, to),
+        (DataType::Dictionary(_, values), _) => convert(is_local, &strict_cast(array, values)?, to),
         (DataType::Struct(_), DataType::Struct(fields)) => {
-            convert_struct(array.as_struct(), fields)
+            convert_struct(is_local, array.as_struct(), fields)
         }
         (DataType::Map(..), DataType::Map(entries, is_sorted)) => {
-            convert_map(array.as_map(), entries, *is_sorted)
+            convert_map(is_local, array.as_map(), entries, *is_sorted)
         }
         (DataType::FixedSizeList(_, from_len), DataType::FixedSizeList(item, len))
             if from_len == len =>
         {
-            let values = convert_column(array.as_fixed_size_list().values(), item.data_type())?;
+            let values = convert(is_local, array.as_fixed_size_list().values(), item.data_type())?;
             let nulls = array.nulls().cloned();
             Ok(Arc::new(FixedSizeListArray::try_new(Arc::clone(item), *len, values, nulls)?))
         }
@@ -95,10 +111,17 @@ pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, Arrow
         }
         (
             DataType::Date32 | DataType::Date64 | DataType::Timestamp(_, None),
-            DataType::Timestamp(unit, Some(_)),
+            DataType::Timestamp(unit, Some(zone)),
         ) => {
             let local = strict_cast(array, &DataType::Timestamp(*unit, None))?;
-            strict_cast(&strict_cast(&local, &DataType::Int64)?, to)
+            let ticks = strict_cast(&local, &DataType::Int64)?;
+            if !is_local {
+                return strict_cast(&ticks, to);
+            }
+            let zone = ZoneOffsets::shared(zone, zone.parse()?);
+            let overflow = || ArrowError::CastError("a local time is out of range".into());
+            let shift = |time| zone.local_to_utc(time, *unit).ok_or_else(overflow);
+            strict_cast(&ticks.as_primitive::<Int64Type>().try_unary::<_, Int64Type, _>(shift)?, to)
         }
         (from, _) if from.is_nested() && to.is_string() && !can_cast_types(from, to) => {
             let values = Values::new(array)?;
@@ -107,7 +130,7 @@ pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, Arrow
             strict_cast(&strings?, to)
         }
         (from, DataType::List(item)) if !from.is_nested() => {
-            let lists = strict_cast(&convert_column(array, item.data_type())?, to)?;
+            let lists = strict_cast(&convert(is_local, array, item.data_type())?, to)?;
             nullif(&lists, &is_null(array)?)
         }
         (from, _) => match list_item(from).zip(list_item(to)) {
@@ -115,7 +138,7 @@ pub fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, Arrow
                 let lists =
                     strict_cast(array, &DataType::new_list(from_item.data_type().clone(), true))?;
                 let (_, offsets, values, nulls) = lists.as_list::<i32>().clone().into_parts();
-                let values = convert_column(&values, item.data_type())?;
+                let values = convert(is_local, &values, item.data_type())?;
                 strict_cast(&ListArray::try_new(Arc::clone(item), offsets, values, nulls)?, to)
             }
             None => strict_cast(array, to),
@@ -155,10 +178,14 @@ pub fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
     }
 }
 
-fn convert_struct(array: &StructArray, fields: &Fields) -> Result<ArrayRef, ArrowError> {
+fn convert_struct(
+    is_local: bool,
+    array: &StructArray,
+    fields: &Fields,
+) -> Result<ArrayRef, ArrowError> {
     let columns =
         fields.iter().map(|field| match find_counterpart(array.fields(), field.name(), fields) {
-            Some(idx) => convert_column(array.column(idx), field.data_type()),
+            Some(idx) => convert(is_local, array.column(idx), field.data_type()),
             None => Ok(new_null_array(field.data_type(), array.len())),
         });
     let (columns, nulls) = (columns.collect::<Result<_, _>>()?, array.nulls().cloned());
@@ -167,6 +194,7 @@ fn convert_struct(array: &StructArray, fields: &Fields) -> Result<ArrayRef, Arro
 
 /// Keys and values match by position, because writers give them different names.
 fn convert_map(
+    is_local: bool,
     array: &MapArray,
     entries: &FieldRef,
     is_sorted: bool,
@@ -175,7 +203,7 @@ fn convert_map(
         return Err(ArrowError::CastError("the entries of a map must be structs".into()));
     };
     let columns = array.entries().columns().iter().zip(fields);
-    let columns = columns.map(|(column, field)| convert_column(column, field.data_type()));
+    let columns = columns.map(|(column, field)| convert(is_local, column, field.data_type()));
     let pairs = StructArray::try_new(fields.clone(), columns.collect::<Result<_, _>>()?, None)?;
     let (offsets, nulls) = (array.offsets().clone(), array.nulls().cloned());
     Ok(Arc::new(MapArray::try_new(Arc::clone(entries), offsets, pairs, nulls, is_sorted)?))

@@ -73,7 +73,7 @@ fn notes_name_the_notation_or_the_option() {
     `ok` is read as BOOLEAN with 't' for true and 'f' for false
     treated '\N' and similar values as NULL (2 times, first at testdata/notation/dump.csv, `city`)
     testdata/notation/zones/b.csv: `at` has the UTC offset +02:00; its timestamps were converted to UTC
-    `at` has values with and without a time zone; those without are taken as UTC
+    `at` has values with and without a time zone; those without are in the session time zone
     `at` is TIMESTAMP in testdata/notation/zones/a.csv and TIMESTAMPTZ in testdata/notation/zones/b.csv: read as TIMESTAMPTZ
     `price` is read as VARCHAR because the files use different decimal separators; read the files separately
     ");

@@ -54,7 +54,7 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
                 file_fields[idx] = Arc::new(found.clone().with_name(&name));
                 spellings.insert(name.clone(), Column::new(found.name(), idx));
             }
-            if let Some(function) = conversion(&file.fields()[idx], field.data_type()) {
+            if let Some(function) = conversion(&file.fields()[idx], field) {
                 let result = std::mem::replace(field, Arc::clone(&file_fields[idx]));
                 conversions.insert(name, (function, result));
             } else if found == field.as_ref() {
@@ -71,8 +71,8 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
 }
 
 /// The function that converts a column, unless DataFusion's cast does.
-fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
-    let from = stored.data_type();
+fn conversion(stored: &FieldRef, wanted: &FieldRef) -> Option<Arc<ScalarUDF>> {
+    let (from, to) = (stored.data_type(), wanted.data_type());
     let checks_utf8 = to.is_string() && matches!(from, DataType::Binary | DataType::BinaryView);
     if !raw_types::has_raw_values(stored) {
         if uuid::is_read_as_text(from, to) {
@@ -83,7 +83,7 @@ fn conversion(stored: &FieldRef, to: &DataType) -> Option<Arc<ScalarUDF>> {
             return None;
         }
     }
-    let (field, target) = (Arc::clone(stored), to.clone());
+    let (field, target) = (Arc::clone(stored), Arc::clone(wanted));
     let convert = move |args: &[ColumnarValue]| {
         let arrays = ColumnarValue::values_to_arrays(args)?;
         let decoded = raw_types::decode_column(&arrays[0], &field)?;

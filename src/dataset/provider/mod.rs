@@ -49,6 +49,7 @@ pub(super) use partition_filter::matching_partitions;
 use swath_common::forward_scan;
 use swath_common::notes::Counts;
 use swath_formats::Wanted;
+use swath_formats::convert::{Drift, LOCAL_TIMES};
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::file_source::{FilePlan, RowSource};
 
@@ -84,7 +85,14 @@ pub(crate) fn table_schema(
 
 /// The columns that come from files.
 pub(super) fn file_fields(columns: &[ColumnSpec]) -> Vec<Field> {
-    columns.iter().map(|column| Field::new(&column.name, column.data_type.clone(), true)).collect()
+    let field = |column: &ColumnSpec| {
+        let field = Field::new(&column.name, column.data_type.clone(), true);
+        match column.drift {
+            Drift::LocalTimes => field.with_metadata([(LOCAL_TIMES.into(), String::new())].into()),
+            _ => field,
+        }
+    };
+    columns.iter().map(field).collect()
 }
 
 /// The columns whose value is the same for a whole file.

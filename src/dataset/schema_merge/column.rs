@@ -185,7 +185,7 @@ impl Column {
         }
         self.notes(notes).report_conversion(&decision, data_type);
         let mut spec = ColumnSpec { guessed: false, ..self.spec_from(&decision, csv) };
-        // As in a cast, a TIMESTAMPTZ without an offset is in the session time zone.
+        // A declared type accepts values without an offset anyway.
         spec.conversion.assumes_utc = false;
         spec
     }
@@ -366,7 +366,7 @@ impl Column {
                 format!("; it is compared as a string; to read it as a timestamp: {option}")
             }
             _ if self.mixes_zones(chosen) && !spec.conversion.assumes_utc => {
-                "; values without a time zone are taken as UTC".to_string()
+                "; values without a time zone are in the session time zone".to_string()
             }
             _ => String::new(),
         };

@@ -56,7 +56,7 @@ impl ColumnNotes<'_> {
             self.add(NoteKind::DateOrder, None, &message);
         }
         if spec.conversion.assumes_utc {
-            let message = "has values with and without a time zone; those without are taken as UTC";
+            let message = "has values with and without a time zone; those without are in the session time zone";
             self.add(NoteKind::Widened, None, message);
         }
     }

@@ -34,7 +34,7 @@ fn widen_scalars(a: &DataType, b: &DataType) -> Option<DataType> {
             None => DataType::Float64,
         },
         (Timestamp(u1, z1), Timestamp(u2, z2)) if z1 == z2 => Timestamp(*u1.max(u2), z1.clone()),
-        // An instant is the same in every zone, and a value without a zone is taken as UTC.
+        // An instant is the same in every zone. The session time zone replaces this one.
         (Timestamp(u1, _), Timestamp(u2, _)) => Timestamp(*u1.max(u2), Some("UTC".into())),
         (Date32, Timestamp(unit, zone)) | (Timestamp(unit, zone), Date32) => {
             Timestamp(*unit, zone.as_ref().map(|_| "UTC".into()))

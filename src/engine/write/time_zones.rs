@@ -1,7 +1,7 @@
 //! Appending local times to a TIMESTAMPTZ column of plain files, or instants to a local one.
 //!
-//! Readers that find both kinds in a column take the local times as UTC. In any other session time
-//! zone, the new rows are therefore cast to the kind that is stored, as an INSERT casts them.
+//! Readers that find both kinds in a column take the local times in their own zone. In a session
+//! time zone other than UTC, the new rows are cast to the stored kind, as an INSERT casts them.
 
 use std::sync::Arc;
 

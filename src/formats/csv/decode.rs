@@ -193,10 +193,10 @@ impl ColumnSpec {
         name
     }
 
-    /// The time zone of the values without an offset in a declared TIMESTAMPTZ column.
+    /// The time zone of the values without an offset in a TIMESTAMPTZ column that accepts them.
     fn local_zone(&self) -> Option<&str> {
         let DataType::Timestamp(_, zone) = &self.data_type else { return None };
-        zone.as_deref().filter(|_| !self.guessed && !self.conversion.assumes_utc)
+        zone.as_deref().filter(|_| !self.guessed || self.conversion.assumes_utc)
     }
 }
 

@@ -66,6 +66,14 @@ pub(super) fn truncated_leaves(file: &FileMetaData, schema: &Schema) -> Vec<usiz
     leaves
 }
 
+impl super::ParquetLayout {
+    /// Whether a column is or contains an INT96 timestamp.
+    pub fn has_int96(&self, column: &str) -> bool {
+        let mut rests = self.types.int96_leaves.iter().filter_map(|it| it.1.strip_prefix(column));
+        rests.any(|rest| rest.is_empty() || rest.starts_with('.'))
+    }
+}
+
 impl FileSchema {
     /// Adds a note if the PLAIN values of an INT96 leaf column are not read as they were meant.
     pub(super) fn check_int96(&self, leaf: usize, values: &[u8], notes: &Notes) {

@@ -14,6 +14,7 @@ use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
 use swath_common::nested_types::find_counterpart;
 use swath_common::row_edits::RowEdits;
+use swath_formats::convert::LOCAL_TIMES;
 use swath_formats::parquet::original::{Original, map_leaf_types, value_field};
 use swath_formats::parquet::viewed;
 
@@ -198,7 +199,12 @@ impl Column {
         });
         // Another type would not help such a column, so a value that does not fit is an error.
         let has_type = self.is_uuid() || own.data_type().equals_datatype(wanted.data_type());
+        // Local times beside the instants of other files become instants.
+        let is_local = in_table.metadata().contains_key(LOCAL_TIMES);
         let fits = |column: &Column| {
+            if is_local {
+                return false;
+            }
             (has_type && (column.field.is_nullable() || !in_table.is_nullable()))
                 || edits.is_some_and(|edits| column.shred_edits(edits).is_ok())
         };

@@ -15,11 +15,11 @@ use parquet::schema::types::ColumnDescriptor;
 use serde::de::IgnoredAny;
 use swath_common::nested_types::list_item;
 use swath_common::sql_type::sql_type_name;
-use swath_formats::convert::convert_column;
+use swath_formats::convert::{LOCAL_TIMES, convert_column, convert_to_field};
 use swath_formats::parquet::original::value_field;
 use uuid::Uuid;
 
-use super::plan::Column;
+use super::plan::{Column, Origin};
 use super::splice::Rows;
 
 const JULIAN_DAY_OF_EPOCH: i64 = 2_440_588;
@@ -60,6 +60,12 @@ impl<'a> Shredder<'a> {
         let to = column.field.data_type();
         let values = match column.is_uuid() && values.data_type().is_string() {
             true => parse_uuids(values)?,
+            false
+                if matches!(column.origin, Origin::Converted { .. })
+                    && column.field.metadata().contains_key(LOCAL_TIMES) =>
+            {
+                convert_to_field(values, &column.field)?
+            }
             false => convert_exactly(values, to).ok_or_else(|| type_mismatch(to))?,
         };
         let slot = |row| Slot { index: Some(row), definition: 0, repetition: 0 };

@@ -54,7 +54,7 @@ pub struct Conversion {
     pub number: Option<Box<NumberFormat>>,
     /// Booleans may be written as `t` and `f`.
     pub boolean_letters: bool,
-    /// Timestamps without a zone, among others that have one, are in UTC.
+    /// Timestamps without a zone, among others that have one, are in the session time zone.
     pub assumes_utc: bool,
     /// Timestamps lose their digits beyond microseconds, because nanoseconds cannot hold them all.
     pub truncates_nanos: bool,
