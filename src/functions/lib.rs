@@ -169,6 +169,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         datetime::strptime(),
         datetime::to_char(),
         datetime::try_strptime(),
+        datetime::zoned_bucket(),
     ];
     operators::functions()
         .chain(datetime::parts::functions())

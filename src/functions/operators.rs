@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{AsArray, Float64Array, Int64Array, IntervalMonthDayNanoArray};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, Float64Type, IntervalMonthDayNano,
+    DECIMAL128_MAX_PRECISION, DataType, Float64Type, Int64Type, IntervalMonthDayNano,
     IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
 };
 use datafusion::common::{DFSchema, Result, ScalarValue, internal_err};
@@ -29,9 +29,11 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 use swath_common::error::{Error, ErrorCode};
 
+use super::array_function::udf_with_signature;
 use super::array_udf;
 use super::cast::from_string;
 use super::comparison::keys::KeyFunction;
+use super::datetime::units::{Extent, extent_of};
 use super::errors::wrong_argument_type;
 use super::list::set_ops;
 use super::math::{decimal_division, decimal_product};
@@ -120,6 +122,15 @@ impl ExprPlanner for OperatorPlanner {
             let signed = |expr| cast(expr, DataType::Decimal128(20, 0));
             let (left, right) = (signed(expr.left), signed(expr.right));
             return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
+        }
+        if is_shifted
+            && is_time(&right)
+            && expr.left.get_type(schema).is_ok_and(|left| left == DataType::Date32)
+            && extent_of(&expr.left) == Extent::Far
+        {
+            // DataFusion would add them in nanoseconds.
+            let right = cast(expr.right, INTERVAL);
+            return self.plan_binary_op(RawBinaryExpr { right, ..expr }, schema);
         }
         if is_shifted
             && right != DataType::Date32
@@ -374,20 +385,23 @@ fn as_interval(span: Expr, given: &DataType) -> Expr {
 
 /// Converts a duration to an interval of days and a time. A cast would express all of it in hours.
 pub fn duration_to_interval() -> ScalarUDF {
-    array_udf(
-        DURATION_TO_INTERVAL,
-        vec![DataType::Duration(TimeUnit::Nanosecond)],
-        INTERVAL,
-        |arrays| {
-            let spans = arrays[0].as_primitive::<DurationNanosecondType>();
-            let intervals: IntervalMonthDayNanoArray = spans.unary(|nanos| {
-                // The days of 64-bit nanoseconds always fit in 32 bits.
-                let days = (nanos / NANOS_PER_DAY) as i32;
-                IntervalMonthDayNano::new(0, days, nanos % NANOS_PER_DAY)
-            });
-            Ok(Arc::new(intervals))
-        },
-    )
+    let signature = Signature::any(1, Volatility::Immutable);
+    udf_with_signature(DURATION_TO_INTERVAL, signature, INTERVAL, |arrays| {
+        let DataType::Duration(unit) = arrays[0].data_type() else {
+            return internal_err!("{DURATION_TO_INTERVAL} requires a duration");
+        };
+        let tick = super::datetime::nanos_per(*unit) as i64;
+        let day = NANOS_PER_DAY / tick;
+        let convert = |ticks: i64| match i32::try_from(ticks / day) {
+            Ok(days) => Ok(IntervalMonthDayNano::new(0, days, ticks % day * tick)),
+            Err(_) => Err(Error::data(format!("{} days are out of range", ticks / day))
+                .with_code(ErrorCode::DatetimeOverflow)),
+        };
+        let ticks = datafusion::arrow::compute::cast(&arrays[0], &DataType::Int64)?;
+        let intervals: IntervalMonthDayNanoArray =
+            ticks.as_primitive::<Int64Type>().try_unary(convert)?;
+        Ok(Arc::new(intervals))
+    })
 }
 
 /// The internal name of [`duration_to_interval`].
@@ -531,6 +545,9 @@ impl Overload {
             Overload::Ceil | Overload::Floor if given.is_integer() => return Ok(arg),
             Overload::Ceil => return Ok(ceil().call(vec![cast(arg, widen_by_one_digit(given))])),
             Overload::Floor => return Ok(floor().call(vec![cast(arg, widen_by_one_digit(given))])),
+            Overload::SinceEpoch(unit) if matches!(given, DataType::Duration(_)) => {
+                cast(arg, DataType::Duration(unit))
+            }
             Overload::SinceEpoch(unit) if is_span(given) || is_time(given) => {
                 let nanos = match is_time(given) {
                     true => cast(arg, DataType::Time64(TimeUnit::Nanosecond)),

@@ -116,7 +116,7 @@ CONTEXTS = [
     ),
     expression("branches", "case", "[CASE WHEN NOT no THEN {a} ELSE {b} END, CASE WHEN no THEN {a} ELSE {b} END][2]"),
     Context(
-        "branches",
+        "rows",
         "union",
         "SELECT list(x ORDER BY n)[2] AS x FROM (SELECT 1 AS n, {a} AS x FROM t UNION ALL SELECT 2, {b} FROM t)",
         False,

@@ -113,7 +113,7 @@ pub(crate) fn fill_defaults(
         let (value, schema) = (rows.expr[idx].clone(), Arc::clone(rows.input.schema()));
         let Some(given) = value.column_refs().into_iter().next().cloned() else { continue };
         let (qualifier, field) = rows.schema.qualified_field(idx);
-        let common = common_type(field.data_type(), column.field.data_type(), Context::Branches);
+        let common = common_type(field.data_type(), column.field.data_type(), Context::Rows);
         let (Some(common), flag) = (common, format!("__swath_lacks_{idx}")) else { continue };
         let Some(input) = add_flag(&rows.input, schema.index_of_column(&given)?, &flag)? else {
             continue;

@@ -7,15 +7,13 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array, TimestampNanosecondArray,
-};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::TimeUnit::{Microsecond, Millisecond, Nanosecond, Second};
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
-    Schema, TimestampNanosecondType,
+    Schema,
 };
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, Operator};
@@ -85,7 +83,7 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
     }
 }
 
-/// `date_bin` of nanoseconds, with a constant origin and a constant width without months.
+/// `date_bin` with a constant origin and a constant width without months.
 fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
     /// From this width on, a quotient has at most 50 bits, so its estimate is off by one at most.
     const WIDTH_MIN: i64 = 1 << 13;
@@ -96,13 +94,23 @@ fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
             days,
             nanoseconds,
         })),
-        &ScalarValue::TimestampNanosecond(Some(origin), _),
-        DataType::Timestamp(Nanosecond, _),
-    ) = (literal(0)?, literal(2)?, &result)
+        DataType::Timestamp(unit, _),
+    ) = (literal(0)?, &result)
     else {
         return None;
     };
     let width = i64::from(days).checked_mul(86_400_000_000_000)?.checked_add(nanoseconds)?;
+    let origin = match operands.len() {
+        2 => 0,
+        _ => match *literal(2)? {
+            ScalarValue::TimestampNanosecond(nanos, _) => nanos?,
+            ScalarValue::TimestampMicrosecond(micros, _) => micros?.checked_mul(1_000)?,
+            _ => return None,
+        },
+    };
+    let tick = 1_000_000_000 / ticks_per_second(*unit);
+    let in_ticks = |nanos: i64| (nanos % tick == 0).then_some(nanos / tick);
+    let (width, origin) = (in_ticks(width)?, in_ticks(origin)?);
     let inverse = (width >= WIDTH_MIN).then(|| 1.0 / width as f64)?;
     let start_of = move |time: i64| {
         let distance = time.checked_sub(origin)?;
@@ -115,10 +123,9 @@ fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
         time.checked_sub(rest).filter(|_| (0..width).contains(&rest))
     };
     Some(unary_kernel(1, move |times| {
-        let times = times.as_primitive_opt::<TimestampNanosecondType>()?;
-        let starts = try_map_values(times.values(), start_of)?;
-        let starts = TimestampNanosecondArray::new(starts.into(), times.nulls().cloned());
-        Some(starts.with_data_type(result.clone()))
+        let ticks = cast(times, &DataType::Int64).ok()?;
+        let starts = try_map_values(ticks.as_primitive::<Int64Type>().values(), start_of)?;
+        cast(&Int64Array::new(starts.into(), times.nulls().cloned()), &result).ok()
     }))
 }
 

@@ -18,18 +18,19 @@ use super::table::{CastLevel, TypeClass, decoded};
 /// Why values need one type. It matters only where a string meets another type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Context {
-    /// They are compared. A string is read as the other type, with room for its digits.
+    /// They are compared. A string is read as the other type, with room for its digits or its time.
     Comparison,
     /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A
     /// string is read as the other type.
     Arguments,
-    /// They are branches of CASE or of a set operation. Numbers, booleans and intervals become
-    /// strings.
+    /// They are results of CASE. As for arguments, but the binder looks for a label among them.
     Branches,
+    /// They are a column of a set operation. The other type becomes a string.
+    Rows,
 }
 
 /// A DOUBLE distinguishes all decimals with this many digits.
-const DOUBLE_DIGITS: u8 = 15;
+pub const DOUBLE_DIGITS: u8 = 15;
 /// No integer type has more digits.
 const INTEGER_DIGITS: i16 = 20;
 
@@ -113,14 +114,9 @@ pub fn common_digits(left: &DataType, right: &DataType) -> (i16, i8) {
 /// The common type of a string and another type.
 fn common_type_with_string(other: &DataType, context: Context) -> DataType {
     match (with_128_bits(other), context) {
-        (widened, Context::Branches)
-            if widened.is_numeric()
-                || matches!(
-                    TypeClass::from_type(&widened),
-                    Some(TypeClass::Boolean | TypeClass::Interval)
-                ) =>
-        {
-            DataType::Utf8View
+        (scalar, Context::Rows) if !scalar.is_binary() => DataType::Utf8View,
+        (DataType::Date32 | DataType::Date64, Context::Comparison) => {
+            DataType::Timestamp(TimeUnit::Microsecond, None)
         }
         (DataType::Decimal128(..=DOUBLE_DIGITS, _), Context::Comparison) => DataType::Float64,
         (DataType::Decimal128(precision, scale), Context::Comparison) => {
@@ -189,6 +185,12 @@ fn merge_by_position(named: &Fields, other: &Fields, context: Context) -> Option
 }
 
 fn common_field(named: &FieldRef, other: &FieldRef, context: Context) -> Option<FieldRef> {
+    // The binder cannot tell whether the strings in a list or a struct are labels.
+    let takes_labels = |it: &DataType| it.is_numeric() || *it == DataType::Boolean;
+    let context = match takes_labels(named.data_type()) || takes_labels(other.data_type()) {
+        true if context == Context::Branches => Context::Rows,
+        _ => context,
+    };
     let data_type = common_type(named.data_type(), other.data_type(), context)?;
     let is_nullable = named.is_nullable() || other.is_nullable();
     Some(Arc::new(named.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)))

@@ -30,7 +30,9 @@ use swath_common::values::postgres::parse_bytea;
 use swath_common::zone::{TABLES_END, has_time_outside};
 
 use super::decimal_text::cast_strings;
-use super::{number_text, timestamp_range};
+use super::implicit::Mode;
+use super::{exact_values, number_text, timestamp_range};
+use crate::bounds::Bounds;
 use crate::datetime::{
     cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
     with_late_offsets,
@@ -53,7 +55,12 @@ pub fn bytea_call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> 
 
 /// [`call`] for an implicit cast, which fails instead of rounding the number in a string.
 pub fn exact_call(value: Expr, target: &DataType) -> Result<Expr> {
-    call_with(Caster { is_try: false, notation: Notation::Exact }, value, target)
+    implicit_call(Mode::Plain, value, target)
+}
+
+/// [`call`] for any implicit cast.
+pub fn implicit_call(mode: Mode, value: Expr, target: &DataType) -> Result<Expr> {
+    call_with(Caster { is_try: false, notation: Notation::Implicit(mode) }, value, target)
 }
 
 fn call_with(caster: Caster, value: Expr, target: &DataType) -> Result<Expr> {
@@ -82,9 +89,11 @@ pub fn cast_input(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
 
 /// The function of a name that [`call`] uses.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
-    let casters = [Notation::Sql, Notation::Bytea, Notation::Exact]
-        .map(|notation| [false, true].map(|is_try| Caster { is_try, notation }));
-    casters.into_iter().flatten().map(function).find(|function| function.name() == name)
+    let implicit = [Mode::Plain, Mode::Lossless, Mode::Compared].map(Notation::Implicit);
+    let notations = [Notation::Sql, Notation::Bytea].into_iter().chain(implicit);
+    let casters =
+        notations.flat_map(|notation| [false, true].map(|is_try| Caster { is_try, notation }));
+    casters.map(function).find(|function| function.name() == name)
 }
 
 fn function(caster: Caster) -> ScalarUDF {
@@ -105,7 +114,9 @@ impl ScalarUDFImpl for StringCast {
             (true, Notation::Sql) => "swath_try_cast",
             (false, Notation::Bytea) => "swath_bytea_cast",
             (true, Notation::Bytea) => "swath_try_bytea_cast",
-            (_, Notation::Exact) => "swath_exact_cast",
+            (_, Notation::Implicit(Mode::Plain)) => "swath_exact_cast",
+            (_, Notation::Implicit(Mode::Lossless)) => "swath_lossless_cast",
+            (_, Notation::Implicit(Mode::Compared)) => "swath_compared_cast",
         }
     }
 
@@ -126,6 +137,11 @@ impl ScalarUDFImpl for StringCast {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
+        if self.caster.has_mode(Mode::Lossless)
+            && let Some(notes) = Bounds::from_options(&args.config_options).notes()
+        {
+            exact_values::report_lost_nanos(&values, args.return_type(), notes);
+        }
         self.caster.cast_any(&values, args.return_type()).map(ColumnarValue::Array)
     }
 
@@ -188,12 +204,16 @@ enum Notation {
     /// BLOB values are written as in PostgreSQL.
     Bytea,
     /// A number must have no more decimal places than its type.
-    Exact,
+    Implicit(Mode),
 }
 
 impl Caster {
     pub(super) fn new(is_try: bool) -> Self {
         Caster { is_try, notation: Notation::Sql }
+    }
+
+    pub(super) fn has_mode(self, mode: Mode) -> bool {
+        self.notation == Notation::Implicit(mode)
     }
 
     /// Casts strings, or values by way of their strings.
@@ -202,7 +222,15 @@ impl Caster {
             return self.cast(&cast(values, &DataType::Utf8View)?, target);
         }
         match target {
-            _ if self.notation == Notation::Exact
+            _ if self.has_mode(Mode::Lossless) && target.is_temporal() => {
+                let times = Caster::new(false).cast(values, target)?;
+                exact_values::check_time_parts(&views(values)?, target).map(|()| times)
+            }
+            DataType::Float64 if self.has_mode(Mode::Compared) => {
+                let doubles = Caster::new(false).cast(values, target)?;
+                Ok(exact_values::separate_from_decimals(&views(values)?, doubles))
+            }
+            _ if matches!(self.notation, Notation::Implicit(_))
                 && (target.is_integer() || target.is_decimal()) =>
             {
                 let numbers = Caster::new(false).cast(values, target)?;

@@ -26,8 +26,9 @@ use swath_common::zone::Zone;
 use swath_common::zone_offsets::ZoneOffsets;
 
 use super::from_string::Caster;
+use super::implicit::Mode;
 use super::table::{counts_seconds, counts_time_of_day, intermediate_type};
-use super::{nested_to_string, timestamp_range};
+use super::{exact_values, nested_to_string, timestamp_range};
 use crate::operators::NANOS_PER_DAY;
 
 impl Caster {
@@ -38,6 +39,9 @@ impl Caster {
             (source, _) if source == target => Ok(Arc::clone(values)),
             (DataType::Null, _) => Ok(new_null_array(target, values.len())),
             (Dictionary(_, source), _) => self.cast_any(&cast(values, source)?, target),
+            (_, Timestamp(TimeUnit::Nanosecond, _)) if self.has_mode(Mode::Compared) => {
+                exact_values::clamp_to_nanos(values, target)
+            }
             (source, _) if source.is_string() => self.cast(values, target),
             (
                 List(from) | LargeList(from) | FixedSizeList(from, _),

@@ -1,17 +1,17 @@
-//! Time bucketing: `date_bin` and `date_trunc`.
+//! `date_trunc`.
 //!
-//! The DataFusion versions compute in nanoseconds, which cover the years 1678 to 2261. Outside that
-//! range `date_bin` returns an error instead of NULL, and `date_trunc` falls back to calendar
-//! arithmetic, as it does for the parts that DataFusion does not have. In a named zone it also does
-//! so after 2099, and in the years with offsets that have seconds, which DataFusion ignores, and
-//! for days and longer parts, which DataFusion splits in two if a clock change repeats midnight.
+//! DataFusion computes in nanoseconds, which cover the years 1678 to 2261. Outside that range this
+//! falls back to calendar arithmetic, as it does for the parts that DataFusion does not have. In a
+//! named zone it also does so after 2099, and in the years with offsets that have seconds, which
+//! DataFusion ignores, and for days and longer parts, which DataFusion splits in two if a clock
+//! change repeats midnight.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono::{DateTime, Datelike, NaiveDate, Weekday};
 use datafusion::arrow::array::{Array, ArrayRef, Int64Array, UInt64Array, new_null_array};
-use datafusion::arrow::compute::{cast, concat, interleave, partition, take};
+use datafusion::arrow::compute::{cast, interleave, take};
 use datafusion::arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
 use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::common::{Result, ScalarValue};
@@ -21,7 +21,6 @@ use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
-use swath_common::comparison_key::interval_length;
 use swath_common::error::{Error, ErrorCode};
 use swath_common::time_zone::is_utc;
 use swath_common::zone::has_irregular_offsets;
@@ -31,79 +30,6 @@ use super::interval_trunc::truncate_intervals;
 use super::parts::unit_of_date_part;
 use super::{TIMESTAMP, nanos_per};
 use crate::errors::wrong_argument_type;
-
-/// `date_bin(width, time)`: DataFusion's, with errors for a negative width and a time out of range.
-pub(crate) fn date_bin() -> ScalarUDF {
-    ScalarUDF::new_from_impl(DateBin { inner: datetime::date_bin() })
-}
-
-#[derive(Debug, PartialEq, Eq, Hash)]
-struct DateBin {
-    inner: Arc<ScalarUDF>,
-}
-
-impl ScalarUDFImpl for DateBin {
-    as_inner! {
-        fn name(&self) -> &str;
-        fn signature(&self) -> &Signature;
-        fn return_type(&self, arguments: &[DataType]) -> Result<DataType>;
-        fn documentation(&self) -> Option<&Documentation>;
-        fn output_ordering(&self, input: &[ExprProperties]) -> Result<SortProperties>;
-    }
-
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let is_array = |arg: &ColumnarValue| matches!(arg, ColumnarValue::Array(_));
-        if args.args.iter().step_by(2).any(is_array) {
-            return self.bin_by_runs(&args).map(ColumnarValue::Array);
-        }
-        if let Some(ColumnarValue::Scalar(ScalarValue::IntervalMonthDayNano(Some(width)))) =
-            args.args.first()
-            && interval_length(*width) <= 0
-        {
-            let error = Error::sql("the width of a time bucket must be positive")
-                .with_code(ErrorCode::InvalidParameterValue);
-            return Err(error.hint("example: time_bucket(INTERVAL '2 hours', x)").into());
-        }
-        let null_count = |values: &ColumnarValue| match values {
-            ColumnarValue::Array(array) => array.null_count(),
-            ColumnarValue::Scalar(value) if value.is_null() => usize::MAX,
-            ColumnarValue::Scalar(_) => 0,
-        };
-        let given_count = args.args.iter().map(null_count).max();
-        let bins = self.inner.invoke_with_args(args)?;
-        if Some(null_count(&bins)) > given_count {
-            let error =
-                Error::data("timestamp is out of range for `date_bin` (years 1678 to 2261)")
-                    .with_code(ErrorCode::DatetimeOverflow);
-            return Err(error.hint("for other years, use date_trunc('day', x)").into());
-        }
-        Ok(bins)
-    }
-}
-
-impl DateBin {
-    /// DataFusion takes only one width and one origin, so each run of rows with the same ones is a
-    /// call.
-    fn bin_by_runs(&self, args: &ScalarFunctionArgs) -> Result<ArrayRef> {
-        let columns = ColumnarValue::values_to_arrays(&args.args)?;
-        let settings: Vec<ArrayRef> = columns.iter().step_by(2).cloned().collect();
-        let mut results = vec![new_null_array(args.return_type(), 0)];
-        let mut run = args.clone();
-        for rows in partition(&settings)?.ranges() {
-            if settings.iter().any(|values| values.is_null(rows.start)) {
-                results.push(new_null_array(args.return_type(), rows.len()));
-                continue;
-            }
-            for (arg, values) in run.args.iter_mut().step_by(2).zip(&settings) {
-                *arg = ColumnarValue::Scalar(ScalarValue::try_from_array(values, rows.start)?);
-            }
-            run.args[1] = ColumnarValue::Array(columns[1].slice(rows.start, rows.len()));
-            run.number_rows = rows.len();
-            results.push(self.invoke_with_args(run.clone())?.into_array(rows.len())?);
-        }
-        Ok(concat(&Vec::from_iter(results.iter().map(AsRef::as_ref)))?)
-    }
-}
 
 /// `date_trunc(part, time)`: DataFusion's function, with a fallback to calendar arithmetic.
 pub fn date_trunc() -> ScalarUDF {

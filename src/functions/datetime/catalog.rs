@@ -212,7 +212,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&[
             "make_timestamptz(micros) AS at_time_zone(make_timestamp(micros), 'UTC')",
             "make_timestamptz(y, mo, d, h, mi, s) AS CAST(make_timestamp(y, mo, d, h, mi, s) AS \
-             TIMESTAMPTZ)",
+             TIMESTAMPTZ(6))",
             "make_timestamptz(y, mo, d, h, mi, s, zone) AS at_time_zone(make_timestamp(y, mo, d, \
              h, mi, s), zone)",
         ]),
@@ -262,7 +262,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ReadsString]),
     function("time_bucket(width, timestamp [, start])",
         "Rounds down to a multiple of an interval. Weeks start on Monday and months count from \
-         January 2000, unless start gives an origin, an INTERVAL to shift by, or a literal \
+         January 2000, unless start gives an origin, an INTERVAL to shift by, or a \
          time zone whose local days are used.",
         "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')")
         .macros(&[
@@ -272,11 +272,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              'timestamptz', TIMESTAMPTZ '2000-01-01 00:00:00+00', TIMESTAMP '2000-01-01') END)",
             "time_bucket(width, x, origin) AS swath_by_type(origin, 'interval', \
              time_bucket(width, x - origin) + origin, \
-             date_bin(width, x, swath_by_type(x, 'timestamptz', origin, CAST(origin AS TIMESTAMP))))",
-            "time_bucket_in_zone(width, x, zone) AS CAST(CASE WHEN year(width) = 0 AND \
-             month(width) = 0 AND day(width) = 0 THEN date_bin(width, CAST(x AS TIMESTAMPTZ), \
-             at_time_zone(TIMESTAMP '2000-01-03', zone)) ELSE at_time_zone(time_bucket(width, \
-             at_time_zone(CAST(x AS TIMESTAMPTZ), zone)), zone) END AS TIMESTAMPTZ)",
+             swath_by_type(origin, 'string column', time_bucket_in_zone(width, x, origin), \
+             date_bin(width, x, swath_by_type(x, 'timestamptz', origin, CAST(origin AS TIMESTAMP)))))",
+            "time_bucket_in_zone(width, x, zone) AS swath_zoned_bucket(width, x, zone, \
+             swath_by_type(x, 'timestamptz', true, false))",
         ]),
     function("timezone(zone, timestamp) or timezone(timestamp)",
         "Works like AT TIME ZONE; with one argument, returns the offset from UTC in seconds.",

@@ -4,6 +4,7 @@
 mod arithmetic;
 mod bucket;
 pub(crate) mod catalog;
+mod date_bin;
 mod date_part;
 mod fast_parse;
 mod format;
@@ -15,13 +16,15 @@ pub mod parts;
 mod time_zone;
 mod to_char;
 pub(crate) mod to_timestamp;
+pub mod units;
 mod zoned_series;
 
 pub use arithmetic::{ADD_ZONED_INTERVAL, add_zoned_interval, clamp_to_nanos, shift_saturating};
 pub(crate) use arithmetic::{CLAMP_TO_NANOS, age, make_timestamp};
-pub(crate) use bucket::date_bin;
 pub use bucket::date_trunc;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::logical_expr::{Coercion, Signature, TypeSignature, TypeSignatureClass};
+pub(crate) use date_bin::{ZONED_BUCKET, date_bin, zoned_bucket};
 pub use date_part::date_part;
 pub(crate) use fast_parse::cast_iso_strings;
 pub(crate) use make_time::make_time;
@@ -36,6 +39,22 @@ pub(crate) use zoned_series::zoned_series;
 
 /// The Arrow type of the SQL type TIMESTAMP.
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
+
+/// A signature of DataFusion with more forms. It casts every TIMESTAMPTZ to nanoseconds, which a
+/// form that takes the arguments as they are prevents.
+fn extend_signature(
+    signature: &Signature,
+    forms: impl IntoIterator<Item = Vec<TypeSignatureClass>>,
+) -> Signature {
+    let mut all = match &signature.type_signature {
+        TypeSignature::OneOf(known) => known.clone(),
+        only => vec![only.clone()],
+    };
+    for classes in forms {
+        all.push(TypeSignature::Coercible(classes.into_iter().map(Coercion::new_exact).collect()));
+    }
+    Signature::one_of(all, signature.volatility)
+}
 
 /// The length of a time unit in nanoseconds.
 pub fn nanos_per(unit: TimeUnit) -> i128 {

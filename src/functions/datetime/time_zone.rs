@@ -6,9 +6,10 @@ use std::collections::hash_map::Entry;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use datafusion::arrow::array::TimestampNanosecondArray;
+use datafusion::arrow::array::Int64Array;
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
-use datafusion::common::cast::{as_string_view_array, as_timestamp_nanosecond_array};
+use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
@@ -16,10 +17,11 @@ use datafusion::logical_expr::{
 };
 use swath_common::calendar::SECONDS_PER_DAY;
 use swath_common::error::{Error, ErrorCode};
-use swath_common::time_zone;
+use swath_common::time_zone::{self, local_to_utc, utc_to_local};
 use swath_common::zone::{Zone, canonical_name};
 use swath_common::zone_offsets::ZoneOffsets;
 
+use super::units::is_coarse;
 use crate::cast::timestamp_range::find_far_timestamp;
 use crate::errors::{quote_value, wrong_argument_type};
 
@@ -72,7 +74,8 @@ impl ScalarUDFImpl for AtTimeZone {
         let zone = literal.filter(|_| !self.is_per_row).map_or("+00:00", canonical_name);
         parse_zone(zone)?;
         let has_zone = matches!(args.arg_fields[0].data_type(), DataType::Timestamp(_, Some(_)));
-        let returned = DataType::Timestamp(TimeUnit::Nanosecond, (!has_zone).then(|| zone.into()));
+        let unit = result_unit(args.arg_fields[0].data_type());
+        let returned = DataType::Timestamp(unit, (!has_zone).then(|| zone.into()));
         Ok(Arc::new(Field::new(self.name(), returned, true)))
     }
 
@@ -84,26 +87,26 @@ impl ScalarUDFImpl for AtTimeZone {
         let given_zone = zone_of(&args.args[0].data_type());
         let is_instant = given_zone.is_some();
         let overflow = || out_of_range("the result of AT TIME ZONE");
-        let nanoseconds = DataType::Timestamp(TimeUnit::Nanosecond, given_zone);
-        let times = match args.args[0].cast_to(&nanoseconds, None) {
-            Ok(times) => times.to_array(args.number_rows)?,
+        let unit = result_unit(&args.args[0].data_type());
+        let times = match args.args[0].cast_to(&DataType::Timestamp(unit, given_zone), None) {
+            Ok(times) => cast(&times.to_array(args.number_rows)?, &DataType::Int64)?,
             Err(error) => {
                 let far = find_far_timestamp(&args.args[0].to_array(1)?, time_zone::UTC)?;
                 return Err(far.map_or(error, |far| out_of_range(&far).into()));
             }
         };
-        let times = as_timestamp_nanosecond_array(&times)?;
-        let converted: TimestampNanosecondArray = match &args.args[1] {
+        let times = as_int64_array(&times)?;
+        let converted: Int64Array = match &args.args[1] {
             ColumnarValue::Scalar(zone) => match zone.try_as_str().flatten() {
                 Some(name) => {
                     let zone = ZoneOffsets::shared(name, parse_zone(name)?);
                     let convert = |time: i64| match is_instant {
-                        true => zone.utc_to_local(time, TimeUnit::Nanosecond),
-                        false => zone.local_to_utc(time, TimeUnit::Nanosecond),
+                        true => zone.utc_to_local(time, unit),
+                        false => zone.local_to_utc(time, unit),
                     };
                     times.try_unary(|time| convert(time).ok_or_else(overflow))?
                 }
-                None => TimestampNanosecondArray::new_null(times.len()),
+                None => Int64Array::new_null(times.len()),
             },
             names => {
                 let names = names.cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
@@ -119,12 +122,12 @@ impl ScalarUDFImpl for AtTimeZone {
                         Entry::Occupied(known) => *known.get(),
                         Entry::Vacant(new) => *new.insert(parse_zone(name)?),
                     };
-                    converted.push(Some(convert(time, &zone).ok_or_else(overflow)?));
+                    converted.push(Some(convert(time, unit, &zone).ok_or_else(overflow)?));
                 }
                 converted.into()
             }
         };
-        Ok(ColumnarValue::Array(Arc::new(converted.with_timezone_opt(zone_of(args.return_type())))))
+        Ok(ColumnarValue::Array(cast(&converted, args.return_type())?))
     }
 }
 
@@ -143,7 +146,7 @@ fn out_of_range(what: &str) -> Error {
         .hint("instead of AT TIME ZONE, use SET TimeZone and cast to TIMESTAMPTZ(6) or TIMESTAMP")
 }
 
-fn parse_zone(name: &str) -> Result<Zone, Error> {
+pub(super) fn parse_zone(name: &str) -> Result<Zone, Error> {
     Zone::from_str(canonical_name(name)).map_err(|_| {
         Error::sql(format!("unknown time zone {}", quote_value(name)))
             .with_code(ErrorCode::InvalidParameterValue)
@@ -151,14 +154,8 @@ fn parse_zone(name: &str) -> Result<Zone, Error> {
     })
 }
 
-/// [`time_zone::utc_to_local`] in nanoseconds.
-fn utc_to_local(time: i64, zone: &Zone) -> Option<i64> {
-    time_zone::utc_to_local(time, TimeUnit::Nanosecond, zone)
-}
-
-/// [`time_zone::local_to_utc`] in nanoseconds.
-fn local_to_utc(time: i64, zone: &Zone) -> Option<i64> {
-    time_zone::local_to_utc(time, TimeUnit::Nanosecond, zone)
+fn result_unit(given: &DataType) -> TimeUnit {
+    if is_coarse(given) { TimeUnit::Microsecond } else { TimeUnit::Nanosecond }
 }
 
 #[cfg(test)]
@@ -171,7 +168,11 @@ mod tests {
         let zone = Zone::from_str("Europe/Berlin").expect("a zone");
         let check = |text: &str, expected: &str| {
             let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M").expect("a time") * 1_000;
-            assert_eq!(local_to_utc(time(text), &zone), Some(time(expected)), "{text}");
+            assert_eq!(
+                local_to_utc(time(text), TimeUnit::Nanosecond, &zone),
+                Some(time(expected)),
+                "{text}"
+            );
         };
         check("2024-03-31 01:59", "2024-03-31 00:59");
         check("2024-03-31 02:30", "2024-03-31 01:30");

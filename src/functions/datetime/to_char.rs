@@ -10,10 +10,12 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::arrow::util::display::FormatOptions;
-use datafusion::common::Result;
+use datafusion::common::types::logical_string;
+use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::datetime::to_char::ToCharFunc;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    TypeSignatureClass,
 };
 use swath_common::calendar::SECONDS_PER_DAY;
 use swath_common::error::Error;
@@ -37,7 +39,10 @@ pub(super) const MONTHS: [&str; 12] = [
 
 /// `to_char(time, format)`, under the name of the function that it replaces.
 pub(crate) fn to_char() -> ScalarUDF {
-    ScalarUDF::new_from_impl(ToChar { inner: ToCharFunc::new() })
+    let inner = ToCharFunc::new();
+    let form = vec![TypeSignatureClass::Timestamp, TypeSignatureClass::Native(logical_string())];
+    let signature = super::extend_signature(inner.signature(), [form]);
+    ScalarUDF::new_from_impl(ToChar { inner, signature })
 }
 
 /// The name of [`checked_format`].
@@ -63,18 +68,26 @@ pub(crate) fn checked_format() -> ScalarUDF {
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct ToChar {
     inner: ToCharFunc,
+    signature: Signature,
 }
 
 impl ScalarUDFImpl for ToChar {
     as_inner! {
         fn name(&self) -> &str;
         fn aliases(&self) -> &[String];
-        fn signature(&self) -> &Signature;
         fn return_type(&self, types: &[DataType]) -> Result<DataType>;
         fn documentation(&self) -> Option<&Documentation>;
     }
 
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if args.args[0].data_type().is_null() {
+            return ScalarValue::try_from(args.return_type()).map(ColumnarValue::Scalar);
+        }
+        args.args[1] = args.args[1].cast_to(&DataType::Utf8, None)?;
         if let [ColumnarValue::Array(times), ColumnarValue::Scalar(format)] = &args.args[..]
             && let Some(Some(format)) = format.try_as_str()
             && let Some(strings) = compile(format).and_then(|items| format_all(times, &items))
@@ -85,7 +98,7 @@ impl ScalarUDFImpl for ToChar {
             && matches!(times.data_type(), DataType::Timestamp(_, Some(_)))
             && exceeds_tables(&times.to_array(1)?)
         {
-            let formats = formats.cast_to(&DataType::Utf8, None)?.to_array(args.number_rows)?;
+            let formats = formats.to_array(args.number_rows)?;
             let strings = format_rows(&times.to_array(args.number_rows)?, formats.as_string())?;
             return Ok(ColumnarValue::Array(Arc::new(strings)));
         }

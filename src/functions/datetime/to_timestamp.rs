@@ -1,7 +1,7 @@
 //! Corrections to `to_timestamp(seconds)`. DataFusion 55 returns the year 2262 for every DOUBLE
 //! that is too large and 1970 for NaN, and counts integer seconds from 1970 in local time.
 //!
-//! In this function and its variants for other units, a valid timestamp that nanoseconds cannot
+//! In this function and its variants for other units, a valid timestamp that the unit cannot
 //! hold is an error that TRY does not turn into NULL, daylight saving time continues after
 //! 2099, a string without a format is read as in a cast to TIMESTAMPTZ, and a time is
 //! truncated toward the past.
@@ -12,17 +12,17 @@ use std::sync::Arc;
 
 use chrono::format::{Fixed, Item, Numeric, Parsed, StrftimeItems, parse};
 use chrono::{NaiveDate, NaiveDateTime};
-use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::compute::kernels::cmp::eq;
 use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::{Result, internal_err};
+use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::execution::FunctionRegistry;
 use datafusion::functions::datetime::to_timestamp_nanos;
 use datafusion::logical_expr::{
-    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    ColumnarValue, Documentation, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 use datafusion::prelude::SessionContext;
 use swath_common::error::{Detail, Error, ErrorCode};
@@ -93,7 +93,9 @@ impl ToTimestamp {
         if unit < TimeUnit::Nanosecond
             && args.args.first().is_some_and(|times| times.data_type().is_string())
         {
-            return parse_and_truncate(args, unit).map(ColumnarValue::Array);
+            let times = parse_and_truncate(args.clone(), unit);
+            let times = times.or_else(|error| parse_far(&args, unit).unwrap_or(Err(error)));
+            return times.map(ColumnarValue::Array);
         }
         if let Some(times) = args.args.first_mut()
             && let DataType::Timestamp(from, zone) = times.data_type()
@@ -167,6 +169,51 @@ fn parse_and_truncate(mut args: ScalarFunctionArgs, unit: TimeUnit) -> Result<Ar
         cast(&cast(&nanos, &DataType::Int64)?, &DataType::Timestamp(TimeUnit::Nanosecond, None))?;
     let truncated = cast_array(&in_utc, &DataType::Timestamp(unit, None), false)?;
     Ok(cast(&cast(&truncated, &DataType::Int64)?, &return_type)?)
+}
+
+/// Parses strings of which some are outside the range of nanoseconds. `None` if one has no format.
+fn parse_far(args: &ScalarFunctionArgs, unit: TimeUnit) -> Option<Result<ArrayRef>> {
+    let mut strings = args.args[0].to_array(args.number_rows).ok()?;
+    if args.args.len() > 1 {
+        let given = [&[ColumnarValue::Array(strings)], &args.args[1..]].concat();
+        let given = as_string_arrays(&given).ok()?;
+        let as_iso = |row: usize, text: &str| {
+            let mut formats = given[1..].iter().map(|formats| formats.as_string_view().value(row));
+            let (format, parsed) = formats.find_map(|it| Some((it, parse_fields(text, it)?)))?;
+            match parsed.to_datetime() {
+                Ok(instant) => Some(instant.to_rfc3339()),
+                // The fields lack the name of the zone.
+                Err(_) if format.contains("%Z") => None,
+                Err(_) => {
+                    let time = parsed.to_naive_time().unwrap_or_default();
+                    Some(parsed.to_naive_date().ok()?.and_time(time).to_string())
+                }
+            }
+        };
+        let rows = given[0].as_string_view().iter().enumerate();
+        let iso: StringArray = rows.map(|(row, text)| as_iso(row, text?)).collect();
+        if iso.null_count() > given[0].null_count() {
+            return None;
+        }
+        strings = Arc::new(iso);
+    }
+    let instants = DataType::Timestamp(unit, Some(session_zone(&args.config_options).into()));
+    let times = cast_array(&strings, &instants, false);
+    Some(times.and_then(|times| Ok(cast(&cast(&times, &DataType::Int64)?, args.return_type())?)))
+}
+
+/// Whether a literal string and its formats give a time outside the range of nanoseconds.
+pub(super) fn is_far_in_format(args: &[Expr]) -> bool {
+    let literals = args.iter().map(|arg| arg.as_literal().cloned().map(ColumnarValue::Scalar));
+    let literals: Option<Vec<ColumnarValue>> = literals.collect();
+    literals.is_some_and(|literals| matches!(find_far_value(&literals), Ok(Some(_))))
+}
+
+/// Whole seconds as microseconds, if they are in the years 1 to 9999 but too many for nanoseconds.
+pub(super) fn far_epoch_micros(seconds: &ScalarValue) -> Option<i64> {
+    let ScalarValue::Int64(Some(seconds)) = *seconds else { return None };
+    let double = seconds as f64;
+    (CALENDAR_SECONDS.contains(&double) && double.abs() > SECONDS_MAX).then(|| seconds * 1_000_000)
 }
 
 fn session_zone(config: &ConfigOptions) -> &str {

@@ -1,4 +1,5 @@
-//! `range` and `generate_series` of instants in a named zone, with a step of days or months.
+//! `range` and `generate_series` of instants in a named zone, with a step of days or months, and of
+//! timestamps in microseconds, which DataFusion would cast to nanoseconds.
 //!
 //! Each value is the one before plus the step, as `+` computes it. DataFusion 55 ends a series at a
 //! local time that a daylight saving transition skips or repeats, and knows none after 2099.
@@ -11,6 +12,7 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::Result;
 use datafusion::common::cast::{as_int64_array, as_interval_mdn_array};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs};
+use swath_common::time_zone::UTC;
 use swath_common::zone::{Zone, is_named};
 
 use super::arithmetic::add_interval;
@@ -20,21 +22,20 @@ pub(crate) fn zoned_series(
     args: &ScalarFunctionArgs,
     includes_stop: bool,
 ) -> Result<Option<ArrayRef>> {
-    let DataType::Timestamp(_, Some(name)) = args.args[0].data_type() else { return Ok(None) };
-    if !is_named(&name) {
-        return Ok(None);
-    }
+    let DataType::Timestamp(unit, name) = args.args[0].data_type() else { return Ok(None) };
     let arrays = ColumnarValue::values_to_arrays(&args.args)?;
     let steps = as_interval_mdn_array(&arrays[2])?;
-    if steps.iter().flatten().all(|step| step.months == 0 && step.days == 0) {
+    let is_local = name.as_deref().is_some_and(is_named)
+        && steps.iter().flatten().any(|step| step.months != 0 || step.days != 0);
+    if unit == TimeUnit::Nanosecond && !is_local {
         return Ok(None);
     }
-    let zone: Zone = name.parse()?;
-    let instants = DataType::Timestamp(TimeUnit::Nanosecond, Some(name));
+    let zone: Zone = name.as_deref().unwrap_or(UTC).parse()?;
+    let instants = DataType::Timestamp(unit, name);
     let strict = CastOptions { safe: false, ..CastOptions::default() };
-    let nanos =
+    let ticks =
         |times: &ArrayRef| cast(&cast_with_options(times, &instants, &strict)?, &DataType::Int64);
-    let (starts, stops) = (nanos(&arrays[0])?, nanos(&arrays[1])?);
+    let (starts, stops) = (ticks(&arrays[0])?, ticks(&arrays[1])?);
     let bounds = as_int64_array(&starts)?.iter().zip(as_int64_array(&stops)?);
     let mut lists = ListBuilder::with_capacity(Int64Builder::new(), steps.len());
     for ((start, stop), step) in bounds.zip(steps) {
@@ -42,7 +43,7 @@ pub(crate) fn zoned_series(
             lists.append_null();
             continue;
         };
-        let add = |time: i64| add_interval(time, TimeUnit::Nanosecond, step, &zone);
+        let add = |time: i64| add_interval(time, unit, step, &zone);
         let is_ascending = add(start)? >= start;
         let precedes = |one: i64, other: i64| if is_ascending { one < other } else { one > other };
         // A step with parts of both signs can stop advancing.

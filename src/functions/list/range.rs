@@ -103,7 +103,15 @@ impl ScalarUDFImpl for Range {
         fn name(&self) -> &str;
         fn aliases(&self) -> &[String];
         fn signature(&self) -> &Signature;
-        fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
+    }
+
+    fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
+        match &arg_types[0] {
+            time @ DataType::Timestamp(..) if !arg_types.contains(&DataType::Null) => {
+                Ok(DataType::new_list(time.clone(), true))
+            }
+            _ => self.inner.return_type(arg_types),
+        }
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {

@@ -1,9 +1,8 @@
-//! Timestamp clamping in comparisons, for values outside the nanosecond range: `valid_to > now()`
-//! where the DATE is 9999-12-31.
+//! Timestamp clamping in comparisons, for casts of values outside the nanosecond range:
+//! `valid_to::TIMESTAMPTZ > now()` where the DATE is 9999-12-31.
 //!
-//! DataFusion casts both sides to nanoseconds since 1970, which end in 2262, and fails. Compared
-//! with a timestamp, every value beyond that range behaves like the last one in it. Runs after type
-//! coercion, which inserts the casts.
+//! Nanoseconds since 1970 end in 2262. Compared with a timestamp, every value beyond that range
+//! behaves like the last one in it.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::Transformed;
@@ -12,6 +11,7 @@ use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, cast, lit};
 use swath_common::traverse::Traverse;
 use swath_functions::datetime;
+use swath_functions::datetime::units::is_coarse;
 
 use crate::rule::ExprRule;
 
@@ -56,7 +56,7 @@ fn clamp_comparison(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Exp
 }
 
 /// Replaces a cast to nanoseconds by one that saturates at the ends of their range.
-fn clamp_operand(side: &Expr, schema: &DFSchema) -> Option<Expr> {
+pub(super) fn clamp_operand(side: &Expr, schema: &DFSchema) -> Option<Expr> {
     let (inner, target) = as_nanosecond_cast(side)?;
     let micros_type = with_unit(target, TimeUnit::Microsecond)?;
     if let Expr::Literal(value, _) = inner {
@@ -134,13 +134,4 @@ fn as_nanosecond_cast(expr: &Expr) -> Option<(&Expr, &DataType)> {
 fn with_unit(target: &DataType, unit: TimeUnit) -> Option<DataType> {
     let DataType::Timestamp(_, zone) = target else { return None };
     Some(DataType::Timestamp(unit, zone.clone()))
-}
-
-/// Whether a temporal type has a wider range than a timestamp in nanoseconds.
-fn is_coarse(data_type: &DataType) -> bool {
-    match data_type {
-        DataType::Date32 | DataType::Date64 => true,
-        DataType::Timestamp(unit, _) => *unit != TimeUnit::Nanosecond,
-        _ => false,
-    }
 }

@@ -8,6 +8,7 @@ use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use swath_common::time_zone::ticks_per_second;
 use swath_functions::operators;
 
 use crate::rule::ExprRule;
@@ -53,8 +54,8 @@ fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     };
     let field = |name: &str| call.func.call(vec![lit(name), interval()]);
     let value = match part.trim_end_matches('s') {
-        "epoch" if is_duration => {
-            cast(ticks(span, TimeUnit::Nanosecond), DataType::Float64) / lit(1e9_f64)
+        "epoch" if let Ok(DataType::Duration(unit)) = span.get_type(schema) => {
+            cast(ticks(span, unit), DataType::Float64) / lit(ticks_per_second(unit) as f64)
         }
         "epoch" => operators::seconds_of_interval().call(vec![span.clone()]),
         "nanosecond" if is_duration => ticks(span, TimeUnit::Nanosecond) % lit(60_000_000_000_i64),
@@ -71,8 +72,7 @@ fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
 }
 
 fn as_interval(duration: &Expr) -> Expr {
-    let nanos = cast(duration.clone(), DataType::Duration(TimeUnit::Nanosecond));
-    operators::duration_to_interval().call(vec![nanos])
+    operators::duration_to_interval().call(vec![duration.clone()])
 }
 
 fn ticks(duration: &Expr, unit: TimeUnit) -> Expr {

@@ -10,13 +10,16 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use swath_functions::cast::from_string;
+use swath_functions::cast::implicit::Mode;
 use swath_functions::cast::nested_to_string::{self, has_custom_format};
 use swath_functions::cast::table::{
     TypeClass, counts_seconds, counts_time_of_day, intermediate_type,
 };
-use swath_functions::cast::{from_string, implicit};
 use swath_functions::datetime;
+use swath_functions::datetime::units::{has_nanos, is_coarse};
 
+use super::clamp_timestamps::clamp_operand;
 use crate::rule::ExprRule;
 use crate::{cast_parts, is_cast};
 
@@ -56,13 +59,26 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
             _ => Ok(Transformed::no(expr)),
         };
     }
-    let is_implicit = implicit::is_cast(&expr);
+    let mode = Mode::from_cast(&expr);
     let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
-    let source = inner.get_type(schema).ok().filter(|source| needs_parsing(source, target));
-    if !is_implicit {
+    let given = inner.get_type(schema).unwrap_or(DataType::Null);
+    let source = needs_parsing(&given, target).then_some(&given);
+    let Some(mode) = mode else {
         return if source.is_some() { parse(expr) } else { Ok(Transformed::no(expr)) };
-    }
+    };
     let value = std::mem::take(inner);
+    if mode == Mode::Compared && is_coarse(&given) {
+        let plain = cast(value, target.clone());
+        return Ok(Transformed::yes(clamp_operand(&plain, schema).unwrap_or(plain)));
+    }
+    let may_differ = match mode {
+        Mode::Plain => false,
+        Mode::Lossless => is_string(&given) && target.is_temporal(),
+        Mode::Compared => is_string(&given) || given.is_nested() && has_nanos(target),
+    };
+    if may_differ {
+        return from_string::implicit_call(mode, value, target).map(Transformed::yes);
+    }
     // A literal beyond the range of REAL is left to Arrow, and so compares as infinity.
     let is_parsed_literal = source.is_some()
         && value.as_literal().is_some_and(|text| {
@@ -73,7 +89,7 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
         Some(_) if is_parsed_literal => parse(cast(value, target.clone()))?.data,
         // Arrow's casts to these types round no string to fewer places.
         Some(_) if !target.is_integer() && !target.is_floating() => {
-            from_string::exact_call(value, target)?
+            from_string::implicit_call(mode, value, target)?
         }
         // Within a subquery, the cast runs once for each of its rows instead of each outer row.
         None if matches!(value, Expr::ScalarSubquery(_)) => {

@@ -183,6 +183,12 @@ impl Binder<'_> {
                         {
                             Some(next.clone())
                         }
+                        // A literal such as `0.0` has no room for a digit before the point.
+                        (first @ DataType::Decimal128(digits @ ..38, scale), next)
+                            if digits.cast_signed() == *scale && next != first =>
+                        {
+                            Some(DataType::Decimal128(38, *scale))
+                        }
                         _ => None,
                     }
                 })

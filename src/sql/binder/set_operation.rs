@@ -112,7 +112,7 @@ impl Binder<'_> {
                     *value = cast(std::mem::take(value), DataType::Utf8View);
                 }
             } else if !is_compared {
-                self.unify_operands(&mut operands, Context::Branches, &purpose, &plans.each_ref())?;
+                self.unify_operands(&mut operands, Context::Rows, &purpose, &plans.each_ref())?;
             }
             let types = operands.each_ref().map(|operand| operand.logical_type.clone());
             let common = LogicalType::common_ignoring_nulls(&types, |side| {

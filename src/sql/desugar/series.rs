@@ -7,6 +7,7 @@ use datafusion::sql::sqlparser::ast::{
     DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectNamePart, Select,
     SelectItem, TableAliasColumnDef, TableFactor, TimezoneInfo, TypedString, VisitorMut,
 };
+use swath_functions::datetime::units::is_far;
 use swath_functions::json::entries;
 use swath_functions::registry::{Property, has_property};
 
@@ -80,10 +81,15 @@ pub(super) fn name_series(statement: &mut Statement) {
 }
 
 /// The function and the list of a series whose bounds the table function does not accept: columns,
-/// subqueries and timestamps with a time zone.
+/// subqueries, timestamps with a time zone and those outside the range of nanoseconds.
 fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
     let is_by_row = |expr: &Expr| match expr {
         Expr::Identifier(_) | Expr::CompoundIdentifier(_) | Expr::Subquery(_) => true,
+        Expr::TypedString(TypedString { value, .. }) | Expr::Value(value)
+            if build::text_of(&value.value).is_some_and(is_far) =>
+        {
+            true
+        }
         // The table function ignores time zones.
         Expr::TypedString(TypedString { data_type, .. }) | Expr::Cast { data_type, .. } => {
             matches!(

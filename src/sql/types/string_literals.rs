@@ -5,32 +5,29 @@ use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, TimeUnit,
 };
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::Expr;
-use swath_functions::cast::common_type::{Context, common_digits, common_type};
+use swath_functions::cast::common_type::{Context, DOUBLE_DIGITS, common_digits, common_type};
 use swath_functions::cast::from_string::cast_constant;
 use swath_functions::cast::number_text::as_decimal;
 
-use super::implicit_casts::string_literal;
-
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
-/// `None` if the literal is a label among the branches, such as `'n/a'` or `'007'`, so that the
-/// other values become strings.
-pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Option<DataType> {
+/// Whether a literal is not meant as the other type, like `'n/a'` or `'007'`. In an expression, one
+/// with digits is rather a mistyped date.
+pub(crate) fn is_label(text: &str, other: &DataType, context: Context) -> bool {
+    if other.is_numeric() {
+        return number_type(text).is_none();
+    }
+    (context == Context::Rows || !text.contains(char::is_numeric))
+        && !text.to_lowercase().ends_with("infinity")
+        && cast_constant(&ScalarValue::from(text), other).is_none()
+}
+
+pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> DataType {
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
-    let is_label = match context {
-        Context::Branches if other.is_numeric() => number_type(text).is_none(),
-        Context::Branches if other.is_temporal() || *other == DataType::Boolean => {
-            !text.contains(char::is_numeric)
-                && !text.to_lowercase().ends_with("infinity")
-                && parse(other).is_none()
-        }
-        _ => false,
-    };
-    Some(match other {
-        _ if is_label => return None,
+    let is_long = text.len() > usize::from(DOUBLE_DIGITS) || other.primitive_width() > Some(4);
+    match other {
         _ if other.is_integer() || other.is_decimal() => match exact_type(text, other) {
-            DataType::Float64 if context == Context::Comparison => {
+            DataType::Float64 if context == Context::Comparison || is_long => {
                 compared_type(text, other).unwrap_or(DataType::Float64)
             }
             number_type => number_type,
@@ -45,7 +42,7 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Op
             TIMESTAMP
         }
         _ => common_type(other, &DataType::Utf8, Context::Arguments).unwrap_or(other.clone()),
-    })
+    }
 }
 
 /// A type that holds the number in a literal without rounding it: `other`, if that does.
@@ -111,17 +108,4 @@ pub(super) fn number_type(text: &str) -> Option<DataType> {
     };
     let printed = ScalarValue::from(text).cast_to(&target).ok()?.cast_to(&DataType::Utf8).ok()?;
     (printed.try_as_str()? == Some(text)).then_some(target)
-}
-
-/// The type of a literal such as `'9999-12-31'` that a target in nanoseconds cannot hold.
-pub(crate) fn far_timestamp_type(value: &Expr, target: &DataType) -> Option<DataType> {
-    let DataType::Timestamp(TimeUnit::Nanosecond, zone) = target else { return None };
-    let literal = if let Expr::Cast(typed) = value { &typed.expr } else { value };
-    let wide = DataType::Timestamp(TimeUnit::Microsecond, zone.clone());
-    match cast_constant(&ScalarValue::from(string_literal(literal)?), &wide)? {
-        ScalarValue::TimestampMicrosecond(Some(time), _) => {
-            time.checked_mul(1_000).is_none().then_some(wide)
-        }
-        _ => None,
-    }
 }

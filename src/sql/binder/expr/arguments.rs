@@ -8,7 +8,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast};
 use swath_common::time_zone::is_utc;
 use swath_functions::cast::common_type::Context;
-use swath_functions::datetime;
+use swath_functions::datetime::{self, units};
 use swath_functions::registry::{Parameter, Property, generic_parameters, has_property};
 
 use super::unify::{Operand, narrow_nullif_literal};
@@ -28,19 +28,14 @@ impl Binder<'_> {
         let name = function.name();
         if name == "nvl" && args.len() == 2 {
             // Unlike `coalesce`, it accepts a label beside numbers.
-            self.unify(&mut args, Context::Branches, "`nvl`", scope)?;
+            let has_text = args.iter().any(|arg| implicit_casts::string_literal(arg).is_some());
+            let context = if has_text { Context::Branches } else { Context::Arguments };
+            self.unify(&mut args, context, "`nvl`", scope)?;
             function = self.state.udf("coalesce")?;
         } else if name == "make_array" {
             self.unify(&mut args, Context::Arguments, "the list", scope)?;
         } else if name == "date_bin" && args.len() == 3 {
-            let mut times = args[1..].to_vec();
-            self.unify_with_instant(&mut times, "`date_bin`", scope)?;
-            // An instant keeps its unit.
-            for (arg, time) in args[1..].iter_mut().zip(times) {
-                if !is_instant(arg, scope) {
-                    *arg = time;
-                }
-            }
+            self.align_zones(&mut args[1..], scope);
         } else if has_property(name, Property::UnifiesArguments) {
             if name == "nullif" {
                 narrow_nullif_literal(&mut args, scope)?;
@@ -48,6 +43,10 @@ impl Binder<'_> {
             self.unify(&mut args, Context::Arguments, &format!("`{name}`"), scope)?;
         } else {
             self.unify_with_items(name, &mut args, scope)?;
+        }
+        let (schema, zone) = (scope.schema(), self.time_zone());
+        if let Some(other) = units::cast_time_arguments(function.name(), &mut args, schema, zone) {
+            function = self.state.udf(other)?;
         }
         implicit_casts::match_signature(function.as_ref(), &mut args, scope.schema())?;
         Ok(self.in_session_zone(ScalarFunction::new_udf(function, args), scope))
@@ -102,18 +101,18 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The first of two points in time, in the type that they have together.
-    pub(super) fn in_zone_of(&self, mut times: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
-        self.unify_with_instant(&mut times, "the difference", scope)?;
-        Ok(times.into_iter().next().unwrap_or_default())
+    /// The first of two points in time, as an instant if the other is one.
+    pub(super) fn in_zone_of(&self, mut times: Vec<Expr>, scope: &Scope<'_>) -> Expr {
+        self.align_zones(&mut times, scope);
+        times.into_iter().next().unwrap_or_default()
     }
 
     /// Beside a TIMESTAMPTZ, a point in time without a zone is a local time of the session.
-    fn unify_with_instant(&self, times: &mut [Expr], user: &str, scope: &Scope<'_>) -> Result<()> {
-        if times.iter().any(|time| is_instant(time, scope)) {
-            self.unify(times, Context::Arguments, user, scope)?;
+    fn align_zones(&self, times: &mut [Expr], scope: &Scope<'_>) {
+        if times.iter().any(|it| matches!(scope.type_of(it), Ok(DataType::Timestamp(_, Some(_))))) {
+            let (schema, zone) = (scope.schema(), self.time_zone());
+            times.iter_mut().for_each(|time| units::cast_to_instant(time, schema, zone));
         }
-        Ok(())
     }
 
     /// The functions that make an instant in a given zone. Like any TIMESTAMPTZ, their result is
@@ -136,10 +135,6 @@ impl Binder<'_> {
             _ => call,
         }
     }
-}
-
-fn is_instant(value: &Expr, scope: &Scope<'_>) -> bool {
-    matches!(scope.type_of(value), Ok(DataType::Timestamp(_, Some(_))))
 }
 
 /// The value of the marker [`ASSIGNED`](crate::parser::markers::ASSIGNED), if its column

@@ -181,7 +181,7 @@ impl Binder<'_> {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 match name {
                     ASSIGNED => check_assigned(args, scope)?,
-                    _ => self.in_zone_of(args, scope)?,
+                    _ => self.in_zone_of(args, scope),
                 }
             }
             // The format of `strftime` is never a template, so it needs no check.

@@ -33,6 +33,7 @@ use swath_common::error::Error;
 use swath_common::traverse::Traverse;
 use swath_functions::cast::common_type::Context;
 use swath_functions::cast::from_string::bytea_call;
+use swath_functions::datetime::units::cast_unusual_constant;
 
 pub(super) use self::aggregate::{OuterAggregate, is_count_of_rows};
 pub(super) use self::enums::sortable;
@@ -44,7 +45,6 @@ use crate::types::explicit_casts::explicit_cast;
 use crate::types::json_conversion::SqlType;
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
-use crate::types::string_literals::far_timestamp_type;
 use crate::types::{implicit_casts, type_names};
 
 impl Binder<'_> {
@@ -209,8 +209,10 @@ impl Binder<'_> {
         let target = type_names::plan_type(sql_type.clone(), self.state)?;
         let value = self.bind_expr(value, scope)?;
         let value = self.quote_json_leaves(value, sql_type, scope)?;
-        let is_instant = matches!(target, DataType::Timestamp(_, Some(_)));
-        let target = far_timestamp_type(&value, &target).filter(|_| is_instant).unwrap_or(target);
+        let has_unit = !matches!(sql_type, ast::DataType::Timestamp(None, _));
+        if let Some(constant) = cast_unusual_constant(&value, &target, has_unit) {
+            return Ok(constant);
+        }
         let logical = LogicalType::from_sql(sql_type);
         let value =
             scope.convert_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;

@@ -31,6 +31,7 @@ impl Binder<'_> {
         let has_kind = match text_in(kind) {
             Some("list") => arg_type.is_list(),
             Some("string") => arg_type.is_string(),
+            Some("string column") => arg_type.is_string() && value.any_column_refs(),
             Some("interval") => is_interval,
             Some("timestamptz") => matches!(arg_type, DataType::Timestamp(_, Some(_))),
             Some("datetime") => arg_type.is_temporal() && !is_interval,

@@ -15,8 +15,10 @@ use swath_common::time_zone::{UTC, is_utc, skips_midnight};
 use swath_functions::annotation;
 use swath_functions::cast::common_type::{Context, common_type};
 use swath_functions::cast::from_string::{bytea_call, cast_constant};
-use swath_functions::cast::implicit;
+use swath_functions::cast::implicit::{self, Mode};
+use swath_functions::cast::labels::has_label;
 use swath_functions::cast::table::{TypeClass, decoded};
+use swath_functions::datetime::units::choose_unit;
 use uuid::Uuid;
 
 use crate::binder::plans::column_at;
@@ -24,12 +26,12 @@ use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
 use crate::types::assignment::number_as_time_hint;
 use crate::types::implicit_casts::{
-    cast_implicitly, elapsed_time, is_null_literal, string_literal,
+    cast_implicitly, elapsed_time, is_null_literal, nearest_double, string_literal,
 };
 use crate::types::json_conversion::{SqlType, unquote_for};
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{comes_from_bytea, read_bytea};
-use crate::types::string_literals::{far_timestamp_type, literal_type};
+use crate::types::string_literals::{is_label, literal_type};
 
 /// One of the values that need a common type.
 pub(in crate::binder) struct Operand {
@@ -38,7 +40,7 @@ pub(in crate::binder) struct Operand {
     pub(in crate::binder) logical_type: Option<LogicalType>,
     /// The type of the value if it is a list whose items are unified. The other types are theirs.
     list_type: Option<DataType>,
-    /// The constant that defines the value, if that is a column of a select list.
+    /// The expression that defines the value, if that is a column of a select list.
     definition: Option<Expr>,
     /// What the value means beside one of another class: the text of a parameter whose type was
     /// guessed, or a difference of dates as an interval.
@@ -93,10 +95,7 @@ impl Operand {
     /// Lets a column that is defined by a literal count as that literal.
     pub(in crate::binder) fn find_definition(&mut self, rows: &LogicalPlan, position: usize) {
         if let LogicalPlan::Projection(select) = rows {
-            let item = &select.expr[position];
-            let item = if let Expr::Alias(named) = item { &named.expr } else { item };
-            self.definition =
-                matches!(item, Expr::Literal(..) | Expr::Cast(_)).then(|| item.clone());
+            self.definition = Some(select.expr[position].clone().unalias());
         }
     }
 
@@ -231,8 +230,9 @@ impl Binder<'_> {
             }
             other => other,
         };
+        let has_float = operands.iter().any(|operand| operand.class() == Some(TypeClass::Float));
         let mut others = operands.iter_mut().filter(|operand| operand.data_type != common);
-        others.try_for_each(|operand| self.cast_operand(operand, &common, context, rows))
+        others.try_for_each(|operand| self.cast_operand(operand, &common, context, has_float, rows))
     }
 
     pub(super) fn time_zone(&self) -> &str {
@@ -295,6 +295,7 @@ impl Binder<'_> {
         operand: &mut Operand,
         common: &DataType,
         context: Context,
+        has_float: bool,
         rows: &[&LogicalPlan],
     ) -> Result<()> {
         let target = match &operand.list_type {
@@ -317,7 +318,7 @@ impl Binder<'_> {
                 _ if target.is_string() => true,
                 Context::Comparison => target == DataType::Boolean,
                 Context::Arguments => false,
-                Context::Branches => target.is_numeric(),
+                Context::Branches | Context::Rows => target.is_numeric(),
             };
             if is_value && let Some(value) = cast_constant(&ScalarValue::from(text), &target) {
                 operand.replace(target, |_| lit(value));
@@ -332,7 +333,11 @@ impl Binder<'_> {
                 operand.value = bytea_call(operand.value.clone(), &target, false)?;
             }
         }
-        operand.replace(common.clone(), |value| cast_implicitly(value, target));
+        let mode = Mode::choose(operand.source(), [&operand.data_type, common], context, has_float);
+        let cast = |value: Expr| {
+            nearest_double(&value, &target).unwrap_or_else(|| mode.cast(value, target))
+        };
+        operand.replace(common.clone(), cast);
         Ok(())
     }
 }
@@ -420,21 +425,27 @@ fn find_common_type(
     let others = operands.iter().filter(|operand| !operand.is_string());
     let typed = others.map(|operand| &operand.data_type).try_fold(DataType::Null, merge)?;
     let strings = operands.iter().filter(|operand| operand.is_string());
-    let mut common = typed.clone();
+    let (mut common, typed) = (typed.clone(), decoded(&typed));
+    let takes_labels = matches!(context, Context::Branches | Context::Rows)
+        && (typed.is_numeric() || typed.is_temporal() || *typed == DataType::Boolean);
+    // In `THEN code ELSE 0`, the constant only stands for a missing string.
+    let mut values = operands.iter().filter(|it| !it.is_string() && !it.data_type.is_null());
+    let is_filler = !typed.is_temporal()
+        && matches!((values.next(), values.next()), (Some(it), None) if it.value.as_literal().is_some());
     for operand in strings {
-        common = match string_literal(operand.source()) {
-            Some(text) if !typed.is_null() && !common.is_string() => {
-                match literal_type(text, decoded(&typed), context) {
-                    Some(next_type) => merge(common, &next_type)?,
-                    None => return Ok(DataType::Utf8View),
-                }
-            }
+        let text = string_literal(operand.source());
+        let is_code = text.is_none() && (is_filler || operand.logical_type.is_some());
+        let is_label = |text: &str| is_label(text, typed, context);
+        if takes_labels && (is_code || has_label(operand.source(), typed, &is_label)) {
+            return Ok(DataType::Utf8View);
+        }
+        common = match text {
+            Some(text) if !typed.is_null() => merge(common, &literal_type(text, typed, context))?,
             _ => merge(common, &operand.data_type)?,
         };
     }
-    // A comparison clamps such a literal instead, and keeps the nanoseconds of the others.
-    let mut kept = operands.iter().filter(|_| context != Context::Comparison);
-    Ok(kept.find_map(|operand| far_timestamp_type(operand.source(), &common)).unwrap_or(common))
+    let values = operands.iter().map(|operand| (operand.source(), &operand.data_type));
+    Ok(choose_unit(common, values, context == Context::Comparison))
 }
 
 /// Whether dates are compared with constant instants, in a zone in which every day has a midnight.

@@ -10,6 +10,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::Error;
+use swath_functions::cast::common_type::Context;
 use swath_functions::window::general::{GeneralWindow, Positional};
 use swath_functions::window::navigation::{Navigation, Options};
 
@@ -112,8 +113,13 @@ impl Binder<'_> {
                 if let ("lag" | "lead", [value, _, default]) = (name, &mut args[..]) {
                     let (found, target) = (scope.type_of(default)?, scope.type_of(value)?);
                     check_assignment(&found, &Field::new(name, target.clone(), true))?;
-                    // DataFusion would truncate a fraction, and ignore the time zone.
-                    if found != target && !found.is_null() && !target.is_null() {
+                    let fits = default.as_literal().is_none_or(|it| it.cast_to(&target).is_ok());
+                    if found.is_string() && target.is_temporal()
+                        || !fits && found.is_numeric() && target.is_numeric()
+                    {
+                        self.unify([value, default], Context::Arguments, name, scope)?;
+                    } else if found != target && !found.is_null() && !target.is_null() {
+                        // DataFusion would truncate a fraction, and ignore the time zone.
                         *default = cast(default.clone(), target);
                     }
                 }
