@@ -110,7 +110,7 @@ DIFFERENCES = [
     ("epoch_(ms|us)", "has_type($1, 'INTERVAL') AND shows($1, '\\d{3} year')"),
     ("array_slice|subscript", "$4 = 0"),
     ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
-    ("make_date", "abs(number($1)) > 106751"),
+    ("make_date", "abs(number($1)) > 90000000"),
     ("round(_even)?", "has_type($1, 'INT') AND abs(number($1)) > 100 AND $2 < 0"),
     ("arg_?m(in|ax).*", "has_type($*, 'ENUM')"),
     ("min|max", "has_type($1, 'ENUM') AND $2 IS NOT NULL"),

@@ -34,6 +34,7 @@ DELIBERATE: list[tuple[str, str]] = [
     (r"\bjson_extract\(|::JSON\b.*\[\d|\[\d.*::JSON\b", "Keeps the text of the value"),
     (r"\bINTERVAL '\d+\.\d+' \w", "The fraction is kept"),
     (r"\bTIMESTAMPTZ '[^']*\.\d{7}", "Nanoseconds, from 1677 to 2262"),
+    (r"\bTIMESTAMP '[^']*\.\d{7}", "literal with more than six decimals"),
     (r"::TIMESTAMPTZ::VARCHAR\b", "As in RFC 3339"),
     (r"\bprintf\('%\.d'", "`printf('%.d', 1234567)`"),
     (r"^SELECT hash\(", "Another value, which never changes"),

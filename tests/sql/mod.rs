@@ -1,6 +1,7 @@
 //! Rules of the language that are checked by enumeration. Single cases are in `testdata/slt`.
 
 mod casts;
+mod common_types;
 mod comparisons;
 mod differences;
 mod expression_bounds;
