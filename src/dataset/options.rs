@@ -131,6 +131,8 @@ pub struct ReadOptions {
     pub default_types: BTreeSet<String>,
     /// The columns whose entry in `types` follows from how the statement uses them.
     pub types_from_use: BTreeSet<String>,
+    /// The lower-case names of the fields that meet a VARCHAR column, and so keep their text.
+    pub string_fields: BTreeSet<String>,
     /// The types that inference may choose besides VARCHAR, if not all.
     pub type_candidates: Option<Vec<DataType>>,
     /// Whether `types` may name columns that the files lack.

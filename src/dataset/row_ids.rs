@@ -99,6 +99,15 @@ pub(super) struct RowIdTable {
 }
 
 impl RowIdTable {
+    /// Another table with the same added columns.
+    pub(super) fn with_table(
+        &self,
+        table: Arc<dyn TableProvider>,
+    ) -> Result<Arc<dyn TableProvider>> {
+        let rows = add_row_ids(table)?;
+        Ok(if self.has_filename { add_filename(&rows) } else { rows })
+    }
+
     /// Whether a column is one that `table` lacks.
     fn is_added(&self, name: &str) -> bool {
         name == ROW_ID || self.has_filename && name == FILENAME

@@ -232,7 +232,7 @@ impl FileLayout {
     pub fn position_of_column(&self, spec: &ColumnSpec) -> Option<usize> {
         match &spec.source_name {
             Some(name) => self.columns.iter().position(|column| column.name == *name),
-            None => self.position_of(&spec.name),
+            None => self.position_of(spec.field_name()),
         }
     }
 

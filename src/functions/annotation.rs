@@ -20,6 +20,9 @@ pub const TYPE: &str = "type";
 /// The value was guessed from the text in a fourth argument, which a comparison with a string uses.
 pub const GUESS: &str = "guess";
 
+/// The value was parsed from the text in a fourth argument, which a cast to a string returns.
+pub const TEXT: &str = "text";
+
 /// The id and all arguments of an annotation of the given kind.
 pub fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {
     let Expr::ScalarFunction(call) = expr else { return None };

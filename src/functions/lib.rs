@@ -140,6 +140,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         nested_to_string::to_json(),
         single_row_check::function(),
         annotation::function(),
+        list::lookup::function(),
         regexp::extract_all(),
         regexp::replace(),
         regexp::split(),

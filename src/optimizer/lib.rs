@@ -6,6 +6,7 @@
 //!
 //! | Directory | Contents |
 //! |---|---|
+//! | [`field_text`] | Carries the text of fields to the casts that read it, before all rules |
 //! | [`analyzer`] | Rules that define SQL semantics |
 //! | [`logical`](mod@logical) | Rewrites of logical plans |
 //! | [`physical`](mod@physical) | Rewrites of physical plans |
@@ -49,6 +50,7 @@ use workarounds::{
 
 pub(crate) mod analyzer;
 pub(crate) mod cardinality;
+pub mod field_text;
 pub mod logical;
 pub mod passes;
 pub mod physical;

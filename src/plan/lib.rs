@@ -8,6 +8,7 @@ pub mod builders;
 pub mod cte_marker;
 pub mod dependencies;
 pub mod expr_properties;
+pub mod field_text;
 pub mod input_order;
 pub mod inspect;
 pub mod outer_refs;

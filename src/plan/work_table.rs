@@ -45,6 +45,11 @@ impl WorkTable {
     pub fn new(cte_name: &str, schema: SchemaRef, iterations: Iterations) -> Self {
         WorkTable { cte_name: cte_name.into(), schema, iterations }
     }
+
+    /// The same table with other columns.
+    pub fn with_schema(&self, schema: SchemaRef) -> Self {
+        WorkTable::new(&self.cte_name, schema, self.iterations)
+    }
 }
 
 impl TableProvider for WorkTable {

@@ -68,23 +68,15 @@ fn sorting_a_column_with_a_stray_value_names_it() {
 }
 
 #[test]
-fn using_a_column_both_ways_gives_a_note() {
-    check(&format!("SELECT price || '', price * 2 FROM {ORDERS}"), "not as written", true);
-    check(&format!("SELECT price || '' FROM {ORDERS} ORDER BY price"), "alphabetically", true);
-    let merged = "SELECT month + 1, CASE WHEN v = 1 THEN month ELSE 'other' END";
-    check(&format!("{merged} FROM 'testdata/column_use/padded'"), "leading zeros", true);
-}
-
-#[test]
 fn printing_a_maximum_does_not_change_it() {
     for (query, expected) in [
-        ("max(price)::VARCHAR FROM stdin", "1200"),
-        ("'from ' || min(price) FROM stdin", "from 900"),
-        ("concat('to ', max(price)) FROM stdin", "to 1200"),
-        ("m::VARCHAR FROM (SELECT max(price) OVER () AS m FROM stdin) LIMIT 1", "1200"),
-        ("arg_max(price, price)::VARCHAR FROM stdin", "1200"),
-        ("quantile_disc(price, 0.1)::VARCHAR FROM stdin", "900"),
-        // These need the strings, or do not depend on the order of `price`.
+        ("max(price)::VARCHAR FROM stdin", "$1,200"),
+        ("'from ' || min(price) FROM stdin", "from $900"),
+        ("concat('to ', max(price)) FROM stdin", "to $1,200"),
+        ("m::VARCHAR FROM (SELECT max(price) OVER () AS m FROM stdin) LIMIT 1", "$1,200"),
+        ("arg_max(price, price)::VARCHAR FROM stdin", "$1,200"),
+        ("quantile_disc(price, 0.1)::VARCHAR FROM stdin", "$900"),
+        // These do not depend on the order of `price`.
         ("arg_max(price, id)::VARCHAR FROM stdin", "$900"),
         ("max(price::VARCHAR) FROM stdin", "$900"),
         ("max(price)::VARCHAR FROM stdin WHERE price::VARCHAR = '$900'", "$900"),
@@ -93,7 +85,8 @@ fn printing_a_maximum_does_not_change_it() {
         let sql = format!("SELECT {query}");
         let input = "id,price\n1,\"$1,200\"\n2,$900\n";
         let run = swath_with_input(&["--format", "csv", &sql], Some(input));
-        assert_eq!(run.stdout.lines().last(), Some(expected), "{sql}\n{}", run.stderr);
+        let found = run.stdout.lines().last().map(|line| line.trim_matches('"'));
+        assert_eq!(found, Some(expected), "{sql}\n{}", run.stderr);
     }
 }
 

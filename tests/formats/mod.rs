@@ -15,3 +15,4 @@ mod parquet_writers;
 mod reader_hints;
 mod spreadsheets;
 mod text_fields;
+mod value_and_text;

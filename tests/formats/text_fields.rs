@@ -266,7 +266,26 @@ fn other_uses_see_the_values_of_the_file() {
     let cast = "SELECT count(*) FROM $t t JOIN $f s ON t.code::BIGINT = s.code";
     assert_eq!(fixture.rows(cast), "2");
     let both = "DELETE FROM $t t USING $f s WHERE t.code = s.code AND s.code % 2 = 1";
-    assert!(fixture.rows(both).starts_with("`code` is compared with a VARCHAR column"));
+    assert_eq!(fixture.rows(both), "1");
+    let fixture = Fixture::in_memory(&[["3", "2.50", "0", "0"]]);
+    let insert = "INSERT INTO $t (code, qty) SELECT code, code * 2 FROM $f RETURNING code, qty";
+    assert_eq!(fixture.rows(insert), "2.50 5");
+}
+
+#[test]
+fn codes_with_one_value_stay_distinct() {
+    let rows = [["3", "1.1", "0", "0"], ["4", "1.10", "0", "0"]];
+    for (source, count) in [
+        ("DISTINCT code FROM $f", "2"),
+        ("DISTINCT ON (code) code FROM $f ORDER BY code, id", "2"),
+        ("code FROM $f GROUP BY code", "2"),
+        ("code FROM $f QUALIFY row_number() OVER (PARTITION BY code) = 1", "2"),
+        ("code FROM $f WHERE code = '1.10' AND code > 1", "1"),
+        ("nullif(code, 'none') FROM $f ORDER BY code", "2"),
+    ] {
+        let insert = format!("INSERT INTO $t (code) SELECT {source}");
+        assert_eq!(Fixture::in_memory(&rows).rows(&insert), count, "{source}");
+    }
 }
 
 #[test]

@@ -78,6 +78,7 @@ enum ScanReader {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct ColumnDescriptor {
     source_name: Option<String>,
+    text_of: Option<String>,
     conversion: Conversion,
     order: DateOrder,
     guessed: bool,
@@ -96,6 +97,7 @@ impl ColumnDescriptor {
         let text = |text: &Option<Arc<str>>| text.as_deref().map(str::to_string);
         ColumnDescriptor {
             source_name: spec.source_name.clone(),
+            text_of: spec.text_of.clone(),
             conversion: spec.conversion.clone(),
             order: spec.order,
             guessed: spec.guessed,
@@ -113,6 +115,7 @@ impl ColumnDescriptor {
         let text = |text: &Option<String>| text.as_deref().map(Arc::from);
         ColumnSpec {
             source_name: self.source_name.clone(),
+            text_of: self.text_of.clone(),
             conversion: self.conversion.clone(),
             order: self.order,
             guessed: self.guessed,

@@ -108,7 +108,7 @@ impl DatasetTable {
 }
 
 fn stored_name(column: &ColumnSpec) -> &str {
-    column.source_name.as_deref().unwrap_or(&column.name)
+    column.source_name.as_deref().filter(|_| column.text_of.is_none()).unwrap_or(&column.name)
 }
 
 fn any_range_index(file: &DatasetFile) -> Option<&RangeIndex> {

@@ -108,6 +108,7 @@ fn partition_fields(partitions: &Partitions, options: &ReadOptions) -> Vec<Field
 #[derive(Debug)]
 pub struct DatasetTable {
     dataset: Arc<Dataset>,
+    schema: SchemaRef,
     /// The statistics of all files together, computed on first use.
     known: OnceLock<Statistics>,
     /// The numbers of files that may be Parquet and that may be in another format. Each group has
@@ -123,7 +124,16 @@ impl DatasetTable {
         let row_count = known.count() - parquet_count;
         let total = dataset.files.len();
         let file_counts = (total - row_count, total - parquet_count);
-        DatasetTable { dataset, known: OnceLock::new(), file_counts }
+        let schema = Arc::clone(&dataset.schema);
+        DatasetTable { dataset, schema, known: OnceLock::new(), file_counts }
+    }
+
+    /// A table with one more column at its end. It is only for binding, and must not be read.
+    pub fn with_assumed_column(dataset: &Arc<Dataset>, name: &str) -> Self {
+        let mut fields = dataset.schema.fields().to_vec();
+        fields.push(Arc::new(Field::new(name, DataType::Null, true)));
+        let (dataset, schema) = (Arc::clone(dataset), Arc::new(Schema::new(fields)));
+        DatasetTable { dataset, schema, known: OnceLock::new(), file_counts: (0, 0) }
     }
 
     /// A table of only some files of a dataset, with the same columns.
@@ -321,7 +331,7 @@ fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileG
 
 impl TableProvider for DatasetTable {
     fn schema(&self) -> SchemaRef {
-        Arc::clone(&self.dataset.schema)
+        Arc::clone(&self.schema)
     }
 
     fn table_type(&self) -> TableType {

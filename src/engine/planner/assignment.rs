@@ -48,8 +48,6 @@ pub(crate) struct AssignedQuery {
 pub(crate) struct Writes {
     /// The plan itself, or queries that contain it.
     pub(crate) queries: Vec<AssignedQuery>,
-    /// Whether their conditions choose rows to update or delete.
-    pub(crate) changes_rows: bool,
 }
 
 impl AssignedQuery {

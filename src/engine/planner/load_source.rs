@@ -125,6 +125,8 @@ impl LoadSource {
             Ok(selection.dataset.is_some())
         })?;
         self.check_lookups(planner, plan)?;
+        let with_text = planner.with_field_text(plan)?;
+        let plan = with_text.as_ref().unwrap_or(plan);
         let (queries, is_undecided) = plan_selection(plan, &|scan| self.is_target(planner, scan))?;
         selection.is_undecided = is_undecided;
         if !queries.is_empty() {

@@ -6,13 +6,18 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;
 use datafusion::common::{ScalarValue, TableReference};
+use datafusion::datasource::source_as_provider;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::error::{Error, Result};
+use swath_dataset::field_text::{has_text_fields, scan_with_text};
 use swath_dataset::logical_types::has_declared_logical_types;
+use swath_optimizer::field_text::{self, TextScans};
+use swath_plan::field_text::{Source, text_name};
 use swath_sql::binder::identifiers::{self, is_same_name};
 use swath_sql::binder::inferred_types::InferredColumns;
 use swath_sql::binder::{self, Binding, BoundPlan, Environment, FoundTable};
+use swath_sql::locations::fields::find_fields;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::types::assignment::TargetColumn;
 use swath_sql::types::logical::LogicalTypes;
@@ -42,13 +47,30 @@ impl Planner<'_> {
         self.review(bound, &Writes::default())
     }
 
+    /// The plan in which casts of fields to strings read their text. `None` if it has no such cast.
+    pub(crate) fn with_field_text(&self, plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
+        let scans = TextScans {
+            has_text: |scan| source_as_provider(&scan.source).is_ok_and(|it| has_text_fields(&*it)),
+            with_text: |scan| scan_with_text(scan, text_name),
+            is_identifier: |scan, idx| {
+                find_fields(&[Source::Column(scan, idx)]).iter().any(|it| it.is_identifier())
+            },
+            // SUMMARIZE shows the minimum and the maximum in standard format.
+            passes_aggregates: !self.inputs.inferred.as_ref().is_some_and(|it| it.is_summary),
+        };
+        match field_text::may_apply(plan, scans)? {
+            true => Ok(field_text::rewrite(plan, scans, &self.executor.borrow_state())?),
+            false => Ok(None),
+        }
+    }
+
     /// Checks a bound plan, and asks for the types that its uses of columns call for.
     pub(crate) fn review(
         &self,
         bound: BoundPlan,
         writes: &Writes,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
-        let BoundPlan { plan, logical_types: types, string_requests } = bound;
+        let BoundPlan { plan, logical_types: types } = bound;
         self.executor.timer.check()?;
         unsupported::check_plan(&plan)?;
         if self.executor.files.has_provisional_layouts() {
@@ -58,7 +80,7 @@ impl Planner<'_> {
             }
         }
         match &self.inputs.inferred {
-            Some(inputs) => Ok((inputs.review(plan, string_requests, writes, self)?, types)),
+            Some(inputs) => Ok((inputs.review(plan, writes, self)?, types)),
             None => Ok((plan, types)),
         }
     }
@@ -81,11 +103,7 @@ impl Planner<'_> {
     ) -> Planning<LogicalPlan> {
         let bound = Box::pin(self.bind_statement(query, request)).await?;
         self.inputs.inferred.clone_from(&inner.inputs.inferred);
-        let BoundPlan { plan, string_requests, .. } = self.bind_plan(&bound.statement).await?;
-        match self.inputs.inferred.as_ref().and_then(|it| it.resolve_requests(&string_requests)) {
-            Some(unplanned) => Err(unplanned),
-            None => Ok(plan),
-        }
+        Ok(self.bind_plan(&bound.statement).await?.plan)
     }
 
     /// Runs the binder, and the queries whose values it needs.
@@ -103,7 +121,7 @@ impl Planner<'_> {
         let (state, virtual_columns) = (&*borrowed, &self.inputs.virtual_columns);
         if let SqlStatement::Delegated(delegated) = statement {
             let plan = state.statement_to_plan(delegated.to_datafusion()).await?;
-            return Ok(BoundPlan { plan, logical_types: Vec::new(), string_requests: Vec::new() });
+            return Ok(BoundPlan { plan, logical_types: Vec::new() });
         }
         let inferred = self.inputs.inferred.as_deref().map(|inputs| inputs as &dyn InferredColumns);
         let (mut tables, mut values) = (HashMap::new(), Vec::new());

@@ -133,6 +133,8 @@ impl<'a> Planner<'a> {
             self.opener.remember_reject_options(&source);
             if let Some(overrides) = &self.overrides {
                 overrides.apply(idx, &mut source.options);
+                let strings = self.expected_columns.iter().filter(|it| it.data_type().is_string());
+                source.options.string_fields.extend(strings.map(|it| it.name().to_lowercase()));
             }
             let table = match source.purpose {
                 Purpose::Answer => self.open_nested_statement(&source, request).await?,

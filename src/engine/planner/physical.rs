@@ -56,6 +56,7 @@ impl Planner<'_> {
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         if self.may_rewrite_inputs()
             && constant_rows::reads_nothing(logical)
+            && self.with_field_text(logical)?.is_none()
             && let Some(rows) = constant_rows::evaluate(logical, &self.executor.borrow_state())
             && !self.executor.files.has_requests()
         {
@@ -93,6 +94,8 @@ impl Planner<'_> {
         scope: Scope,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         let task_count = self.executor.runtime.fit_task_count(state.config().target_partitions());
+        let with_text = self.with_field_text(logical)?;
+        let logical = with_text.as_ref().unwrap_or(logical);
         let decoded = match self.executor.runtime.engine().options.plain_plans {
             true => None,
             false => decode_dictionaries::rewrite(logical, decode_categoricals)?,

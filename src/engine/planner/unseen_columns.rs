@@ -7,14 +7,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
-use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::{DataFusionError, internal_err};
-use datafusion::datasource::TableType;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{ErrorCode, Result};
-use swath_common::forward_scan;
 use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
 use swath_plan::inspect::{any_expr, any_node};
@@ -102,7 +96,7 @@ fn bind_with_column(
     let extend = |table: &FoundTable| FoundTable {
         name: table.name.clone(),
         provider: match sampled_dataset(table).filter(|dataset| lacks(dataset, name)) {
-            Some(dataset) => Arc::new(ExtendedTable::new(dataset, name)),
+            Some(dataset) => Arc::new(DatasetTable::with_assumed_column(dataset, name)),
             None => Arc::clone(&table.provider),
         },
         logical_types: table.logical_types.clone(),
@@ -119,41 +113,4 @@ fn bind_with_column(
         Err(error) => matches!(error.code(), ErrorCode::AmbiguousColumn | ErrorCode::GroupingError)
             .then(BTreeSet::new),
     }
-}
-
-/// A dataset with one more column at its end. It is only bound, never read.
-#[derive(Debug)]
-pub(super) struct ExtendedTable {
-    pub(super) dataset: Arc<Dataset>,
-    schema: SchemaRef,
-}
-
-impl ExtendedTable {
-    fn new(dataset: &Arc<Dataset>, name: &str) -> Self {
-        let mut fields = dataset.schema.fields().to_vec();
-        fields.push(Arc::new(Field::new(name, DataType::Null, true)));
-        ExtendedTable { dataset: Arc::clone(dataset), schema: Arc::new(Schema::new(fields)) }
-    }
-
-    async fn plan_scan(
-        &self,
-        _state: &dyn Session,
-        _projection: Option<&Vec<usize>>,
-        _filters: &[Expr],
-        _limit: Option<usize>,
-    ) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
-        internal_err!("a table with an assumed column was scanned")
-    }
-}
-
-impl TableProvider for ExtendedTable {
-    fn schema(&self) -> SchemaRef {
-        Arc::clone(&self.schema)
-    }
-
-    fn table_type(&self) -> TableType {
-        TableType::Base
-    }
-
-    forward_scan!(ExtendedTable);
 }

@@ -189,7 +189,7 @@ pub(super) fn assign(
     let mut targets: Vec<_> = assigned.iter().map(target).collect();
     targets.resize(query.plan.schema().fields().len(), None);
     let queries = vec![AssignedQuery { plan: query.plan.clone(), targets }];
-    let writes = Writes { queries, changes_rows: false };
+    let writes = Writes { queries };
     let (rows, given_types) = planner.review(query, &writes)?;
     let unreported = writes.queries[0].find_unreported_rounding();
     let (rows, state) =

@@ -40,6 +40,8 @@ pub struct ColumnSpec {
     pub name: String,
     /// The exact spelling in the files, if other columns differ from it only by case.
     pub source_name: Option<String>,
+    /// The name of the column whose fields this one has as they are written.
+    pub text_of: Option<String>,
     /// The type to produce.
     pub data_type: DataType,
     /// The order of dates, for dates and timestamps.
@@ -54,7 +56,7 @@ pub struct ColumnSpec {
     /// How the values of this column are written, beyond what the user specified.
     pub conversion: Conversion,
     /// The type was inferred from a notation that SQL casts do not accept, such as `$1,200` or
-    /// `15 Jan 2024`. A statement that uses the column as a string reads it as written instead.
+    /// `15 Jan 2024`. String operations read it as it is written.
     pub is_converted: bool,
     /// For a column that a few values made VARCHAR: how all its other values can be read.
     pub majority: Option<Arc<ColumnSpec>>,
@@ -79,6 +81,7 @@ impl ColumnSpec {
         ColumnSpec {
             name: name.into(),
             source_name: None,
+            text_of: None,
             data_type,
             order: DateOrder::Iso,
             guessed: false,
@@ -94,6 +97,11 @@ impl ColumnSpec {
             seen_notation: SeenNotation::default(),
             drift: Drift::None,
         }
+    }
+
+    /// The name of its fields in the files, in any case.
+    pub(crate) fn field_name(&self) -> &str {
+        self.text_of.as_deref().unwrap_or(&self.name)
     }
 
     /// The subject of the note about the values that their assignment rounds, or strips of zeros.
@@ -312,7 +320,9 @@ impl ColumnBuilder {
 
     /// A lone period is a missing number, but also a mangled one. A user who has declared the type
     /// and asks for the rows that do not fit gets such rows too.
-    pub(crate) fn for_reader(spec: ColumnSpec, on_error: OnError) -> Self {
+    pub(crate) fn for_reader(mut spec: ColumnSpec, on_error: OnError) -> Self {
+        // Messages name the column that the user knows.
+        spec.name = spec.text_of.take().unwrap_or(spec.name);
         let rejects_period = on_error == OnError::Reject && !spec.guessed;
         ColumnBuilder { rejects_period, ..ColumnBuilder::new(spec) }
     }

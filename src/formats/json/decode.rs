@@ -98,7 +98,7 @@ impl Decoder {
             spec.conversion.logical_type = logical_type.map(Box::new);
             Decoder::new(&spec, basis)
         };
-        let (path, nulls) = (Arc::<str>::from(spec.name.as_str()), NullBufferBuilder::new(0));
+        let (path, nulls) = (Arc::<str>::from(spec.field_name()), NullBufferBuilder::new(0));
         let values = match &spec.data_type {
             DataType::List(field)
             | DataType::LargeList(field)
@@ -341,6 +341,8 @@ pub(super) struct ObjectDecoder {
     late_key_count: usize,
     /// For each decoder, the position after that of its value on the tape; 0 if it has none.
     slots: Vec<usize>,
+    /// Pairs of decoders of one key: that of its value and that of its text.
+    twins: Vec<(usize, usize)>,
 }
 
 impl ObjectDecoder {
@@ -355,13 +357,15 @@ impl ObjectDecoder {
             targets: Vec::new(),
             late_key_count: 0,
             slots: Vec::new(),
+            twins: Vec::new(),
         }
     }
 
     /// Adds the decoder for a key. An exact match takes precedence over one that ignores case.
     pub(super) fn add(&mut self, key: &str, ignores_case: bool, decoder: Decoder) {
         let idx = self.decoders.len();
-        self.by_name.insert(key.to_string(), idx);
+        let first = *self.by_name.entry(key.to_string()).or_insert(idx);
+        self.twins.extend((first != idx).then_some((first, idx)));
         if ignores_case {
             self.by_lower_name.entry(key.to_lowercase()).or_insert(idx);
         }
@@ -454,6 +458,9 @@ impl ObjectDecoder {
         &mut self,
         object: Value<'a>,
     ) -> impl Iterator<Item = (&mut Decoder, Option<Value<'a>>)> {
+        for &(first, second) in &self.twins {
+            self.slots[second] = self.slots[first];
+        }
         self.decoders.iter_mut().zip(&mut self.slots).map(move |(decoder, slot)| {
             (decoder, std::mem::take(slot).checked_sub(1).map(|idx| object.at(idx)))
         })

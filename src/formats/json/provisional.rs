@@ -107,12 +107,12 @@ impl Verifier {
         end: u64,
     ) -> Result<Option<Self>> {
         let Some(confirmation) = layout.confirmation.clone() else { return Ok(None) };
-        confirmation.require(specs.iter().map(|spec| spec.name.as_str()));
+        confirmation.require(specs.iter().map(ColumnSpec::field_name));
         let mut columns = Vec::with_capacity(specs.len());
         let members: HashMap<_, _> =
             layout.members.iter().map(|member| (member.name.to_lowercase(), member)).collect();
         for spec in specs {
-            let name = spec.name.to_lowercase();
+            let name = spec.field_name().to_lowercase();
             let member = members.get(&name);
             let shape = member.map(|member| member.shape.clone()).unwrap_or_default();
             // The scale of a DECIMAL that other files call for depends on every digit in this one.

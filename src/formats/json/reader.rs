@@ -124,7 +124,7 @@ impl JsonReader {
         for spec in &specs {
             let basis =
                 if spec.guessed && !layout.all_varchar { inferred } else { Basis::Declared };
-            let key = spec.source_name.as_ref().unwrap_or(&spec.name);
+            let key = spec.source_name.as_deref().unwrap_or(spec.field_name());
             columns.add(key, spec.source_name.is_none(), Decoder::new(spec, basis));
         }
         layout.members.iter().for_each(|member| columns.expect_key(&member.name));

@@ -6,6 +6,7 @@ pub(crate) mod catalog;
 pub(crate) mod flatten;
 pub mod higher_order;
 pub(crate) mod length;
+pub mod lookup;
 pub mod push_front;
 pub(crate) mod range;
 pub(crate) mod select;

@@ -188,6 +188,7 @@ impl<'a> Binder<'a> {
     }
 
     fn bind_scan(&self, table: &FoundTable) -> Result<Relation> {
+        self.requests.add_table(table.provider.as_ref());
         let source = provider_as_source(Arc::clone(&table.provider));
         let mut plan = LogicalPlanBuilder::scan(table.name.clone(), source, None)?.build()?;
         if table.needs_conversion {

@@ -111,8 +111,6 @@ pub struct BoundPlan {
     pub plan: LogicalPlan,
     /// Those of the result or of the new table.
     pub logical_types: LogicalTypes,
-    /// The inferred columns that operations of the plan need as strings.
-    pub string_requests: Vec<TypeRequest>,
 }
 
 /// The outcome of binding.
@@ -149,14 +147,12 @@ pub fn bind(
         call_sites: HashMap::new(),
         last_id: 0,
     };
+    environment.tables.values().flatten().for_each(|it| binder.requests.add_table(&*it.provider));
     let bound = binder.bind_statement(statement);
-    let Requests { list: requests, has_casts, .. } = binder.requests;
+    let requests = binder.requests.list;
     match bound {
-        Ok((plan, logical_types)) if !has_casts => {
-            Ok(Binding::Plan(BoundPlan { plan, logical_types, string_requests: requests }))
-        }
-        Ok(_) => Ok(Binding::NeedsTypes(requests)),
-        Err(_) if !requests.is_empty() => Ok(Binding::NeedsTypes(requests)),
+        _ if !requests.is_empty() => Ok(Binding::NeedsTypes(requests)),
+        Ok((plan, logical_types)) => Ok(Binding::Plan(BoundPlan { plan, logical_types })),
         Err(Interrupt::NeedsValues(query)) => Ok(Binding::NeedsValues(*query)),
         Err(Interrupt::Invalid(error)) => Err(error),
     }

@@ -101,7 +101,7 @@ impl Binder<'_> {
             let is_word = |side: usize| {
                 operands[side].data_type == DataType::Boolean
                     && operands[1 - side].data_type.is_integer()
-                    && self.can_be_string(&plans[side], position)
+                    && self.has_text(&operands[side].value, &[&plans[side]])
             };
             let is_compared = operator != ast::SetOperator::Union
                 && operands.iter().any(Operand::is_string)

@@ -2,9 +2,10 @@
 //! the values. `optimizer/physical/unpivot.rs` then avoids building these lists.
 
 use datafusion::common::{NullHandling, ScalarValue};
-use datafusion::logical_expr::{Expr, cast, lit};
+use datafusion::logical_expr::{Expr, lit};
 use datafusion::sql::sqlparser::ast;
 use swath_functions::cast::common_type::{Context, common_type};
+use swath_functions::cast::implicit::cast;
 use swath_plan::UNPIVOT_LIST;
 
 use super::plans::{HelperNames, column_at, filter_rows, helper_column, project};

@@ -3,6 +3,7 @@
 
 pub mod copy_from;
 pub mod external_table;
+pub mod fields;
 pub mod relative;
 pub mod scan_hints;
 pub mod sources;

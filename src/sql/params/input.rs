@@ -126,6 +126,19 @@ fn keep_text(operand: &mut Expr, params: &Params) {
     }
 }
 
+/// Keeps the text of a number that would print differently, for an assignment to a VARCHAR column.
+pub(super) fn with_text(value: Expr, param: Option<&Param>) -> Expr {
+    let Some(Param::Input { text, type_name: None }) = param else { return value };
+    let is_printed = |digits: &str| !digits.is_empty() && !digits.contains(['e', 'E']);
+    if !matches!(Param::parse(text), Param::Number(_))
+        || text.trim_start_matches('-').split('.').all(is_printed)
+    {
+        return value;
+    }
+    let args = [value, build::text(annotation::TEXT), build::number(0), build::text(text)];
+    build::call(annotation::NAME, args)
+}
+
 fn untyped_text<'a>(value: &Expr, params: &'a Params) -> Option<&'a str> {
     match params.get(parameter_key(unparenthesized(value))?)? {
         Param::Input { text, type_name: None } => Some(text),

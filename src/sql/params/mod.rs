@@ -142,9 +142,11 @@ pub fn bind(
             ControlFlow::<()>::Continue(())
         });
     }
+    let assigns = matches!(statement, Statement::Change(_) | Statement::CreateTable(_));
     result(visit_expressions_mut(statement, |expr| {
         let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
-        *expr = flow(value_of(&expr.to_string(), key, params, zone, &variable))?;
+        let value = flow(value_of(&expr.to_string(), key, params, zone, &variable))?;
+        *expr = input::with_text(value, params.get(key).filter(|_| assigns));
         ControlFlow::Continue(())
     }))
 }

@@ -6,19 +6,16 @@ use swath_sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, TypeChange, explain};
-use crate::planner::lineage::{Tracing, trace_value};
+use crate::planner::lineage::trace_value;
 use crate::planner::rebind::{Need, Unplanned};
 
 impl InferredColumn {
     /// The most likely first. Some only serve to explain an error.
     pub(super) fn alternatives(&self) -> Vec<DataType> {
-        use DataType::{Boolean, Float64, Int64, Timestamp, Utf8View};
+        use DataType::{Boolean, Float64, Int64, Timestamp};
         match &self.inference {
-            Inference::Converted { .. } => vec![Utf8View],
-            Inference::AsWritten { inferred: other, .. }
-            | Inference::MostlyTyped(other)
-            | Inference::Expected(other) => vec![other.clone()],
-            Inference::Plain => Vec::new(),
+            Inference::MostlyTyped(other) | Inference::Expected(other) => vec![other.clone()],
+            Inference::Plain | Inference::Converted => Vec::new(),
             Inference::QuotedNumbers => vec![Float64, Int64],
             Inference::NoValues => {
                 vec![Float64, Int64, Boolean, Timestamp(TimeUnit::Microsecond, None)]
@@ -27,28 +24,16 @@ impl InferredColumn {
         }
     }
 
-    /// The override that gives it one of its alternatives, unless its type is settled.
-    pub(super) fn override_for(&self, data_type: &DataType) -> Option<Override> {
+    /// The change that gives it one of its alternatives, unless its type is settled.
+    pub(super) fn read_as(&self, data_type: &DataType) -> Option<TypeChange> {
         let mut alternatives = self.alternatives();
         let position = alternatives.iter().position(|candidate| candidate == data_type)?;
-        match self.inference {
-            Inference::Converted { is_final: true }
-            | Inference::MostlyTyped(_)
-            | Inference::Plain => None,
-            Inference::Expected(_) => Some(Override::Declared(data_type.clone())),
-            Inference::Converted { is_final: false } => Some(self.as_written()),
-            Inference::AsWritten { .. } => Some(Override::Converted),
-            Inference::NoValues | Inference::QuotedNumbers | Inference::Assumed(_) => {
-                Some(Override::Assumed {
-                    data_type: data_type.clone(),
-                    remaining: alternatives.split_off(position + 1),
-                })
-            }
-        }
-    }
-
-    pub(super) fn read_as(&self, data_type: &DataType) -> Option<TypeChange> {
-        self.override_for(data_type).map(|how| self.change_to(how))
+        let (data_type, remaining) = (data_type.clone(), alternatives.split_off(position + 1));
+        Some(self.change_to(match self.inference {
+            Inference::MostlyTyped(_) => return None,
+            Inference::Expected(_) => Override::Declared(data_type),
+            _ => Override::Assumed { data_type, remaining },
+        }))
     }
 
     pub(super) fn change_to(&self, how: Override) -> TypeChange {
@@ -75,17 +60,13 @@ impl InferredColumns for Inputs {
         context: &Context<'_>,
     ) -> (Vec<usize>, Vec<DataType>) {
         let traced = self.columns.iter().map(|column| column.origin).collect();
-        let flow = trace_value(value, context, Tracing::new(&traced));
+        let flow = trace_value(value, context, &traced);
         let is_field = matches!(value, Expr::ScalarFunction(call) if call.name() == "get_field");
         let is_source = |id: &usize| {
             let column = &self.columns[*id];
             // A computed value may owe its type to a column, as `x + 1` and `{a: x}.a` do.
             let may_pass_type = flow.values.is_empty()
-                && (is_field
-                    || matches!(
-                        column.inference,
-                        Inference::Converted { is_final: false } | Inference::Assumed(_)
-                    ));
+                && (is_field || matches!(column.inference, Inference::Assumed(_)));
             let origins = if may_pass_type { &flow.inputs } else { &flow.values };
             origins.contains(&column.origin) && column.has_type(data_type)
         };

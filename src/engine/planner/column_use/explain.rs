@@ -1,7 +1,7 @@
 //! The notes and errors that say why a column has the type that it has in a statement.
 
 use datafusion::arrow::datatypes::DataType;
-use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::notes::{NoteKind, NoteTag};
 use swath_common::sql_type::sql_type_name;
 use swath_dataset::stray_value::StrayValue;
@@ -43,62 +43,17 @@ impl InferredColumn {
             false => format!("to read such values as NULL: {call}"),
         }
     }
-
-    fn hint_both_ways(&self, inferred: &DataType) -> String {
-        format!(
-            "a statement reads `{}` either as {} or as the strings in the files, not both; to get \
-             the strings and convert them yourself: {}",
-            self.name(),
-            sql_type_name(inferred),
-            self.read_call(&DataType::Utf8View, "")
-        )
-    }
-}
-
-/// Reports that string operations see converted values.
-pub(super) fn report_both_ways(column: &InferredColumn) {
-    let (name, inferred) = (column.name(), sql_type_name(column.field().data_type()));
-    let effect = match column.is_padded_key() {
-        true => "it has no leading zeros",
-        false => "it is in standard format, not as written",
-    };
-    let message = format!(
-        "`{name}` is used both as {inferred} and as a string; as a string, {effect}; to read it \
-         as written: {}",
-        column.read_call(&DataType::Utf8View, "")
-    );
-    column.dataset.notes.add(NoteKind::Widened, message);
-}
-
-/// Reports that strings are cast to numbers for a comparison, which makes `'0737'` equal to 737.
-/// That must not choose the rows that a statement changes.
-pub(super) fn report_compared_as_number(column: &InferredColumn, changes_rows: bool) -> Result<()> {
-    let (name, inferred) = (column.name(), column.field().data_type());
-    let cause = format!(
-        "`{name}` is compared with a VARCHAR column, but also used as {}",
-        sql_type_name(inferred)
-    );
-    let hint = column.hint_both_ways(inferred);
-    if changes_rows {
-        return Err(Error::sql(cause).with_code(ErrorCode::DatatypeMismatch).hint(hint));
-    }
-    let message = format!("{cause}, so the strings are compared as numbers; {hint}");
-    column.dataset.notes.add(NoteKind::Widened, message);
-    Ok(())
 }
 
 /// Reports that a table gets the strings of a column that queries see converted.
-pub(super) fn report_stored(column: &InferredColumn, usage: &Usage) {
-    if let Inference::AsWritten { inferred, .. } = &column.inference
-        && column.is_only_stored(usage)
-    {
-        let (name, call) = (column.name(), column.read_call(inferred, ""));
-        let message = format!(
-            "`{name}` is stored as VARCHAR, as it is written; to store it as {}: {call}",
-            sql_type_name(inferred)
-        );
-        column.dataset.notes.add(NoteKind::Widened, message);
-    }
+pub(super) fn report_stored(column: &InferredColumn) {
+    let (name, inferred) = (column.name(), column.field().data_type());
+    let message = format!(
+        "`{name}` is stored as VARCHAR, as it is written; to store it as {}: {}",
+        sql_type_name(inferred),
+        column.read_call(inferred, "")
+    );
+    column.dataset.notes.add(NoteKind::Widened, message);
 }
 
 /// Reports that a column of numbers or dates is sorted or compared as strings.
@@ -113,16 +68,6 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             column.name(),
             column.read_call(&DataType::Float64, "")
         ),
-        Inference::AsWritten { inferred, sorts_differently }
-            if *sorts_differently && has(Use::Ordered)
-                || column.is_compared_as(inferred, usage) =>
-        {
-            format!(
-                "`{}` was read as VARCHAR instead of {} because the statement uses it as a string",
-                column.name(),
-                sql_type_name(inferred)
-            )
-        }
         _ => return,
     };
     let message = format!("values are compared alphabetically: {cause}");
@@ -131,29 +76,12 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
 
 /// Adds to an error that the type of this column causes why it has that type.
 pub(super) fn explain_type_error(error: Error, column: &InferredColumn) -> Error {
-    match &column.inference {
-        Inference::MostlyTyped(majority) => {
-            let error = error.because(&column.describe_cause()).without_hints();
-            let error = error.hint(column.hint_stray_values(majority));
-            match column.stray_value() {
-                Some(stray) => error.at(stray.place.clone()),
-                None => error,
-            }
-        }
-        Inference::AsWritten { inferred, .. } => {
-            error.without_hints().hint(column.hint_both_ways(inferred))
-        }
-        Inference::Converted { is_final }
-            if *is_final || error.has_detail(&Detail::StringOperand) =>
-        {
-            error.without_hints().hint(column.hint_both_ways(column.field().data_type()))
-        }
-        Inference::Converted { .. }
-        | Inference::Plain
-        | Inference::Expected(_)
-        | Inference::NoValues
-        | Inference::QuotedNumbers
-        | Inference::Assumed(_) => error,
+    let Inference::MostlyTyped(majority) = &column.inference else { return error };
+    let error = error.because(&column.describe_cause()).without_hints();
+    let error = error.hint(column.hint_stray_values(majority));
+    match column.stray_value() {
+        Some(stray) => error.at(stray.place.clone()),
+        None => error,
     }
 }
 
@@ -234,10 +162,6 @@ impl Inputs {
             Inference::MostlyTyped(_) if is_cast(column) => {
                 column.stray_value().is_some_and(|stray| has_failed(&stray.text))
             }
-            Inference::Converted { is_final: true } => {
-                let mut uses = usage.uses(column.origin);
-                uses.any(|how| matches!(how, Use::Literal(text) if has_failed(text)))
-            }
             _ => false,
         });
         if let Some(column) = cause {
@@ -248,7 +172,6 @@ impl Inputs {
             Inference::MostlyTyped(majority) => {
                 Some(format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority)))
             }
-            Inference::AsWritten { inferred, .. } => Some(column.hint_both_ways(inferred)),
             _ => None,
         });
         hint.into_iter().fold(error, Error::hint)

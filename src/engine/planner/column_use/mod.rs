@@ -1,20 +1,12 @@
 //! What follows from the way a statement uses its columns: their types, and the notes about them.
 //!
-//! Inference converts values such as `$1,200` and `15 Jan 2024`, but a statement that treats such
-//! a column as a string must see it as written.
-//!
 //! ```text
 //! bind with the inferred types -> the binder requests other types -> open with those, bind again
-//!                              -> lineage finds a string use      -> open as VARCHAR, bind again
-//!                              -> a field meets a typed column    -> open as that type, bind again
+//!                              -> a field meets a typed column    -> open for that, bind again
 //! ```
-//!
-//! A column has one type in a statement. If only the inferred type works, it stays, with a note.
 
 mod alternatives;
 mod explain;
-mod key_spellings;
-mod literals;
 mod overrides;
 mod text_fields;
 
@@ -22,9 +14,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{DdlStatement, Expr, LogicalPlan, cast};
 use swath_common::error::Error;
-use swath_common::values::parse::DateOrder;
 use swath_dataset::Dataset;
 use swath_dataset::options::ReadOptions;
 use swath_dataset::stray_value::StrayValue;
@@ -32,7 +23,9 @@ use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::excel::ExcelOptions;
 use swath_formats::parquet::viewed;
-use swath_sql::binder::inferred_types::TypeRequest;
+use swath_plan::builders::{columns_of, projected};
+use swath_plan::field_text::{find_sources, text_type};
+use swath_sql::locations::fields::find_fields;
 use swath_sql::locations::scan_hints::may_compare_columns;
 use swath_sql::statement::Statement as SqlStatement;
 
@@ -40,7 +33,7 @@ use self::overrides::Override;
 pub(crate) use self::overrides::{TypeChange, TypeOverrides};
 use super::Planner;
 use super::assignment::{AssignedQuery, Writes};
-use super::lineage::{Origin, Tracing, Usage, Use};
+use super::lineage::{Basis, Origin, Partner, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
 
@@ -49,7 +42,7 @@ use super::rebind::{Need, Planning, Unplanned};
 pub(crate) struct Inputs {
     /// The statement before desugaring.
     statement: SqlStatement,
-    is_summary: bool,
+    pub(super) is_summary: bool,
     sources: Vec<OpenSource>,
     columns: Vec<InferredColumn>,
     overrides: TypeOverrides,
@@ -91,11 +84,8 @@ enum Inference {
     Plain,
     /// The target of the statement has a column of its name with this other type.
     Expected(DataType),
-    /// Its values are converted from their notation. If it `is_final`, the statement does not
-    /// work with the strings.
-    Converted { is_final: bool },
-    /// It is read as VARCHAR because of the statement, instead of the `inferred` type.
-    AsWritten { inferred: DataType, sorts_differently: bool },
+    /// Its values are converted from a notation such as `$1,200`.
+    Converted,
     /// A few values made it VARCHAR; the others have this type.
     MostlyTyped(DataType),
     /// It is VARCHAR because it has no values.
@@ -142,62 +132,16 @@ impl InferredColumn {
         self.dataset.columns.get(self.origin.column)
     }
 
-    /// Whether it is a partition key such as `month=01`, which has always been a number.
-    fn is_padded_key(&self) -> bool {
-        self.spec().is_none() && self.field().data_type().is_integer()
+    fn is_compared_with_literal(&self, usage: &Usage) -> bool {
+        let is_literal = |it: &Partner| it.basis == Basis::Constants && it.data_type.is_string();
+        usage.partners(self.origin).any(|it| is_literal(it) && it.meeting.is_comparison())
     }
 
-    /// Whether its strings do not sort like its values. Converted timestamps may mix time zones.
-    fn needs_conversion(&self) -> bool {
-        self.spec().is_some_and(|spec| {
-            spec.data_type.is_numeric()
-                || spec.order != DateOrder::Iso
-                || matches!(spec.data_type, DataType::Timestamp(..))
-        })
-    }
-
-    /// Whether it is compared with a standard literal of a date or time type. Its strings may
-    /// spell the same value differently.
-    fn is_compared_as(&self, data_type: &DataType, usage: &Usage) -> bool {
-        data_type.is_temporal()
-            && usage.uses(self.origin).any(|how| {
-                matches!(how, Use::ComparedWithLiteral(text)
-                    if literals::is_standard(text, data_type, None))
-            })
-    }
-
-    /// Whether it is a partition key that keeps its type while string operations look up its
-    /// spelling. Other keys are read as VARCHAR, which is cheaper to plan.
-    fn has_lookup(&self, usage: &Usage) -> bool {
-        self.is_padded_key()
-            || self.spec().is_none() && self.is_compared_as(self.field().data_type(), usage)
-    }
-
-    /// Whether a use is only meaningful with the strings as they are written.
-    fn is_string_use(&self, how: &Use) -> bool {
-        match how {
-            Use::String | Use::PrintedAfterRanking | Use::MergedWithString => true,
-            // Next to a padded key, strings are cast to numbers, so both '1' and '01' match.
-            Use::ComparedWithString => !self.is_padded_key(),
-            Use::Literal(text) => {
-                !self.is_padded_key()
-                    && !literals::is_standard(text, self.field().data_type(), self.spec())
-            }
-            Use::ComparedWithLiteral(_)
-            | Use::Typed
-            | Use::Computed
-            | Use::Consumed
-            | Use::Boolean
-            | Use::Cast
-            | Use::Ordered => false,
-        }
-    }
-
-    /// Whether it is a column of the files that CREATE TABLE AS copies without using its values.
-    fn is_only_stored(&self, usage: &Usage) -> bool {
-        self.spec().is_some()
-            && usage.stored.contains(&self.origin)
+    /// Whether it is a converted column of the files whose values the statement does not need.
+    fn is_only_copied(&self, usage: &Usage) -> bool {
+        self.spec().is_some_and(|spec| spec.guessed && spec.is_converted)
             && usage.uses(self.origin).all(|how| *how == Use::Consumed)
+            && !self.is_compared_with_literal(usage)
     }
 
     /// Whether it has fields that may be codes or numbers, and the statement says which: `x > 2`.
@@ -206,24 +150,8 @@ impl InferredColumn {
         let mut layouts = self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
         self.inference == Inference::QuotedNumbers
             && usage.has(self.origin, &Use::Typed)
-            && !usage.uses(self.origin).any(|how| matches!(how, Use::ComparedWithLiteral(_)))
+            && !self.is_compared_with_literal(usage)
             && layouts.all(|layout| layout.json().is_none())
-    }
-
-    /// Whether it has the name of a VARCHAR column of the target, and is only used as a string.
-    fn is_expected_string(&self, usage: &Usage) -> bool {
-        matches!(&self.inference, Inference::Expected(expected) if expected.is_string())
-            && !usage.has(self.origin, &Use::Typed)
-            && usage.uses(self.origin).any(|how| {
-                (how.is_string_operation() || matches!(how, Use::Literal(_)))
-                    && self.is_string_use(how)
-            })
-    }
-
-    /// The override that reads the strings.
-    fn as_written(&self) -> Override {
-        let inferred = self.field().data_type().clone();
-        Override::AsWritten { inferred, sorts_differently: self.needs_conversion() }
     }
 }
 
@@ -273,16 +201,10 @@ impl Inputs {
         })
     }
 
-    fn tracing<'a>(&self, traced: &'a BTreeSet<Origin>, changes_rows: bool) -> Tracing<'a> {
-        // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
-        Tracing { traced, stops_at_aggregates: self.is_summary, ignores_order: changes_rows }
-    }
-
     /// Analyzes the plan of the statement, adds and hides notes, and returns the plan to run.
     pub(super) fn review(
         &self,
-        plan: LogicalPlan,
-        mut string_requests: Vec<TypeRequest>,
+        mut plan: LogicalPlan,
         writes: &Writes,
         planner: &Planner<'_>,
     ) -> Planning<LogicalPlan> {
@@ -291,46 +213,47 @@ impl Inputs {
             return Ok(plan);
         }
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
-        let mut usage = Usage::analyze(
-            Some(&plan),
-            &writes.queries,
-            self.tracing(&traced, writes.changes_rows),
-        );
+        let mut usage = Usage::analyze(Some(&plan), &writes.queries, &traced);
         let has_own_target = declares_columns(&self.statement);
-        if has_own_target {
-            usage.stored.clear();
-        }
-        let respelled = key_spellings::restore_spellings(&plan, &self.columns, &usage)?;
+        let is_boolean = |it: &Partner| it.data_type == DataType::Boolean && !it.is_traced;
         let mut changes = Vec::new();
         for column in &self.columns {
-            changes.extend(Self::check_string_uses(column, &usage, respelled.is_some()));
             if column.is_used_as_number(&usage) {
                 changes.extend(column.read_as(&DataType::Float64));
             } else if column.inference == Inference::NoValues
-                && usage.has(column.origin, &Use::Boolean)
+                && usage.partners(column.origin).any(is_boolean)
             {
                 changes.extend(column.read_as(&DataType::Boolean));
-            } else if column.is_expected_string(&usage) {
-                changes.extend(column.read_as(&DataType::Utf8View));
             }
+        }
+        if changes.is_empty() && self.may_type_fields {
+            let declared = has_own_target.then(|| AssignedQuery::from_statement(&plan)).flatten();
+            let queries =
+                if declared.is_some() { declared.as_slice() } else { writes.queries.as_slice() };
+            changes = self.type_fields(&plan, queries);
         }
         if !changes.is_empty() {
             return Err(Unplanned::Needs(Need::Types(changes)));
         }
-        string_requests.retain(|request| {
-            respelled.is_none() || !self.columns[request.column].has_lookup(&usage)
-        });
-        if let Some(unplanned) = self.resolve_requests(&string_requests) {
-            return Err(unplanned);
-        }
-        if self.may_type_fields {
-            let declared = has_own_target.then(|| AssignedQuery::from_statement(&plan)).flatten();
-            let queries =
-                if declared.is_some() { declared.as_slice() } else { writes.queries.as_slice() };
-            let changes = self.type_fields(&plan, queries, writes.changes_rows)?;
-            if !changes.is_empty() {
-                return Err(Unplanned::Needs(Need::Types(changes)));
-            }
+        if !has_own_target && let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(new)) = &mut plan
+        {
+            // Later statements may use a column as a string, and could not get it as written.
+            let copied = Vec::from_iter(self.columns.iter().filter(|it| it.is_only_copied(&usage)));
+            new.input = Arc::new(cast_to_text(&new.input, |idx, _| {
+                let found = copied.iter().find(|it| usage.stored[idx].contains(&it.origin));
+                let Some(column) = found else { return false };
+                explain::report_stored(column);
+                usage.used.remove(&column.origin);
+                true
+            })?);
+        } else if let ([query], Some(_)) = (&writes.queries[..], &planner.load) {
+            // The writer of a load converts its columns after the plan has run.
+            plan = cast_to_text(&plan, |idx, value| {
+                query.targets[idx].as_ref().is_some_and(|it| it.data_type.is_string())
+                    && find_fields(&find_sources(value, &[&plan], &[]))
+                        .iter()
+                        .any(|it| it.has_text())
+            })?;
         }
         for OpenSource { dataset, .. } in &self.sources {
             let used = usage.used.iter().filter(|origin| origin.dataset == dataset.id);
@@ -339,45 +262,26 @@ impl Inputs {
         }
         // Finding a stray value reads files.
         let _paused = planner.executor.timer.pause();
-        for column in &self.columns {
-            explain::report_order(column, &usage);
-            explain::report_stored(column, &usage);
-        }
+        self.columns.iter().for_each(|column| explain::report_order(column, &usage));
         self.usage.get_or_init(|| usage);
-        Ok(respelled.unwrap_or(plan))
+        Ok(plan)
     }
+}
 
-    /// Asks for the strings of a converted column if the statement needs them, or says why not.
-    fn check_string_uses(
-        column: &InferredColumn,
-        usage: &Usage,
-        is_respelled: bool,
-    ) -> Option<TypeChange> {
-        let Inference::Converted { is_final } = column.inference else { return None };
-        let is_served =
-            |how: &Use| how.is_string_operation() && is_respelled && column.has_lookup(usage);
-        let uses = usage.uses(column.origin);
-        let uses: Vec<&Use> =
-            uses.filter(|how| column.is_string_use(how) && !is_served(how)).collect();
-        if uses.is_empty() {
-            // Later statements may use the column as a string, and could not get it as written.
-            let is_inferred = column.spec().is_some_and(|spec| spec.guessed);
-            let keeps_strings = !is_final && is_inferred && column.is_only_stored(usage);
-            return keeps_strings.then(|| column.change_to(column.as_written()));
+/// Replaces some columns of a query by their text.
+fn cast_to_text(
+    rows: &LogicalPlan,
+    mut is_chosen: impl FnMut(usize, &Expr) -> bool,
+) -> Planning<LogicalPlan> {
+    let mut items = columns_of(rows.schema());
+    for (idx, (table, field)) in rows.schema().iter().enumerate() {
+        if !field.data_type().is_string() && is_chosen(idx, &items[idx]) {
+            let text = cast(items[idx].clone(), text_type(field.data_type()));
+            items[idx] = text.alias_qualified(table.cloned(), field.name());
         }
-        // With strings, `price > 5` would fail, and `day > '2024-02-01'` and
-        // `max(price)::VARCHAR` would be wrong.
-        let needs_values = column.needs_conversion()
-            && (usage.has(column.origin, &Use::Typed)
-                || uses == [&Use::PrintedAfterRanking]
-                || column.is_compared_as(column.field().data_type(), usage))
-            && uses.iter().all(|how| how.is_string_operation());
-        if is_final || needs_values {
-            explain::report_both_ways(column);
-            return None;
-        }
-        Some(column.change_to(column.as_written()))
     }
+    let is_same = items.iter().all(|item| item.try_as_col().is_some());
+    Ok(if is_same { rows.clone() } else { projected(rows.clone(), items)? })
 }
 
 /// Whether a source has options that decide which rows and values it has.
@@ -398,25 +302,20 @@ fn inference_of(
     known: Option<Override>,
     expected_columns: &[Field],
 ) -> Option<Inference> {
-    let converted = |is_final| Some(Inference::Converted { is_final });
     let source_field = dataset.schema.field(column);
     let is_namesake = |field: &&Field| field.name().eq_ignore_ascii_case(source_field.name());
     let expected = expected_columns.iter().find(is_namesake).map(|it| viewed(it.data_type()));
     let expected = expected.filter(|expected| {
         expected != source_field.data_type()
             && !expected.is_nested()
+            && !expected.is_string()
             && !expected.is_null()
             && text_fields::is_inferred(dataset, column)
     });
     match (known, dataset.columns.get(column)) {
-        (Some(Override::AsWritten { inferred, sorts_differently }), _) => {
-            Some(Inference::AsWritten { inferred, sorts_differently })
-        }
-        (Some(Override::Converted), _) => converted(true),
         (Some(Override::Assumed { remaining, .. }), _) => Some(Inference::Assumed(remaining)),
-        (Some(Override::Declared(_) | Override::Counterpart(_)), _) => None,
-        (None, Some(spec)) if spec.is_converted => converted(false),
-        (None, None) if dataset.partitions.is_converted(source_field.name()) => converted(false),
+        (Some(_), _) => None,
+        (None, _) if dataset.is_converted(column) => Some(Inference::Converted),
         (None, Some(spec)) if spec.has_no_values => Some(Inference::NoValues),
         (None, Some(spec)) if spec.has_quoted_numbers => Some(Inference::QuotedNumbers),
         (None, _) if expected.is_some() => expected.map(Inference::Expected),

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the override of a column never returns to an earlier one, so planning terminates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
@@ -12,10 +12,8 @@ use swath_dataset::options::{Counterpart, ReadOptions};
 /// How a column is read because of the statement.
 #[derive(Debug, Clone)]
 pub(super) enum Override {
-    /// As VARCHAR instead of the `inferred` type.
-    AsWritten { inferred: DataType, sorts_differently: bool },
-    /// With the inferred type after all, because the statement is invalid with VARCHAR.
-    Converted,
+    /// With its text beside its value, because it meets a VARCHAR column. This adds to any other.
+    WithText,
     /// With the type that the statement needs, because the column has no values or quoted numbers.
     /// Another operation may still ask for one of the `remaining` types.
     Assumed { data_type: DataType, remaining: Vec<DataType> },
@@ -35,6 +33,7 @@ struct State {
     columns: BTreeMap<usize, BTreeMap<String, Override>>,
     /// With the same keys.
     counterparts: BTreeMap<usize, BTreeMap<String, Counterpart>>,
+    with_text: BTreeMap<usize, BTreeSet<String>>,
 }
 
 /// A new override for one column.
@@ -56,6 +55,8 @@ impl TypeOverrides {
             let name = column.to_lowercase();
             if let Override::Counterpart(counterpart) = how {
                 state.counterparts.entry(*source).or_default().insert(name, counterpart.clone());
+            } else if let Override::WithText = how {
+                state.with_text.entry(*source).or_default().insert(name);
             } else {
                 state.columns.entry(*source).or_default().insert(name, how.clone());
             }
@@ -77,15 +78,15 @@ impl TypeOverrides {
     pub(crate) fn apply(&self, source: usize, options: &mut ReadOptions) {
         let state = self.0.lock();
         options.counterparts = state.counterparts.get(&source).cloned().unwrap_or_default();
+        options.string_fields = state.with_text.get(&source).cloned().unwrap_or_default();
         for (name, how) in state.columns.get(&source).into_iter().flatten() {
-            let data_type = match how {
-                Override::AsWritten { .. } => DataType::Utf8View,
-                Override::Assumed { data_type, .. } | Override::Declared(data_type) => {
-                    data_type.clone()
-                }
-                Override::Converted | Override::Counterpart(_) => continue,
+            let (Override::Assumed { data_type, .. } | Override::Declared(data_type)) = how else {
+                continue;
             };
-            options.types.insert(name.clone(), data_type);
+            // The other uses of a VARCHAR column still get its strings.
+            let was_string = matches!(how, Override::Assumed { .. });
+            options.string_fields.extend(was_string.then(|| name.clone()));
+            options.types.insert(name.clone(), data_type.clone());
             options.types_from_use.insert(name.clone());
         }
     }

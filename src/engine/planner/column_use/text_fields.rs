@@ -1,9 +1,9 @@
 //! Fields of text files take the type of the column that they are assigned to or compared with.
 //!
 //! This applies to the columns of CSV, JSON and spreadsheets, and to partition keys, whose type is
-//! only inferred. A field has one type in a statement, so it keeps the inferred one where the other
-//! would change what the rest of the statement computes. Its values are then cast, and the reader
-//! still reports those that the cast rounds.
+//! only inferred. A field keeps its type where the other would change what the rest of the
+//! statement computes. A VARCHAR column then gets its text. For another, its values are cast, and
+//! the reader still reports those that the cast rounds.
 //!
 //! Invariant: no field is rounded because of a comparison alone, or before it is matched with `=`.
 
@@ -11,15 +11,14 @@ use std::collections::BTreeSet;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::LogicalPlan;
-use swath_common::error::Result;
-use swath_common::values::parse::DateOrder;
 use swath_common::values::rounding::{exceeds_double, may_round};
 use swath_dataset::Dataset;
 use swath_dataset::options::Counterpart;
 use swath_formats::InputFormat;
+use swath_formats::csv::reject::OnError;
 
 use super::overrides::Override;
-use super::{Inference, InferredColumn, Inputs, OpenSource, TypeChange, explain};
+use super::{Inference, InferredColumn, Inputs, OpenSource, TypeChange};
 use crate::planner::assignment::{AssignedQuery, Conversion, Target};
 use crate::planner::lineage::{Basis, Meeting, Origin, Partner, Usage, Use};
 
@@ -59,15 +58,14 @@ impl Inputs {
         &self,
         plan: &LogicalPlan,
         queries: &[AssignedQuery],
-        changes_rows: bool,
-    ) -> Result<Vec<TypeChange>> {
+    ) -> Vec<TypeChange> {
         let origins = |source: &OpenSource| {
             let dataset = source.dataset.id;
             find_fields(&source.dataset).map(move |column| Origin { dataset, column })
         };
         let traced: BTreeSet<Origin> = self.sources.iter().flat_map(origins).collect();
         let plan = queries.is_empty().then_some(plan);
-        let usage = Usage::analyze(plan, queries, self.tracing(&traced, changes_rows));
+        let usage = Usage::analyze(plan, queries, &traced);
         let (mut changes, mut casts) = (Vec::new(), Vec::new());
         for source in &self.sources {
             for origin in origins(source) {
@@ -75,13 +73,13 @@ impl Inputs {
                     continue;
                 }
                 let field = self.describe_field(source, origin, &usage);
-                let overrides = field.choose_overrides(changes_rows)?;
+                let overrides = field.choose_overrides();
                 changes.extend(overrides.into_iter().map(|how| field.column.change_to(how)));
                 casts.extend(field.cast_types().into_iter().map(|to| (origin, to)));
             }
         }
         self.field_casts.get_or_init(|| casts);
-        Ok(changes)
+        changes
     }
 
     fn describe_field<'a>(
@@ -140,93 +138,74 @@ impl FieldUse<'_> {
         is_inferred(&self.column.dataset, self.column.origin.column)
     }
 
-    fn choose_overrides(&self, changes_rows: bool) -> Result<Vec<Override>> {
+    fn choose_overrides(&self) -> Vec<Override> {
+        let is_open = self.known.is_none() && self.is_inferred();
+        let meets_strings = is_open && self.meets_strings();
+        if meets_strings && let Some(strings) = self.read_text() {
+            return vec![strings];
+        }
         let parsed = self.targets.iter().filter(|it| it.conversion == Conversion::Parse);
-        if let Some(target) = parsed.min_by_key(|it| !it.data_type.is_string()) {
-            let is_open = match self.known {
-                Some(Override::Declared(_)) => false,
-                Some(_) => true,
-                None => self.is_inferred(),
-            };
-            let declared = is_open.then(|| Override::Declared(target.data_type.clone()));
-            return Ok(Vec::from_iter(declared));
+        if let Some(to) = parsed.map(|it| &it.data_type).min_by_key(|to| !to.is_string()) {
+            let keeps_value = meets_strings && to.is_string() && self.can_have_text();
+            let is_open = is_open || matches!(self.known, Some(Override::Assumed { .. }));
+            return Vec::from_iter(
+                (is_open && !keeps_value).then(|| Override::Declared(to.clone())),
+            );
         }
-        if self.known.is_none() && self.is_inferred() {
-            if let Some(strings) = self.read_as_strings(changes_rows)? {
-                return Ok(vec![strings]);
-            }
-            if let Some(target) = self.find_adopted_target() {
-                let data_type = target.data_type.clone();
-                let counterpart = Counterpart { data_type: data_type.clone(), is_assigned: true };
-                let rounding = data_type.is_numeric().then_some(Override::Counterpart(counterpart));
-                return Ok([Override::Declared(data_type)].into_iter().chain(rounding).collect());
-            }
-            if let Some(data_type) = self.find_adopted_reading() {
-                return Ok(vec![Override::Declared(data_type)]);
-            }
+        if is_open && let Some(target) = self.find_adopted_target() {
+            let data_type = target.data_type.clone();
+            let counterpart = Counterpart { data_type: data_type.clone(), is_assigned: true };
+            let rounding = data_type.is_numeric().then_some(Override::Counterpart(counterpart));
+            return [Override::Declared(data_type)].into_iter().chain(rounding).collect();
         }
-        Ok(Vec::from_iter(self.find_counterpart().map(Override::Counterpart)))
+        if is_open && self.is_real() {
+            return vec![Override::Declared(DataType::Float32)];
+        }
+        Vec::from_iter(self.find_counterpart().map(Override::Counterpart))
     }
 
-    /// Reads the field as written if it meets a VARCHAR column, or says why it cannot be.
-    fn read_as_strings(&self, changes_rows: bool) -> Result<Option<Override>> {
-        let (field_type, column) = (self.field_type(), &self.column);
-        let is_assigned = self.targets.iter().any(|it| it.data_type.is_string());
-        if field_type.is_string() {
-            // Notes on why it is VARCHAR would be about a guess that no longer matters.
-            let is_settled = is_assigned
-                && column.dataset.notes.has_column_notes()
-                && self.usage.uses(column.origin).all(|how| {
-                    matches!(how, Use::MergedWithString | Use::ComparedWithString | Use::Consumed)
-                })
-                && self.targets.iter().all(|it| it.data_type.is_string());
-            return Ok(is_settled.then_some(Override::Declared(DataType::Utf8View)));
-        }
-        // Any use as a string decides about a converted column.
-        if matches!(column.inference, Inference::Converted { .. }) {
-            return Ok(None);
-        }
-        let strings =
-            || self.partners().filter(|it| it.data_type.is_string() && !field_type.is_nested());
-        let is_compared = strings().any(|it| match it.basis {
-            Basis::DeclaredStrings => it.meeting.is_comparison(),
-            Basis::InferredStrings => {
-                field_type.is_integer()
-                    && matches!(it.meeting, Meeting::Equality | Meeting::Difference)
+    fn can_have_text(&self) -> bool {
+        !self.field_type().is_string() && !self.field_type().is_nested()
+    }
+
+    /// Whether it is assigned to, tested for equality with or merged with a column of strings.
+    fn meets_strings(&self) -> bool {
+        let field_type = self.field_type();
+        let is_converted = self.column.inference == Inference::Converted;
+        let needs_text = |it: &Partner| match it.meeting {
+            Meeting::Equality | Meeting::Difference => {
+                it.basis == Basis::DeclaredStrings || field_type.is_integer() || is_converted
             }
-            _ => false,
-        });
-        let is_merged = !field_type.is_temporal()
-            && !field_type.is_integer()
-            && strings().any(|it| it.meeting == Meeting::Merge && it.basis > Basis::Columns);
-        if !is_compared && !is_assigned && !is_merged {
-            return Ok(None);
-        }
-        // A cast of the strings gives the same integers and dates, and the reverse.
-        let is_canonical = field_type.is_integer()
-            || *field_type == DataType::Date32
-                && column.spec().is_none_or(|it| it.order == DateOrder::Iso);
-        // Another field of this type is read as strings too, once this one is.
-        let follows = |it: &Partner| it.is_traced && it.meeting != Meeting::Range;
-        let meets_values = self.has(Use::Cast)
-            || self.partners().any(|it| !it.data_type.is_string() && !follows(it))
-            || self.targets.iter().any(|it| !it.data_type.is_string());
-        let needs_values = self.has(Use::Computed)
-            || column.is_compared_as(field_type, self.usage)
-            || match (is_canonical, is_compared) {
-                (true, true) => false,
-                (true, false) => meets_values || self.has(Use::Ordered),
-                (false, _) => meets_values,
+            Meeting::Merge => {
+                !is_converted && !field_type.is_temporal() && !field_type.is_integer()
+            }
+            Meeting::Range | Meeting::Choice => false,
+        };
+        let is_string = |it: &&Partner| it.data_type.is_string() && it.basis > Basis::Columns;
+        self.targets.iter().any(|it| it.data_type.is_string())
+            || self.can_have_text() && self.partners().filter(is_string).any(needs_text)
+    }
+
+    /// Asks for its text. If nothing needs its value, it is not parsed, so that the inferred type
+    /// causes no note and rejects no row.
+    fn read_text(&self) -> Option<Override> {
+        let InferredColumn { dataset, origin, .. } = &self.column;
+        let is_text_only = self.targets.iter().all(|it| it.data_type.is_string())
+            && self.usage.uses(*origin).all(|how| *how == Use::Consumed)
+            && match self.field_type().is_nested() {
+                true => !self.has(Use::Consumed),
+                false => self.field_type().is_string() || !self.usage.used.contains(origin),
             };
-        if !needs_values {
-            return Ok(Some(column.as_written()));
+        let has_effect = self.field_type().is_nested()
+            || dataset.notes.has_column_notes()
+            || self.can_have_text()
+                && (!self.targets.is_empty()
+                    || dataset.options.format.csv.on_error != OnError::Error);
+        if is_text_only && has_effect {
+            return Some(Override::Declared(DataType::Utf8View));
         }
-        if is_compared && field_type.is_numeric() {
-            explain::report_compared_as_number(column, changes_rows)?;
-        } else if !is_canonical && (is_assigned || is_merged) {
-            explain::report_both_ways(column);
-        }
-        Ok(None)
+        let is_new = !dataset.options.string_fields.contains(&self.column.name().to_lowercase());
+        (is_new && self.can_have_text()).then_some(Override::WithText)
     }
 
     /// The target whose type the reader can produce without changing anything else in the
@@ -258,7 +237,7 @@ impl FieldUse<'_> {
                 && (it.meeting != Meeting::Equality || to.is_floating())
         };
         let mut uses = self.usage.uses(self.column.origin);
-        let is_only_use = uses.all(|how| matches!(how, Use::Typed | Use::Boolean))
+        let is_only_use = uses.all(|how| *how == Use::Typed)
             && self.partners().all(is_alike)
             && self
                 .targets
@@ -268,22 +247,14 @@ impl FieldUse<'_> {
         (self.column.spec().is_some() && is_useful && is_only_use).then_some(target)
     }
 
-    /// A type with which the field means what it would in its counterpart, where inference differs.
-    fn find_adopted_reading(&self) -> Option<DataType> {
-        let (field_type, spec) = (self.field_type(), self.column.spec()?);
+    /// Whether it only meets REAL columns. The DOUBLE 0.1 is not equal to the REAL 0.1.
+    fn is_real(&self) -> bool {
         let mut others = self.compared_types().chain(self.targets.iter().map(|it| &it.data_type));
-        if spec.conversion.assumes_utc {
-            // With a declared type, a timestamp without an offset is in the session time zone.
-            let is_zoned = others.any(|it| matches!(it, DataType::Timestamp(_, Some(_))));
-            return is_zoned.then(|| field_type.clone());
-        }
-        // The DOUBLE 0.1 is not equal to the REAL 0.1.
-        let is_real = *field_type == DataType::Float64
+        self.column.spec().is_some_and(|spec| spec.data_type == DataType::Float64)
             && others.next() == Some(&DataType::Float32)
             && others.all(|it| *it == DataType::Float32)
             && self.partners().all(|it| it.data_type == DataType::Float32)
-            && !self.has(Use::Consumed);
-        is_real.then_some(DataType::Float32)
+            && !self.has(Use::Consumed)
     }
 
     /// The column that the field would lose digits to, unless the reader already knows it.

@@ -5,7 +5,6 @@
 //! This file handles plan nodes; `expr` decides what an expression does with a value.
 
 mod expr;
-mod template;
 mod text_source;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +25,6 @@ pub(super) use self::expr::Meeting;
 use self::expr::Operand;
 pub(super) use self::text_source::TextSource;
 use super::assignment::{AssignedQuery, Target};
-use super::unseen_columns::ExtendedTable;
 
 /// A column of a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,19 +37,6 @@ pub(crate) struct Origin {
 /// One way in which a statement uses the values of a column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Use {
-    /// A string operation reads them: `x || 'a'`, `x LIKE 'a%'`, `x::VARCHAR`.
-    String,
-    /// A cast or a concatenation prints one that their sort order chose, and nothing parses or
-    /// compares the string: `max(x)::VARCHAR`.
-    PrintedAfterRanking,
-    /// They end up in one column with strings: `x UNION name`, `CASE ... THEN x ELSE name END`.
-    MergedWithString,
-    /// They are compared with strings that are not literals.
-    ComparedWithString,
-    /// They meet a string literal, which SQL converts to their type.
-    Literal(String),
-    /// They are compared with a string literal, whether they are strings or not.
-    ComparedWithLiteral(String),
     /// An operation needs a number, a date or a BOOLEAN: `x + 1`, `x > 5`, `WHERE x`.
     Typed,
     /// That operation is not a comparison, so it does not cast strings.
@@ -59,18 +44,10 @@ pub(super) enum Use {
     /// An operation other than a comparison or a test for NULL reads them, and does not return
     /// them.
     Consumed,
-    /// They are strings, but are compared or merged with BOOLEAN values.
-    Boolean,
     /// They are cast explicitly to a type that is not a string.
     Cast,
     /// The result depends on their sort order: ORDER BY, `max(x)`, `x < y`.
     Ordered,
-}
-
-impl Use {
-    pub(super) fn is_string_operation(&self) -> bool {
-        matches!(self, Use::String | Use::PrintedAfterRanking)
-    }
 }
 
 /// The most that is known of the columns that a value is computed from.
@@ -105,23 +82,13 @@ pub(crate) struct Assignment {
     pub(super) is_chosen: bool,
 }
 
-/// One occurrence of [`Use::String`] or [`Use::PrintedAfterRanking`].
-#[derive(Debug, Clone)]
-pub(super) struct StringOperand {
-    pub(super) operation: Expr,
-    /// A child of `operation`.
-    pub(super) operand: Expr,
-    pub(super) origins: BTreeSet<Origin>,
-}
-
 /// How a statement uses the columns of its datasets.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
-    /// The columns that the result depends on.
+    /// The columns that the result depends on, other than through the text of traced ones.
     pub(super) used: BTreeSet<Origin>,
-    pub(super) string_operands: Vec<StringOperand>,
-    /// The traced columns whose values CREATE TABLE AS stores unchanged in memory.
-    pub(super) stored: BTreeSet<Origin>,
+    /// For each column of CREATE TABLE AS, the traced columns whose values it stores unchanged.
+    pub(super) stored: Vec<BTreeSet<Origin>>,
     /// Whether some rows of a scan may not reach the result.
     pub(super) drops_rows: bool,
     uses: BTreeMap<Origin, BTreeSet<Use>>,
@@ -129,42 +96,23 @@ pub(super) struct Usage {
     assignments: BTreeMap<Origin, Vec<Assignment>>,
 }
 
-/// What an analysis looks for.
-#[derive(Clone, Copy)]
-pub(super) struct Tracing<'a> {
-    /// The columns whose uses are recorded.
-    pub(super) traced: &'a BTreeSet<Origin>,
-    /// If it is set, the result of `max(x)` does not count as a value of `x`.
-    pub(super) stops_at_aggregates: bool,
-    /// Whether a sort matters only below a limit, as in the source of a MERGE.
-    pub(super) ignores_order: bool,
-}
-
-impl<'a> Tracing<'a> {
-    pub(super) fn new(traced: &'a BTreeSet<Origin>) -> Self {
-        Tracing { traced, stops_at_aggregates: false, ignores_order: false }
-    }
-}
-
 impl Usage {
     /// Analyzes a plan, if there is one, and the queries that write to a table.
     pub(super) fn analyze(
         plan: Option<&LogicalPlan>,
         queries: &[AssignedQuery],
-        tracing: Tracing<'_>,
+        traced: &BTreeSet<Origin>,
     ) -> Self {
-        let mut tracer = Tracer::new(tracing);
+        let mut tracer = Tracer::new(traced);
         let flows = plan.map(|plan| tracer.trace_plan(plan)).unwrap_or_default();
         flows.iter().for_each(|flow| tracer.require(flow));
-        // Only the operands in `plan` can be rewritten.
-        let string_operands = std::mem::take(&mut tracer.usage.string_operands);
         queries.iter().for_each(|query| tracer.trace_assignments(query));
-        Usage { string_operands, ..tracer.usage }
+        tracer.usage
     }
 
     /// The columns that the result of a plan depends on.
     pub(super) fn find_used(plan: &LogicalPlan) -> BTreeSet<Origin> {
-        Usage::analyze(Some(plan), &[], Tracing::new(&BTreeSet::new())).used
+        Usage::analyze(Some(plan), &[], &BTreeSet::new()).used
     }
 
     pub(super) fn partners(&self, origin: Origin) -> impl Iterator<Item = &Partner> {
@@ -195,12 +143,6 @@ impl Usage {
         }
     }
 
-    /// Records that the strings printed in a flow are parsed or compared, which may depend on the
-    /// notation of the file.
-    fn record_inspection(&mut self, flow: &Flow) {
-        self.record(&(&flow.ranked - &flow.values), &Use::String);
-    }
-
     fn record_computation(&mut self, origins: &BTreeSet<Origin>) {
         self.record(origins, &Use::Typed);
         self.record(origins, &Use::Computed);
@@ -208,8 +150,8 @@ impl Usage {
 }
 
 /// Where the values of one expression come from.
-pub(super) fn trace_value(value: &Expr, context: &Context<'_>, tracing: Tracing<'_>) -> Flow {
-    let mut tracer = Tracer::new(tracing);
+pub(super) fn trace_value(value: &Expr, context: &Context<'_>, traced: &BTreeSet<Origin>) -> Flow {
+    let mut tracer = Tracer::new(traced);
     for (name, anchor) in context.anchors {
         let flows = tracer.trace_plan(anchor);
         tracer.work_tables.push((name.clone(), flows));
@@ -228,11 +170,6 @@ pub(super) struct Flow {
     pub(super) inputs: BTreeSet<Origin>,
     /// The traced columns whose values they are, unchanged, or as the items of a list.
     pub(super) values: BTreeSet<Origin>,
-    /// The traced columns whose own sort order chose them, as in `max(x)`. Those that are not among
-    /// `values` have been printed since.
-    ranked: BTreeSet<Origin>,
-    /// All of them, if they are string literals or casts of such.
-    literals: Option<Vec<String>>,
     basis: Basis,
     /// Their own type, if they are cast implicitly.
     cast_from: Option<DataType>,
@@ -242,20 +179,21 @@ pub(super) struct Flow {
 }
 
 impl Flow {
+    /// The flow of the text, which depends on the values only if they chose it.
+    fn into_text(mut self) -> Self {
+        self.inputs.retain(|origin| self.is_chosen || !self.values.contains(origin));
+        self
+    }
+
     /// The flow of a value that is any one of several.
     fn union<'a>(flows: impl IntoIterator<Item = &'a Flow>) -> Self {
-        let mut all = Flow { literals: Some(Vec::new()), ..Flow::default() };
+        let mut all = Flow::default();
         for flow in flows {
             all.inputs.extend(&flow.inputs);
             all.values.extend(&flow.values);
-            all.ranked.extend(&flow.ranked);
             all.basis = all.basis.max(flow.basis);
             all.text_source = all.text_source.max(flow.text_source);
             all.is_chosen |= flow.is_chosen;
-            match (&mut all.literals, &flow.literals) {
-                (Some(literals), Some(more)) => literals.extend(more.iter().cloned()),
-                (literals, _) => *literals = None,
-            }
         }
         all
     }
@@ -285,7 +223,8 @@ impl Scope {
 }
 
 struct Tracer<'a> {
-    tracing: Tracing<'a>,
+    /// The columns whose uses are recorded.
+    traced: &'a BTreeSet<Origin>,
     /// The scopes of the enclosing queries, the innermost last.
     outer: Vec<Rc<Scope>>,
     /// The recursive CTEs that are being traced, with the flows of their first terms.
@@ -295,9 +234,9 @@ struct Tracer<'a> {
 }
 
 impl<'a> Tracer<'a> {
-    fn new(tracing: Tracing<'a>) -> Self {
+    fn new(traced: &'a BTreeSet<Origin>) -> Self {
         Tracer {
-            tracing,
+            traced,
             outer: Vec::new(),
             work_tables: Vec::new(),
             usage: Usage::default(),
@@ -310,10 +249,10 @@ impl<'a> Tracer<'a> {
         for ((flow, field), target) in
             self.trace_plan(&query.plan).into_iter().zip(fields).zip(&query.targets)
         {
+            let is_text = target.as_ref().is_some_and(|it| it.data_type.is_string());
+            let flow = if is_text { flow.into_text() } else { flow };
+            self.require(&flow);
             let Some(target) = target else { continue };
-            if target.data_type.is_string() {
-                self.usage.record(&flow.values, &Use::MergedWithString);
-            }
             let (target, given) = (target.clone(), field.data_type().clone());
             let assignment = Assignment { target, given, is_chosen: flow.is_chosen };
             for origin in flow.values {
@@ -339,11 +278,6 @@ impl<'a> Tracer<'a> {
             LogicalPlan::Projection(projection) => self.trace_all(&projection.expr, &scope),
             LogicalPlan::Filter(filter) => {
                 self.trace_condition(&filter.predicate, &scope);
-                inherited()
-            }
-            LogicalPlan::Sort(sort) if self.tracing.ignores_order => {
-                let keys = self.trace_all(sort.expr.iter().map(|key| &key.expr), &scope);
-                keys.iter().for_each(|key| self.require(key));
                 inherited()
             }
             LogicalPlan::Sort(sort) => {
@@ -408,7 +342,7 @@ impl<'a> Tracer<'a> {
                 inherited()
             }
             LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(_)) => {
-                self.usage.stored = scope.flows().flat_map(|flow| flow.values.clone()).collect();
+                self.usage.stored = scope.flows().map(|flow| flow.values.clone()).collect();
                 scope.flows().for_each(|flow| self.require(flow));
                 Vec::new()
             }
@@ -437,12 +371,6 @@ impl<'a> Tracer<'a> {
                 self.work_tables.pop();
                 vec![first, rest]
             }
-            LogicalPlan::Limit(limit) => {
-                let ignores_order = std::mem::take(&mut self.tracing.ignores_order);
-                let flows = self.trace_plan(&limit.input);
-                self.tracing.ignores_order = ignores_order;
-                vec![flows]
-            }
             _ => plan.inputs().into_iter().map(|input| self.trace_plan(input)).collect(),
         };
         Scope::new(&plan.inputs(), flows)
@@ -458,8 +386,7 @@ impl<'a> Tracer<'a> {
     fn trace_scan(&self, scan: &TableScan) -> Vec<Flow> {
         let provider = source_as_provider(&scan.source).ok();
         let table = provider.as_ref().and_then(|provider| provider.downcast_ref::<DatasetTable>());
-        let extended = || Some(&provider.as_ref()?.downcast_ref::<ExtendedTable>()?.dataset);
-        let Some(dataset) = table.map(DatasetTable::dataset).or_else(extended) else {
+        let Some(dataset) = table.map(DatasetTable::dataset) else {
             let mut work_tables = self.work_tables.iter().rev();
             let found = work_tables.find(|(name, _)| name == scan.table_name.table());
             let Some((_, flows)) = found else {
@@ -469,12 +396,11 @@ impl<'a> Tracer<'a> {
                 };
                 return scan.projected_schema.fields().iter().map(flow).collect();
             };
-            // Later iterations compute other values than the literals of the first.
-            return flows.iter().map(|flow| Flow { literals: None, ..flow.clone() }).collect();
+            return flows.clone();
         };
         let flow = |column| {
             let origin = Origin { dataset: dataset.id, column };
-            let values = self.tracing.traced.get(&origin).copied().into_iter().collect();
+            let values = self.traced.get(&origin).copied().into_iter().collect();
             let basis = basis_of(dataset, column);
             let text_source = match self.finds_text_sources {
                 true => TextSource::from_column(dataset, column),

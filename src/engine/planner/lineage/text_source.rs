@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use datafusion::logical_expr::LogicalPlan;
 use swath_dataset::Dataset;
 
-use super::{Tracer, Tracing};
+use super::Tracer;
 
 /// The kind of text that values were parsed from.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +38,7 @@ impl TextSource {
     /// One for each column of a plan.
     pub(in crate::planner) fn trace(plan: &LogicalPlan) -> Vec<Self> {
         let traced = BTreeSet::new();
-        let mut tracer = Tracer { finds_text_sources: true, ..Tracer::new(Tracing::new(&traced)) };
+        let mut tracer = Tracer { finds_text_sources: true, ..Tracer::new(&traced) };
         tracer.trace_plan(plan).into_iter().map(|flow| flow.text_source).collect()
     }
 }

@@ -292,8 +292,7 @@ impl Changes {
                 let config = planner.catalog.context().copied_config();
                 let query = planner.bind_plan(&bound.statement).await?;
                 let queries = vec![list.assign(query.plan.clone())];
-                let (plan, types) =
-                    planner.review(query, &Writes { queries, changes_rows: true })?;
+                let (plan, types) = planner.review(query, &Writes { queries })?;
                 let plan = list.convert(plan, &types, &config)?;
                 match bound.keeps_order || rows == Rows::SourceOnly || is_small {
                     true => planner.plan_in_order(&plan).await,

@@ -84,7 +84,7 @@ pub(super) async fn collect_merge(
             let mut change = change.clone();
             let queries =
                 Box::pin(bind_clauses(planner, &mut change, &lowered, &rows, &side)).await?;
-            let (plan, types) = planner.review(rows, &Writes { queries, changes_rows: true })?;
+            let (plan, types) = planner.review(rows, &Writes { queries })?;
             Ok((change, lowered, planner.plan_in_order(&plan).await?, side, types))
         })
         .await?;

@@ -1,12 +1,13 @@
 //! Overload resolution for columns whose types were inferred from text, as in CSV and JSON.
 //!
-//! Such a column can be read with other types: `$1,200` as a string, or an empty column as a
-//! number. If an operation does not accept its operands but accepts one of those types, the binder
-//! asks for it.
+//! If an operation does not accept its operands, it may accept the text of `$1,200`, or an empty
+//! column as a number. For the latter, the binder asks that the column be read with that type.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 
 use datafusion::arrow::datatypes::DataType;
+use datafusion::catalog::TableProvider;
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::TreeNodeRewriter;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, cast};
@@ -15,9 +16,11 @@ use datafusion::sql::sqlparser::ast;
 use swath_common::error::{Error, ErrorCode};
 use swath_common::traverse::Traverse;
 
-use crate::binder::plans::{column_at, contains};
+use super::field_text::{cast_string_operands, is_ordering};
+use crate::binder::plans::contains;
 use crate::binder::scope::{Input, Scope};
 use crate::binder::{Binder, Interrupt, Result};
+use crate::locations::fields::has_text_fields;
 
 /// The inferred columns of the tables of a statement.
 pub trait InferredColumns: Sync {
@@ -54,21 +57,28 @@ pub struct TypeRequest {
 #[derive(Default)]
 pub(in crate::binder) struct Requests {
     pub(in crate::binder) list: Vec<TypeRequest>,
-    /// Whether a cast stands in for a requested type, so that the plan must not run.
-    pub(in crate::binder) has_casts: bool,
-    operands: Operands,
+    /// Whether a table that has been bound has fields with text or a notation.
+    pub(super) has_text_fields: Cell<bool>,
+    pub(super) operands: Operands,
+}
+
+impl Requests {
+    pub(in crate::binder) fn add_table(&self, table: &dyn TableProvider) {
+        self.has_text_fields.set(self.has_text_fields.get() || has_text_fields(table));
+    }
 }
 
 /// The operands of the operation that is being bound. The parts of its subqueries and lambdas are
 /// not among them.
 #[derive(Default)]
-struct Operands {
+pub(super) struct Operands {
     /// The input and the number of lambda parameters of its scope.
     scope: Option<(*const Input, usize)>,
     bound: Vec<Expr>,
     /// Values that take the place of the next operands.
     given: VecDeque<Expr>,
     has_failed: bool,
+    pub(super) is_ordering: bool,
 }
 
 /// An operand that could have another type.
@@ -104,17 +114,26 @@ impl Binder<'_> {
     pub(super) fn resolve_overload(
         &mut self,
         syntax: &ast::Expr,
-        inferred: &dyn InferredColumns,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let (bound, Operands { bound: operands, has_failed, .. }) =
+        let inferred = self.environment.inferred;
+        if inferred.is_none() && !self.requests.has_text_fields.get() {
+            return self.bind_operation(syntax, scope);
+        }
+        let (mut bound, Operands { bound: operands, has_failed, .. }) =
             self.bind_over(syntax, Vec::new(), scope);
+        let fields = Vec::from_iter(operands.iter().filter(|it| self.has_text(it, &scope.plans())));
+        if !fields.is_empty() {
+            bound = bound.and_then(|expr| cast_string_operands(expr, &fields, scope));
+        }
         let typed =
             operands.iter().enumerate().filter(|(_, operand)| operand.as_literal().is_none());
         let typed =
             typed.filter_map(|(position, operand)| Some((position, scope.type_of(operand).ok()?)));
-        let typed: Vec<_> =
-            typed.filter(|(_, current_type)| inferred.has_type(item_type(current_type))).collect();
+        let has_text = |position: usize| fields.contains(&&operands[position]);
+        let typed = Vec::from_iter(typed.filter(|(position, current_type)| {
+            has_text(*position) || inferred.is_some_and(|it| it.has_type(item_type(current_type)))
+        }));
         let error: Error = match &bound {
             _ if has_failed || typed.is_empty() => return bound,
             Err(Interrupt::Invalid(error)) => error.clone(),
@@ -127,11 +146,10 @@ impl Binder<'_> {
             _ => return bound,
         };
         let candidate = |(position, current_type): (usize, DataType)| {
-            let (columns, alternatives) = inferred.alternatives(
-                &operands[position],
-                item_type(&current_type),
-                &self.context(scope),
-            );
+            let (value, item) = (&operands[position], item_type(&current_type));
+            let found = inferred.map(|it| it.alternatives(value, item, &self.context(scope)));
+            let (columns, mut alternatives) = found.unwrap_or_default();
+            alternatives.extend(has_text(position).then_some(DataType::Utf8View));
             (!alternatives.is_empty()).then_some(Candidate {
                 position,
                 current_type,
@@ -144,16 +162,10 @@ impl Binder<'_> {
             let Some(valid) = self.apply_choice(syntax, operands.clone(), &choice, scope) else {
                 continue;
             };
-            for (candidate, data_type) in &choice {
+            for (candidate, data_type) in choice.iter().filter(|(_, it)| !it.is_string()) {
                 self.request(&candidate.columns, data_type, &error);
             }
-            // A partition key can supply its strings to this operation alone, so the plan stays
-            // usable.
-            if bound.is_ok() && choice.iter().all(|(_, data_type)| data_type.is_string()) {
-                break;
-            }
-            self.requests.has_casts = true;
-            return Ok(valid);
+            return cast_string_operands(valid, &fields, scope);
         }
         bound
     }
@@ -180,20 +192,9 @@ impl Binder<'_> {
             let error =
                 Error::sql("the condition is not a BOOLEAN").with_code(ErrorCode::DatatypeMismatch);
             self.request(&columns, wanted, &error);
-            self.requests.has_casts = true;
             return cast(value, DataType::Boolean);
         }
         value
-    }
-
-    /// Whether a column of a plan comes from inferred columns that can also be read as strings.
-    pub(in crate::binder) fn can_be_string(&self, plan: &LogicalPlan, position: usize) -> bool {
-        let context = Context { inputs: vec![plan], anchors: &self.anchors };
-        let (value, current_type) =
-            (column_at(plan, position), plan.schema().field(position).data_type());
-        self.environment.inferred.is_some_and(|inferred| {
-            inferred.alternatives(&value, current_type, &context).1.iter().any(DataType::is_string)
-        })
     }
 
     /// Binds an operation, with `given` in place of its first operands.
@@ -206,6 +207,7 @@ impl Binder<'_> {
         let inner = Operands {
             scope: Some((scope.input, scope.parameters.len())),
             given: given.into(),
+            is_ordering: is_ordering(syntax),
             ..Operands::default()
         };
         let outer = std::mem::replace(&mut self.requests.operands, inner);

@@ -9,6 +9,7 @@ mod aggregate;
 mod arguments;
 mod call;
 mod enums;
+mod field_text;
 pub mod inferred_types;
 mod json;
 mod lambda;
@@ -53,9 +54,9 @@ impl Binder<'_> {
             syntax,
             ast::Expr::BinaryOp { op: ast::BinaryOperator::And | ast::BinaryOperator::Or, .. }
         );
-        self.bind_operand(scope, |binder| match binder.environment.inferred {
-            Some(inferred) if !is_logical => binder.resolve_overload(syntax, inferred, scope),
-            _ => binder.bind_operation(syntax, scope),
+        self.bind_operand(scope, |binder| match is_logical {
+            true => binder.bind_operation(syntax, scope),
+            false => binder.resolve_overload(syntax, scope),
         })
     }
 

@@ -39,7 +39,7 @@ pub(in crate::binder) struct Operand {
     pub(in crate::binder) data_type: DataType,
     pub(in crate::binder) logical_type: Option<LogicalType>,
     /// The type of the value if it is a list whose items are unified. The other types are theirs.
-    list_type: Option<DataType>,
+    pub(super) list_type: Option<DataType>,
     /// The expression that defines the value, if that is a column of a select list.
     definition: Option<Expr>,
     /// What the value means beside one of another class: the text of a parameter whose type was
@@ -115,7 +115,7 @@ impl Operand {
         SqlType { arrow: &self.data_type, logical: self.logical_type.as_ref() }
     }
 
-    fn is_json(&self) -> bool {
+    pub(super) fn is_json(&self) -> bool {
         self.logical_type == Some(LogicalType::Json)
     }
 
@@ -124,7 +124,7 @@ impl Operand {
         !self.is_json() && self.logical_type.as_ref().is_some_and(LogicalType::has_json)
     }
 
-    fn replace(&mut self, data_type: DataType, change: impl FnOnce(Expr) -> Expr) {
+    pub(super) fn replace(&mut self, data_type: DataType, change: impl FnOnce(Expr) -> Expr) {
         (self.value, self.data_type) = (change(std::mem::take(&mut self.value)), data_type);
     }
 }
@@ -187,6 +187,7 @@ impl Binder<'_> {
         purpose: &str,
         rows: &[&LogicalPlan],
     ) -> Result<()> {
+        self.choose_readings(operands, context, rows);
         choose_alternatives(operands, context);
         self.convert_beside_json(operands, context)?;
         if context == Context::Comparison {

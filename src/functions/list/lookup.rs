@@ -1,0 +1,54 @@
+//! `swath_lookup(wanted, keys, items)` returns the item at the first position of a value among the
+//! keys, or a list of them for a list of values. It finds the text of the fields that a function
+//! has picked from a list.
+
+use std::collections::HashMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray, UInt64Array};
+use datafusion::arrow::compute::{cast, take};
+use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::common::Result;
+use datafusion::logical_expr::ScalarUDF;
+
+use crate::polymorphic_function::{Call, polymorphic_udf};
+use crate::window::general::keys::encode;
+
+/// The items are strings.
+pub fn function() -> ScalarUDF {
+    let result_type = |_: &str, types: &[DataType]| match &types[0] {
+        DataType::List(_) => Ok(DataType::new_list(DataType::Utf8View, true)),
+        _ => Ok(DataType::Utf8View),
+    };
+    polymorphic_udf(&["swath_lookup"], &[3], result_type, look_up)
+}
+
+fn look_up(call: &Call<'_>) -> Result<ArrayRef> {
+    let given = call.array(0)?;
+    let lists = given.as_list_opt::<i32>();
+    let wanted = lists.map_or(&given, |lists| lists.values());
+    let keys = cast(&call.array(1)?, &DataType::new_list(wanted.data_type().clone(), true))?;
+    let items = cast(&call.array(2)?, &DataType::new_list(DataType::Utf8View, true))?;
+    let (keys, items) = (keys.as_list::<i32>(), items.as_list::<i32>());
+    let wanted_rows = encode(&[Arc::clone(wanted)], &[])?;
+    let key_rows = encode(&[Arc::clone(keys.values())], &[])?;
+    let mut found: Vec<Option<u64>> = vec![None; wanted.len()];
+    for row in 0..given.len() {
+        let pairs = positions(keys, row).zip(positions(items, row)).rev();
+        let by_key: HashMap<_, _> =
+            pairs.map(|(key, item)| (key_rows.row(key), item as u64)).collect();
+        for idx in lists.map_or(row..row + 1, |lists| positions(lists, row)) {
+            found[idx] =
+                by_key.get(&wanted_rows.row(idx)).copied().filter(|_| wanted.is_valid(idx));
+        }
+    }
+    let found = take(items.values(), &UInt64Array::from(found), None)?;
+    let Some(lists) = lists else { return Ok(found) };
+    let field = Arc::new(Field::new_list_field(DataType::Utf8View, true));
+    Ok(Arc::new(ListArray::try_new(field, lists.offsets().clone(), found, lists.nulls().cloned())?))
+}
+
+fn positions(lists: &ListArray, row: usize) -> Range<usize> {
+    lists.value_offsets()[row] as usize..lists.value_offsets()[row + 1] as usize
+}

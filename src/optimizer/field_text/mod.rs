@@ -1,0 +1,305 @@
+//! Makes each cast of a field to a string read its text, which travels from the scan in a column
+//! beside the value. Column pruning later removes those that no cast reads.
+//!
+//! ```text
+//! SELECT price::VARCHAR FROM (FROM t ORDER BY price LIMIT 1)
+//! SELECT text_price FROM (SELECT price, text_price FROM t ORDER BY price LIMIT 1)
+//! ```
+//!
+//! Invariant: the rewrite of a plan does not depend on the nodes above it, so the copies of a CTE
+//! stay equal.
+
+mod expr;
+mod groups;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Field, Schema};
+use datafusion::common::tree_node::Transformed;
+use datafusion::common::{Column, DFSchema, DFSchemaRef, Result};
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{
+    Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, RecursiveQuery, SubqueryAlias,
+    TableScan, Union, Values, cast,
+};
+use swath_common::traverse::Traverse;
+use swath_functions::annotation;
+use swath_plan::builders::{columns_of, projected};
+use swath_plan::field_text::{printed_operand, text_name, text_type};
+use swath_plan::inspect::{any_expr, any_node, schema_within};
+use swath_plan::outer_refs::subquery_from;
+use swath_plan::using_key::has_key;
+use swath_plan::work_table::WorkTable;
+
+/// What the rewrite must know about tables.
+#[derive(Clone, Copy)]
+pub struct TextScans {
+    pub has_text: fn(&TableScan) -> bool,
+    /// The scan with its text columns, if it has any to add.
+    pub with_text: fn(&TableScan) -> Result<Option<LogicalPlan>>,
+    /// Whether the spellings of one value of a column form separate groups.
+    pub is_identifier: fn(&TableScan, usize) -> bool,
+    /// Whether the result of an aggregate such as `max` has text.
+    pub passes_aggregates: bool,
+}
+
+/// Whether a plan has values with text, and casts some value to a string.
+pub fn may_apply(plan: &LogicalPlan, scans: TextScans) -> Result<bool> {
+    let has_text = |node: &LogicalPlan| match node {
+        LogicalPlan::TableScan(scan) => Ok((scans.has_text)(scan)),
+        _ => any_expr(node, |expr| Ok(annotation::parts(expr, annotation::TEXT).is_some())),
+    };
+    let prints = |node: &LogicalPlan| {
+        any_expr(node, |expr| {
+            let Some(value) = printed_operand(expr) else { return Ok(false) };
+            Ok(!value.get_type(schema_within(node)?.as_ref()).is_ok_and(|it| it.is_string()))
+        })
+    };
+    Ok(any_node(plan, has_text)? && any_node(plan, prints)?)
+}
+
+/// A plan with the same columns. `None` if no cast reads text.
+pub fn rewrite(
+    plan: &LogicalPlan,
+    scans: TextScans,
+    state: &SessionState,
+) -> Result<Option<LogicalPlan>> {
+    let mut rewriter = Rewriter {
+        scans,
+        state,
+        outer: Vec::new(),
+        recursions: Vec::new(),
+        shared: HashMap::new(),
+        reads_text: false,
+    };
+    let rewritten = rewriter.rewrite_result(plan)?;
+    Ok(rewriter.reads_text.then_some(rewritten))
+}
+
+struct Rewriter<'a> {
+    scans: TextScans,
+    state: &'a SessionState,
+    /// The columns of the enclosing queries, the innermost last.
+    outer: Vec<DFSchemaRef>,
+    /// The name of each enclosing recursion, and the positions of its columns that have text.
+    recursions: Vec<(String, Vec<usize>)>,
+    /// The rewritten inputs of aliases, which the references to a CTE share.
+    shared: HashMap<*const LogicalPlan, Arc<LogicalPlan>>,
+    reads_text: bool,
+}
+
+/// A value, and its text if it has any.
+type Item = (Expr, Option<Expr>);
+
+impl Rewriter<'_> {
+    /// Rewrites a plan without adding columns.
+    fn rewrite_result(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan> {
+        let rewritten = self.rewrite_plan(plan)?;
+        match rewritten.schema().fields().len() == plan.schema().fields().len() {
+            true => Ok(rewritten),
+            false => projected(rewritten, columns_of(plan.schema())),
+        }
+    }
+
+    /// The columns keep their names, but text columns may come between them.
+    fn rewrite_plan(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan> {
+        stacker::maybe_grow(256 << 10, 4 << 20, || match plan {
+            LogicalPlan::TableScan(scan) => {
+                Ok(self.rewrite_scan(scan)?.unwrap_or_else(|| plan.clone()))
+            }
+            LogicalPlan::SubqueryAlias(alias) => self.rewrite_alias(alias),
+            LogicalPlan::Subquery(lateral) => {
+                Ok(LogicalPlan::Subquery(subquery_from(self.rewrite_plan(&lateral.subquery)?)))
+            }
+            LogicalPlan::Union(union) => self.rewrite_union(union),
+            LogicalPlan::RecursiveQuery(query) => self.rewrite_recursion(query, plan),
+            _ => self.rewrite_node(plan),
+        })
+    }
+
+    fn rewrite_inputs(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan> {
+        use LogicalPlan::{Analyze, Copy, Ddl, Dml, Explain, Extension};
+        let depth = self.outer.len();
+        let node = plan.clone().map_children(|input| {
+            let input = match plan {
+                Analyze(_) | Copy(_) | Ddl(_) | Dml(_) | Explain(_) | Extension(_) => {
+                    self.rewrite_result(&input)?
+                }
+                _ => self.rewrite_plan(&input)?,
+            };
+            // The right side of a lateral join refers to the left one.
+            self.outer.push(Arc::clone(input.schema()));
+            Ok(Transformed::yes(input))
+        })?;
+        self.outer.truncate(depth);
+        Ok(node.data)
+    }
+
+    fn rewrite_node(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan> {
+        let node = self.rewrite_inputs(plan)?;
+        let (schema, names) = (schema_within(&node)?, plan.schema());
+        match node.map_expressions(|expr| self.rewrite_expr(expr, &schema))?.data {
+            LogicalPlan::Projection(projection) => {
+                let exprs = name_items(self.add_text(projection.expr, &schema), names);
+                projected(Arc::unwrap_or_clone(projection.input), exprs)
+            }
+            LogicalPlan::Aggregate(aggregate) => self.rewrite_aggregate(aggregate, plan),
+            LogicalPlan::Window(window) => self.rewrite_window(window, plan),
+            LogicalPlan::Distinct(Distinct::All(input)) => self.remove_duplicates(input, plan),
+            LogicalPlan::Distinct(Distinct::On(distinct)) => {
+                self.rewrite_distinct_on(distinct, plan)
+            }
+            LogicalPlan::Values(values) => self.rewrite_values(values),
+            LogicalPlan::Unnest(mut unnest) => {
+                for list in unnest.exec_columns.clone() {
+                    let text = text_column(&list);
+                    if schema.has_column(&text) && !unnest.exec_columns.contains(&text) {
+                        unnest.exec_columns.push(text);
+                    }
+                }
+                LogicalPlan::Unnest(unnest).recompute_schema()
+            }
+            other => other.recompute_schema(),
+        }
+    }
+
+    fn rewrite_scan(&self, scan: &TableScan) -> Result<Option<LogicalPlan>> {
+        let Ok(table) = source_as_provider(&scan.source) else { return Ok(None) };
+        let recursion = self.recursions.iter().rfind(|(name, _)| name == scan.table_name.table());
+        let (Some(work), Some((_, positions))) = (table.downcast_ref::<WorkTable>(), recursion)
+        else {
+            return (self.scans.with_text)(scan);
+        };
+        let schema = table.schema();
+        let mut fields = schema.fields().to_vec();
+        fields.extend(positions.iter().map(|idx| Arc::new(text_field(schema.field(*idx)))));
+        let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
+        let source = provider_as_source(Arc::new(work.with_schema(schema)));
+        LogicalPlanBuilder::scan(scan.table_name.clone(), source, None)?.build().map(Some)
+    }
+
+    fn rewrite_alias(&mut self, alias: &SubqueryAlias) -> Result<LogicalPlan> {
+        let key = Arc::as_ptr(&alias.input);
+        if !self.shared.contains_key(&key) {
+            let input = self.rewrite_plan(&alias.input)?;
+            self.shared.insert(key, Arc::new(input));
+        }
+        let input = Arc::clone(&self.shared[&key]);
+        SubqueryAlias::try_new(input, alias.alias.clone()).map(LogicalPlan::SubqueryAlias)
+    }
+
+    fn rewrite_values(&self, mut rows: Values) -> Result<LogicalPlan> {
+        let (names, empty) = (Arc::clone(&rows.schema), DFSchema::empty());
+        for (idx, field) in names.fields().iter().enumerate() {
+            let text = text_field(field);
+            if names.has_column_with_unqualified_name(text.name())
+                || rows.values.iter().all(|row| self.text_of(&row[idx], &empty).is_none())
+            {
+                continue;
+            }
+            for row in &mut rows.values {
+                row.push(self.print(&row[idx], text.data_type(), &empty));
+            }
+            rows.schema =
+                Arc::new(rows.schema.join(&DFSchema::try_from(Schema::new(vec![text]))?)?);
+        }
+        Ok(LogicalPlan::Values(rows))
+    }
+
+    fn rewrite_union(&mut self, union: &Union) -> Result<LogicalPlan> {
+        let (mut sides, mut positions) = (Vec::new(), Vec::new());
+        for input in &union.inputs {
+            let side = self.rewrite_plan(input)?;
+            positions.extend(added_text(&side, input.schema()));
+            sides.push((side, input.schema()));
+        }
+        positions.sort_unstable();
+        positions.dedup();
+        let aligned = sides.into_iter().map(|(side, names)| align(side, names, &positions));
+        Union::try_new_with_loose_types(aligned.collect::<Result<_>>()?).map(LogicalPlan::Union)
+    }
+
+    fn rewrite_recursion(
+        &mut self,
+        query: &RecursiveQuery,
+        plan: &LogicalPlan,
+    ) -> Result<LogicalPlan> {
+        let (first, names) = (self.rewrite_plan(&query.static_term)?, query.static_term.schema());
+        // USING KEY may take the columns of a row from different iterations.
+        let positions = if has_key(names.inner()) { Vec::new() } else { added_text(&first, names) };
+        self.recursions.push((query.name.clone(), positions.clone()));
+        let step = self.rewrite_plan(&query.recursive_term)?;
+        self.recursions.pop();
+        let rows = LogicalPlan::RecursiveQuery(RecursiveQuery::try_new(
+            query.name.clone(),
+            align(first, names, &positions)?,
+            align(step, query.recursive_term.schema(), &positions)?,
+            query.is_distinct,
+        )?);
+        match query.is_distinct && !positions.is_empty() {
+            true => self.remove_duplicates(Arc::new(rows), plan),
+            false => Ok(rows),
+        }
+    }
+
+    fn add_text(&self, values: Vec<Expr>, schema: &DFSchema) -> Vec<Item> {
+        let text = Vec::from_iter(values.iter().map(|value| self.text_of(value, schema)));
+        values.into_iter().zip(text).collect()
+    }
+}
+
+fn text_column(value: &Column) -> Column {
+    Column::new(value.relation.clone(), text_name(&value.name))
+}
+
+fn text_field(value: &Field) -> Field {
+    Field::new(text_name(value.name()), text_type(value.data_type()), true)
+}
+
+/// The positions of the columns of `names` that have gained text in a rewritten plan.
+fn added_text(plan: &LogicalPlan, names: &DFSchema) -> Vec<usize> {
+    let columns = names.columns().into_iter().map(|value| text_column(&value)).enumerate();
+    let added =
+        columns.filter(|(_, text)| plan.schema().has_column(text) && !names.has_column(text));
+    added.map(|(idx, _)| idx).collect()
+}
+
+/// The columns of `names`, and then the text of those at `positions`.
+fn align(plan: LogicalPlan, names: &DFSchema, positions: &[usize]) -> Result<Arc<LogicalPlan>> {
+    if positions.is_empty() && plan.schema().fields().len() == names.fields().len() {
+        return Ok(Arc::new(plan));
+    }
+    let item = |(idx, value): (usize, Column)| {
+        let (text, value) = (text_column(&value), Expr::Column(value));
+        let text = positions.contains(&idx).then(|| match plan.schema().has_column(&text) {
+            true => Expr::Column(text),
+            false => cast(value.clone(), text_type(names.field(idx).data_type())),
+        });
+        (value, text)
+    };
+    let items = names.columns().into_iter().enumerate().map(item).collect();
+    projected(plan, name_items(items, names)).map(Arc::new)
+}
+
+/// A select list with the values under the names of a schema, and then their text.
+fn name_items(items: Vec<Item>, names: &DFSchema) -> Vec<Expr> {
+    let named = |expr: Expr, name: Column| {
+        let (relation, own_name) = expr.qualified_name();
+        match relation == name.relation && own_name == name.name {
+            true => expr,
+            false => expr.unalias().alias_qualified(name.relation, name.name),
+        }
+    };
+    let (mut exprs, mut added) = (Vec::new(), Vec::new());
+    for ((value, text), name) in items.into_iter().zip(names.columns()) {
+        let column = text_column(&name);
+        // A part of the plan may have been rewritten before.
+        let text = text.filter(|_| !names.has_column(&column));
+        added.extend(text.map(|text| named(text, column)));
+        exprs.push(named(value, name));
+    }
+    exprs.extend(added);
+    exprs
+}
