@@ -78,7 +78,8 @@ impl TextField {
     }
 }
 
-fn has_notation(spec: &ColumnSpec) -> bool {
+/// Whether numbers or dates are written in another way than in SQL.
+pub fn has_notation(spec: &ColumnSpec) -> bool {
     let notation = &spec.notation;
     match spec.data_type.is_numeric() {
         true => {

@@ -68,6 +68,12 @@ fn sorting_a_column_with_a_stray_value_names_it() {
 }
 
 #[test]
+fn sorting_fields_among_other_strings_gives_a_note() {
+    check(&format!("SELECT max(coalesce(price, 'none')) FROM {ORDERS}"), "alphabetically", true);
+    check(&format!("SELECT price || '' FROM {ORDERS} ORDER BY price"), "alphabetically", false);
+}
+
+#[test]
 fn printing_a_maximum_does_not_change_it() {
     for (query, expected) in [
         ("max(price)::VARCHAR FROM stdin", "$1,200"),

@@ -25,6 +25,7 @@ const CASES: &[(&str, &str)] = &[
     ("SELECT id FROM f WHERE x <> 'none' AND trim(x) = '{B}'", "2"),
     ("SELECT format('{}', max(x)), min(x)::VARCHAR, max(x::VARCHAR) FROM f", "{C} {A} {A}"),
     ("SELECT trim(quantile_disc(x, 0.5)), trim(mode(x) FILTER (id = 3)) FROM f", "{B} {C}"),
+    ("SELECT trim(max(nullif(x, 'none'))), trim(max(nullif(x, '{C}'))) FROM f", "{C} {B}"),
     ("SELECT string_agg(x, ' ' ORDER BY x) FROM f", "{A} {B} {C}"),
     ("SELECT string_agg(DISTINCT x, ' ' ORDER BY x) FROM f", "{A} {B} {C}"),
     ("SELECT trim(x), count(*) FROM f GROUP BY x ORDER BY x LIMIT 1", "{A} 1"),

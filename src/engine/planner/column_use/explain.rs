@@ -4,6 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::notes::{NoteKind, NoteTag};
 use swath_common::sql_type::sql_type_name;
+use swath_dataset::field_text::has_notation;
 use swath_dataset::stray_value::StrayValue;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_sql::binder::identifiers;
@@ -68,6 +69,11 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             column.name(),
             column.read_call(&DataType::Float64, "")
         ),
+        Inference::Converted
+            if has(Use::OrderedAsText) && column.spec().is_some_and(has_notation) =>
+        {
+            format!("`{}` becomes VARCHAR where it is combined with strings", column.name())
+        }
         _ => return,
     };
     let message = format!("values are compared alphabetically: {cause}");

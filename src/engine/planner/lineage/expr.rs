@@ -71,25 +71,17 @@ impl Node<'_> {
         children.map(|(child, flow)| Operand::new(flow.clone(), &self.type_of(child))).collect()
     }
 
-    /// The traced columns whose sort order the result of a call depends on.
-    fn find_ordered(&self) -> BTreeSet<Origin> {
-        // The children of an aggregate also include its filter and its partition keys.
-        let (name, keys, argument_count) = match self.expr {
-            Expr::ScalarFunction(call) => (call.name(), &[][..], self.children.len()),
-            Expr::AggregateFunction(call) => (call.func.name(), &call.params.order_by[..], 1),
-            Expr::WindowFunction(call) => (call.fun.name(), &call.params.order_by[..], 1),
-            _ => return BTreeSet::new(),
+    /// The operands whose sort order the result of a call depends on.
+    fn find_ordered(&self) -> Vec<&Expr> {
+        let Some((name, args)) = call_parts(self.expr) else { return Vec::new() };
+        let keys = match self.expr {
+            Expr::AggregateFunction(call) => &call.params.order_by[..],
+            Expr::WindowFunction(call) => &call.params.order_by[..],
+            _ => &[],
         };
-        let mut ordered: BTreeSet<Origin> =
-            keys.iter().flat_map(|key| self.operand(&key.expr).flow.values).collect();
-        let is_quantile =
-            has_property(name, Property::SortsItems) && has_property(name, Property::PicksItem);
-        if is_quantile || has_property(name, Property::ComparesArguments) {
-            for (_, flow) in self.children.iter().take(argument_count) {
-                ordered.extend(&flow.values);
-            }
-        }
-        ordered
+        let sorts = has_property(name, Property::ComparesArguments)
+            || has_property(name, Property::SortsItems) && has_property(name, Property::PicksItem);
+        keys.iter().map(|key| &key.expr).chain(args.iter().filter(|_| sorts)).collect()
     }
 
     /// The source of the operands that it returns unchanged, whole or in part.
@@ -116,7 +108,7 @@ impl Tracer<'_> {
                 let flow = flow.into_text();
                 self.usage.record(&flow.values, &Use::Consumed);
                 match implicit::is_cast(expr) {
-                    true => Flow { cast_from: Some(data_type), ..flow },
+                    true => Flow { cast_from: Some(data_type), is_text: true, ..flow },
                     false => Flow { inputs: flow.inputs, basis: flow.basis, ..Flow::default() },
                 }
             }
@@ -180,21 +172,19 @@ impl Tracer<'_> {
         });
         let all = Flow::union(children.iter().map(|(_, flow)| flow));
         let node = Node { expr, children, scope: scope.as_ref() };
-        let (ordered, values) = match all.values.is_empty() {
-            true => (BTreeSet::new(), BTreeSet::new()),
-            false => (node.find_ordered(), self.classify(&node)),
-        };
-        self.usage.record(&ordered, &Use::Ordered);
+        let values = if all.values.is_empty() { BTreeSet::new() } else { self.classify(&node) };
         if !is_test(expr) {
             self.usage.record(&(&all.values - &values), &Use::Consumed);
         }
         let text_source = node.find_text_source();
-        Flow { is_chosen: !values.is_empty(), values, text_source, ..all }
+        let is_text = all.is_text && !values.is_empty() && node.type_of(expr).is_string();
+        Flow { is_chosen: !values.is_empty(), is_text, values, text_source, ..all }
     }
 
     /// Records the uses of traced operands, and returns the columns whose values are passed on.
     fn classify(&mut self, node: &Node<'_>) -> BTreeSet<Origin> {
         let (operands, passed) = (node.operands(), passed_operands(node.expr));
+        node.find_ordered().iter().for_each(|key| self.usage.record_order(&node.operand(key).flow));
         let mut meeting = Meeting::Choice;
         match (node.expr, call_parts(node.expr)) {
             (Expr::BinaryExpr(binary), _) => match comparison_of(binary.op) {
@@ -249,13 +239,14 @@ impl Tracer<'_> {
             for (_, other) in partners.filter(|(at, it)| *at != idx && !it.data_type.is_null()) {
                 let (data_type, basis) = (other.data_type.clone(), other.flow.basis);
                 let is_traced = !other.flow.values.is_empty();
-                let how = match data_type.is_string() {
-                    true => (meeting == Meeting::Range).then_some(Use::Ordered),
-                    false => (meeting != Meeting::Merge
-                        && (current.data_type.is_string() || !is_traced))
-                        .then_some(Use::Typed),
-                };
-                how.iter().for_each(|how| self.usage.record(&current.flow.values, how));
+                if data_type.is_string() && meeting == Meeting::Range {
+                    self.usage.record_order(&current.flow);
+                } else if !data_type.is_string()
+                    && meeting != Meeting::Merge
+                    && (current.data_type.is_string() || !is_traced)
+                {
+                    self.usage.record(&current.flow.values, &Use::Typed);
+                }
                 let partner = Partner { data_type, meeting, basis, is_traced };
                 for origin in &current.flow.values {
                     self.usage.partners.entry(*origin).or_default().insert(partner.clone());

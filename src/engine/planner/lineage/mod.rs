@@ -48,6 +48,8 @@ pub(super) enum Use {
     Cast,
     /// The result depends on their sort order: ORDER BY, `max(x)`, `x < y`.
     Ordered,
+    /// They are sorted after they have become strings, as by `coalesce(x, 'none')`.
+    OrderedAsText,
 }
 
 /// The most that is known of the columns that a value is computed from.
@@ -143,6 +145,10 @@ impl Usage {
         }
     }
 
+    fn record_order(&mut self, flow: &Flow) {
+        self.record(&flow.values, if flow.is_text { &Use::OrderedAsText } else { &Use::Ordered });
+    }
+
     fn record_computation(&mut self, origins: &BTreeSet<Origin>) {
         self.record(origins, &Use::Typed);
         self.record(origins, &Use::Computed);
@@ -175,6 +181,8 @@ pub(super) struct Flow {
     cast_from: Option<DataType>,
     /// See [`Assignment::is_chosen`].
     is_chosen: bool,
+    /// Whether they are cast implicitly to strings.
+    is_text: bool,
     text_source: TextSource,
 }
 
@@ -194,6 +202,7 @@ impl Flow {
             all.basis = all.basis.max(flow.basis);
             all.text_source = all.text_source.max(flow.text_source);
             all.is_chosen |= flow.is_chosen;
+            all.is_text |= flow.is_text;
         }
         all
     }
@@ -443,7 +452,7 @@ impl<'a> Tracer<'a> {
     fn trace_order(&mut self, keys: &[SortExpr], scope: &Rc<Scope>) {
         for flow in self.trace_all(keys.iter().map(|key| &key.expr), scope) {
             self.require(&flow);
-            self.usage.record(&flow.values, &Use::Ordered);
+            self.usage.record_order(&flow);
         }
     }
 

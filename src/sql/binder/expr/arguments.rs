@@ -38,6 +38,9 @@ impl Binder<'_> {
             self.align_zones(&mut args[1..], scope);
         } else if has_property(name, Property::UnifiesArguments) {
             if name == "nullif" {
+                if let Some(value) = self.nullify_field(&args, scope)? {
+                    return Ok(value);
+                }
                 narrow_nullif_literal(&mut args, scope)?;
             }
             self.unify(&mut args, Context::Arguments, &format!("`{name}`"), scope)?;

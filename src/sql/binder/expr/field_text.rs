@@ -28,6 +28,17 @@ impl Binder<'_> {
             && find_fields(&find_sources(value, rows, &self.anchors)).iter().any(|it| it.has_text())
     }
 
+    /// `nullif(field, string)`, which keeps the value even if it compares the text.
+    pub(super) fn nullify_field(&self, args: &[Expr], scope: &Scope<'_>) -> Result<Option<Expr>> {
+        let [value, other] = args else { return Ok(None) };
+        if !self.has_text(value, &scope.plans()) || !scope.type_of(other)?.is_string() {
+            return Ok(None);
+        }
+        let test =
+            self.apply_operator(value.clone(), &ast::BinaryOperator::Eq, other.clone(), scope)?;
+        Ok(Some(super::searched_case([(test.is_not_true(), value.clone())], None)))
+    }
+
     /// Prepares operands for unification, if fields meet strings: parses the literals in the
     /// notation of the fields, or else replaces the fields by their text.
     pub(super) fn choose_readings(
