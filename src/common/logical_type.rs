@@ -1,5 +1,5 @@
-//! The definition of the logical types: JSON, UUID and ENUM, whose values are Arrow strings, and
-//! the nested types that contain them. `sql/types/logical.rs` has their conversions.
+//! The definition of the logical types: JSON, VARIANT, UUID and ENUM, whose values are Arrow
+//! strings, and the nested types that contain them. `sql/types/logical.rs` has their conversions.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast;
@@ -20,6 +20,8 @@ pub enum LogicalType {
     Struct(Vec<(String, LogicalType)>),
     /// The type of its entries, which are structs of [`KEY`] and [`VALUE`].
     Map(Box<LogicalType>),
+    /// JSON that compares, sorts and casts by value.
+    Variant,
 }
 
 pub const KEY: &str = "key";
@@ -63,7 +65,7 @@ impl LogicalType {
     /// always written as strings.
     pub fn json_paths(&self) -> Vec<Vec<&str>> {
         match self {
-            Self::Json => vec![Vec::new()],
+            Self::Json | Self::Variant => vec![Vec::new()],
             Self::Uuid | Self::Enum(_) => Vec::new(),
             Self::List(item) => item.json_paths(),
             Self::Map(entry) => {
@@ -87,6 +89,9 @@ impl LogicalType {
         use ast::EnumMember::{Name, NamedValue};
         match sql_type {
             ast::DataType::JSON | ast::DataType::JSONB => Some(Self::Json),
+            ast::DataType::Custom(name, _) if name.to_string().eq_ignore_ascii_case("variant") => {
+                Some(Self::Variant)
+            }
             ast::DataType::Uuid => Some(Self::Uuid),
             ast::DataType::Enum(members, _) => Some(Self::Enum(
                 members.iter().map(|(Name(label) | NamedValue(label, _))| label.clone()).collect(),
@@ -117,6 +122,7 @@ impl LogicalType {
     pub fn sql_name(&self, data_type: &DataType) -> String {
         match (self, data_type) {
             (Self::Json, _) => "JSON".to_string(),
+            (Self::Variant, _) => "VARIANT".to_string(),
             (Self::Uuid, _) => "UUID".to_string(),
             (Self::Enum(labels), _) => {
                 let labels: Vec<String> = labels.iter().map(|label| quote_literal(label)).collect();
@@ -221,7 +227,7 @@ impl LogicalType {
         }
     }
 
-    /// The JSON, UUID and ENUM types within this one, each with the field names that lead to it.
+    /// The scalar types within this one, each with the field names that lead to it.
     pub fn leaves(&self) -> Vec<(Vec<&str>, &Self)> {
         match self {
             Self::List(item) | Self::Map(item) => item.leaves(),
@@ -243,7 +249,61 @@ impl LogicalType {
         self.leaves().iter().any(|(_, leaf)| matches!(leaf, Self::Enum(_)))
     }
 
+    /// Whether its values are JSON documents.
+    pub fn is_document(&self) -> bool {
+        matches!(self, Self::Json | Self::Variant)
+    }
+
     pub fn has_json(&self) -> bool {
-        self.leaves().iter().any(|(_, leaf)| **leaf == Self::Json)
+        self.leaves().iter().any(|(_, leaf)| leaf.is_document())
+    }
+
+    pub fn has_variant(&self) -> bool {
+        self.leaves().iter().any(|(_, leaf)| **leaf == Self::Variant)
+    }
+
+    /// The part of a type that files keep for values of an Arrow type, which excludes ENUM. `visit`
+    /// gets the result for each leaf, in order.
+    pub fn kept_in_files(
+        wanted: Option<Self>,
+        data_type: &DataType,
+        visit: &mut dyn FnMut(Option<&Self>),
+    ) -> Option<Self> {
+        let mut part = |row: &Option<Self>, name: &str, data_type: &DataType| {
+            let own = row.as_ref().and_then(|row| row.field(name)).cloned();
+            Self::kept_in_files(own, data_type, &mut *visit)
+        };
+        match (data_type, fields_of(data_type), element_of(data_type)) {
+            (DataType::Struct(_), fields, _) => Self::new_struct(
+                fields.iter().map(|it| (it.name(), part(&wanted, it.name(), it.data_type()))),
+            ),
+            (DataType::Map(..), [key, value], _) => {
+                let entry = wanted.and_then(Self::into_item);
+                let key = part(&entry, KEY, key.data_type());
+                Self::new_map(key, part(&entry, VALUE, value.data_type()))
+            }
+            (DataType::Dictionary(_, values), ..) => Self::kept_in_files(wanted, values, visit),
+            (.., Some(item)) => Self::kept_in_files(wanted.and_then(Self::into_item), item, visit)
+                .map(Self::into_list),
+            _ => {
+                let is_kept = |leaf: &Self| leaf.is_document() || *leaf == Self::Uuid;
+                let kept = wanted.filter(|leaf| data_type.is_string() && is_kept(leaf));
+                visit(kept.as_ref());
+                kept
+            }
+        }
+    }
+
+    /// The same type with JSON for each VARIANT, as a result has it.
+    pub fn without_variants(&self) -> Self {
+        match self {
+            Self::Variant => Self::Json,
+            Self::List(item) => item.without_variants().into_list(),
+            Self::Map(entry) => Self::Map(Box::new(entry.without_variants())),
+            Self::Struct(fields) => Self::Struct(
+                fields.iter().map(|(name, it)| (name.clone(), it.without_variants())).collect(),
+            ),
+            other => other.clone(),
+        }
     }
 }

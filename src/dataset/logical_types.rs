@@ -36,31 +36,42 @@ fn dataset_of(table: &dyn TableProvider) -> Option<&Dataset> {
 }
 
 impl Dataset {
-    fn logical_types(&self) -> LogicalTypes {
+    /// The declared type of each column, or else the recorded one.
+    pub fn logical_types(&self) -> LogicalTypes {
+        let mut types = self.recorded_logical_types();
+        if !self.options.logical_types.is_empty() {
+            types.resize(self.schema.fields().len(), None);
+        }
+        for (logical_type, field) in types.iter_mut().zip(self.schema.fields()) {
+            let name = field.name().to_lowercase();
+            if self.options.types.contains_key(&name) {
+                *logical_type = self.options.logical_types.get(&name).cloned();
+            }
+        }
+        types
+    }
+
+    /// The types that its Parquet files record.
+    pub fn recorded_logical_types(&self) -> LogicalTypes {
         let distinct = Vec::from_iter(self.distinct_layouts());
         let layouts = || distinct.iter().copied();
         let has_recorded =
             layouts().filter_map(FileLayout::parquet).any(|file| !file.logical_types().is_empty());
-        if !has_recorded && self.options.logical_types.is_empty() {
+        if !has_recorded {
             return Vec::new();
         }
         // All files that have the column must record the same type.
         let recorded = |position: usize| {
-            let column = self.columns.get(position).filter(|_| has_recorded)?;
+            let column = self.columns.get(position)?;
             let mut types = layouts().filter_map(|layout| {
-                let name = &layout.columns[layout.position_of_column(column)?].name;
+                let idx = layout.position_of_column(column);
+                let idx = idx.filter(|idx| !layout.column_type(*idx).is_null())?;
+                let name = &layout.columns[idx].name;
                 Some(layout.parquet().and_then(|file| file.logical_types().get(name)))
             });
             let first = types.next()??;
             types.all(|other| other == Some(first)).then(|| first.clone())
         };
-        let types = self.schema.fields().iter().enumerate().map(|(position, field)| {
-            let name = field.name().to_lowercase();
-            match self.options.types.contains_key(&name) {
-                true => self.options.logical_types.get(&name).cloned(),
-                false => recorded(position),
-            }
-        });
-        types.collect()
+        (0..self.schema.fields().len()).map(recorded).collect()
     }
 }

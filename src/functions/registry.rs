@@ -217,6 +217,25 @@ pub fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
 }
 
+/// Whether a function computes with strings, numbers or times, rather than passing on, comparing or
+/// counting values of any type.
+pub fn computes_with_scalars(name: &str) -> bool {
+    use Property::{ComparesArguments, ListsArguments, PicksValue, SortsItems, UnifiesArguments};
+    let catalogs = [
+        math::catalog::FUNCTIONS,
+        string::catalog::FUNCTIONS,
+        string::regexp_catalog::FUNCTIONS,
+        datetime::catalog::FUNCTIONS,
+        aggregate::catalog::FUNCTIONS,
+    ];
+    let generic = [ComparesArguments, ListsArguments, PicksValue, SortsItems, UnifiesArguments];
+    match name {
+        "array_to_string" => true,
+        "count" | "approx_distinct" | "entropy" | "grouping" | "grouping_id" => false,
+        _ => is_in_catalog(name, &catalogs) && !generic.iter().any(|it| has_property(name, *it)),
+    }
+}
+
 /// Whether a function gets dictionaries as they are: one of a program, or one about Arrow types.
 pub fn sees_encoding(name: &str) -> bool {
     !is_built_in(name) || name.starts_with("arrow_")

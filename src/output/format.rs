@@ -14,6 +14,7 @@ use parquet::basic::{BrotliLevel, Compression as ParquetCompression, GzipLevel, 
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::logical_type::LogicalType;
 use swath_common::string_view::compact;
 use swath_common::values::display::{has_empty_string, is_finite};
 
@@ -87,6 +88,8 @@ pub struct FileOptions {
     pub no_statistics: bool,
     /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
     pub nanosecond_types: Vec<DataType>,
+    /// Whether Parquet stores intervals in a form that holds any value, and that only swath reads.
+    pub has_exact_intervals: bool,
     /// The Parquet file whose schema and metadata this one takes.
     pub template: Option<std::sync::Arc<super::ParquetTemplate>>,
     /// The CSV field delimiter.
@@ -194,6 +197,15 @@ pub trait RowWriter: Send {
 }
 
 impl OutputFormat {
+    /// The schema with which the writer of this format keeps the logical types of the columns.
+    #[doc(hidden)]
+    pub fn mark_types(self, schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
+        match self {
+            Self::Parquet => super::mark_logical_types(schema, types),
+            _ => SchemaRef::clone(schema),
+        }
+    }
+
     /// All formats with their names.
     #[doc(hidden)]
     pub const ALL: [(&'static str, OutputFormat); 14] = [

@@ -24,6 +24,7 @@ pub use self::encode::embedded_json::{EMBEDDED_JSON, is_embedded_json};
 pub use self::encode::html::escape;
 pub use self::encode::json::{encode_json_values, with_unique_names};
 pub use self::encode::parquet_concat::{ParquetConcat, StoredRowGroup};
+pub use self::encode::parquet_logical::mark_logical_types;
 pub use self::encode::parquet_template::ParquetTemplate;
 pub use self::encode::parquet_types::has_nanoseconds;
 pub use self::format::{Compression, FileOptions, OutputFormat, RowWriter};

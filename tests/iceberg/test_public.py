@@ -112,7 +112,7 @@ def test_the_variant_files_of_parquet_testing(swath):
     for case in json.loads((root / "cases.json").read_text()):
         # The others are invalid on purpose.
         if "parquet_file" in case and "error_message" not in case and "notes" not in case:
-            queries.append(f"SELECT var::VARCHAR AS v FROM '{root / case['parquet_file']}' ORDER BY id")
+            queries.append(f"SELECT var::JSON AS v FROM '{root / case['parquet_file']}' ORDER BY id")
             expected.append(parse_variant(case.get("variants") or f"[{case['variant']}]")[0])
     print(f"{len(queries)} files")
     for query, values, found in zip(queries, expected, swath.tables(queries), strict=True):

@@ -30,10 +30,11 @@ def file(swath, request):
 
 
 def check_values(swath, table, value="v"):
-    (found,) = swath.tables([f"SELECT {value}::VARCHAR AS v FROM {table} ORDER BY id"])
+    (found,) = swath.tables([f"SELECT {value}::JSON AS v FROM {table} ORDER BY id"])
     assert list(map(json.loads, found["v"].to_pylist())) == list(VALUES.values())
     done = swath.run(f"SELECT to_json([{value}]) ->> '$[0].c.d', id FROM {table} WHERE {value} ->> 'a' = 'text'")
     assert done.stdout.splitlines()[1:] == ["1.5,1"] and "are read as JSON: dates" in done.stderr
+    assert swath.lines(f"SELECT id FROM {table} WHERE {value}.a = 'text'") == ["1"]
     assert swath.lines(f"SELECT sum(id) FROM {table}", "--fatal-notes") == ["15"]
 
 
@@ -117,7 +118,7 @@ def test_a_change_keeps_the_values_exactly_or_is_refused(swath, file):
         "MERGE INTO 'd' t USING (SELECT 9 AS id) s ON t.id = s.id WHEN NOT MATCHED THEN INSERT (id) VALUES (9)",
     ]:
         assert "`v`" in swath.error(sql), sql
-    swath.lines("UPDATE 'd' SET id = id + 10 WHERE id = 5; DELETE FROM 'd' WHERE v ->> 'a' = 'text'")
+    swath.lines("UPDATE 'd' SET id = id + 10 WHERE id = 5; DELETE FROM 'd' WHERE v.a = 'text'")
     expected = [before[0], *before[2:5], (15, *before[5][1:])]
     assert stored() == expected
     (file.parent / "copy.parquet").write_bytes(next(file.parent.glob("*.parquet")).read_bytes())

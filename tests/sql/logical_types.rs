@@ -366,7 +366,13 @@ fn json_output_embeds_json_only_on_request() {
 
 #[test]
 fn invalid_json_is_never_embedded() {
-    let setup = "CREATE TABLE t (j JSON, l JSON[]); INSERT INTO t SELECT '1, \"x\": 2', ['']";
+    let dir = tempfile::tempdir().expect("a directory");
+    fs::write(dir.path().join("a.csv"), "j\n1: 2\n").expect("written");
+    let rows = format!(
+        "read_csv('{}', header => true, types => {{'j': 'JSON'}})",
+        with_slashes(dir.path())
+    );
+    let setup = format!("CREATE VIEW t AS SELECT j, [j] AS l FROM {rows}");
     for column in ["j", "l"] {
         let run = swath(&[
             "--format",

@@ -12,4 +12,5 @@ mod queries;
 mod regexp;
 mod shorthands;
 mod spellings;
+mod stored_logical_types;
 mod time_zones;

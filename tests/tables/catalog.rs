@@ -138,7 +138,18 @@ fn types_and_names_round_trip() {
     check(&later, &format!("FROM {name}"), &rows(&session, query));
     check(&later, &format!("DESCRIBE {name}"), &rows(&session, &format!("DESCRIBE {query}")));
     assert_eq!(later.table_names().len(), 3);
-    check_error(&later, "CREATE TABLE i (a INTERVAL)", ErrorCode::FeatureNotSupported);
+}
+
+#[test]
+fn intervals_are_stored_exactly() {
+    let dir = scratch();
+    let (session, value) =
+        (open(dir.path()), "INTERVAL '1 month -2 days 2000 hours 1 microsecond'");
+    let select = |i: &str| format!("SELECT {i} AS i, [{i}, NULL] AS l, {{'i': {i}}} AS s");
+    rows(&session, &format!("CREATE TABLE t AS {}", select(value)));
+    check(&open(dir.path()), "FROM t", &rows(&session, &select(value)));
+    rows(&session, "UPDATE t SET i = -i, l = [-i, NULL], s = {'i': -i} WHERE s.i > INTERVAL 1 DAY");
+    check(&open(dir.path()), "FROM t", &rows(&session, &select(&format!("-{value}"))));
 }
 
 #[test]

@@ -278,7 +278,7 @@ impl StatementRunner<'_> {
             _ => self.table.clone(),
         };
         let writer = if format == OutputFormat::Parquet {
-            self.parquet_writer(out, &schema)
+            self.parquet_writer(out, &answer.schema_for(format))
         } else {
             format.writer(out, &schema, &table, false)
         };
@@ -360,7 +360,7 @@ impl StatementRunner<'_> {
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
         let out = open_output(&file);
         let writer = if format == OutputFormat::Parquet {
-            self.parquet_writer(out, &schema)
+            self.parquet_writer(out, &answer.schema_for(format))
         } else {
             format.writer(out, &schema, &table, true)
         };

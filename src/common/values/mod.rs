@@ -5,6 +5,7 @@
 pub mod canonical_nan;
 pub mod dictionary_codes;
 pub mod display;
+pub mod json_blob;
 pub mod nested;
 pub mod parse;
 pub mod postgres;

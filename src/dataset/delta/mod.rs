@@ -103,7 +103,8 @@ impl VersionedTable for DeltaTable {
     }
 
     fn logical_types(&self) -> LogicalTypes {
-        self.0.version.columns.iter().map(|column| column.logical_type.clone()).collect()
+        let columns = self.0.version.columns.iter();
+        columns.map(|it| it.logical_type.as_ref().or(it.recorded_type.as_ref()).cloned()).collect()
     }
 
     fn file_totals(&self) -> (usize, u64) {

@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ExprSchemable;
@@ -177,7 +177,8 @@ fn stored_type(data_type: &DataType) -> Option<DataType> {
     };
     let item = |field: &FieldRef| named(Field::LIST_FIELD_DEFAULT_NAME, field, true);
     Some(match data_type {
-        DataType::Interval(_) | DataType::Union(..) => return None,
+        DataType::Union(..) => return None,
+        DataType::Interval(_) => DataType::Interval(IntervalUnit::MonthDayNano),
         DataType::Struct(fields) if fields.is_empty() => return None,
         DataType::Null => DataType::Int32,
         DataType::Timestamp(unit, Some(_)) => DataType::Timestamp(*unit, Some(UTC.into())),

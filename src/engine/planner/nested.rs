@@ -8,6 +8,7 @@ use datafusion::common::ScalarValue;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use swath_common::error::{Error, Place, Result};
+use swath_common::logical_type::LogicalType;
 use swath_dataset::transaction::FileTransaction;
 use swath_sql::ast::Query;
 use swath_sql::params::Params;
@@ -76,12 +77,16 @@ impl Planner<'_> {
         Ok(answer)
     }
 
-    /// The first value of a query, or NULL if it has no rows.
-    pub(crate) async fn first_value(&self, query: Query, params: &Params) -> Result<ScalarValue> {
+    /// The first value of a query, or NULL if it has no rows, and its logical type.
+    pub(crate) async fn first_value(
+        &self,
+        query: Query,
+        params: &Params,
+    ) -> Result<(ScalarValue, Option<LogicalType>)> {
         let answer = self.run_nested(Statement::nested(query), params).await?;
         let batch = answer.batches().iter().find(|batch| batch.num_rows() > 0);
-        Ok(batch
-            .map_or(Ok(ScalarValue::Null), |it| ScalarValue::try_from_array(it.column(0), 0))?)
+        let value = batch.map(|it| ScalarValue::try_from_array(it.column(0), 0)).transpose()?;
+        Ok((value.unwrap_or(ScalarValue::Null), answer.types.first().cloned().flatten()))
     }
 }
 

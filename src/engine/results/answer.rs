@@ -8,7 +8,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::Stream;
 use swath_common::error::Result;
-use swath_common::logical_type::LogicalTypes;
+use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{Note, Notes};
 use tokio::sync::mpsc;
 
@@ -111,7 +111,7 @@ impl AnswerStream {
         &self.schema
     }
 
-    /// For each column that is or contains JSON, a UUID or an ENUM, its type in the encoding of
+    /// For each column that has JSON, VARIANT, UUID or ENUM values, its type in the encoding of
     /// [`Session::declare_logical_types`](crate::Session::declare_logical_types). Trailing columns
     /// of other types may be missing.
     pub fn logical_types(&self) -> Vec<Option<String>> {
@@ -125,12 +125,15 @@ impl AnswerStream {
     #[doc(hidden)]
     pub fn type_names(&self) -> impl Iterator<Item = String> {
         self.schema.fields().iter().enumerate().map(|(idx, field)| {
-            let logical_type = self.types.get(idx).and_then(Option::as_ref);
-            swath_common::logical_type::LogicalType::column_type_name(
-                logical_type,
-                field.data_type(),
-            )
+            let own = self.types.get(idx).and_then(|it| Some(it.as_ref()?.without_variants()));
+            LogicalType::column_type_name(own.as_ref(), field.data_type())
         })
+    }
+
+    /// The schema with which a writer of a format keeps the logical types.
+    #[doc(hidden)]
+    pub fn schema_for(&self, format: swath_output::OutputFormat) -> SchemaRef {
+        format.mark_types(&self.schema, &self.types)
     }
 
     /// What the result consists of.
@@ -215,6 +218,7 @@ impl AnswerStream {
     fn into_answer(self, batches: Vec<RecordBatch>) -> Answer {
         Answer {
             schema: Arc::clone(&self.schema),
+            types: self.types.clone(),
             kind: self.kind,
             batches,
             notes: self.notes.list(),
@@ -248,6 +252,7 @@ impl Drop for AnswerStream {
 #[derive(Debug, Clone)]
 pub struct Answer {
     schema: SchemaRef,
+    pub(crate) types: LogicalTypes,
     kind: AnswerKind,
     batches: Vec<RecordBatch>,
     notes: Vec<Note>,

@@ -67,7 +67,7 @@ impl AnswerStream {
     /// # Errors
     /// When the statement or the output fails. What was written until then is incomplete.
     pub fn write_to(self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
-        let (schema, notes) = (Arc::clone(self.schema()), self.notes().clone());
+        let (schema, notes) = (self.schema_for(format), self.notes().clone());
         let export = Export { schema: &schema, kind: self.kind(), origin: self.origin, format };
         let mut report = export.write(self, out)?;
         report.notes.extend(notes.list());
@@ -81,8 +81,8 @@ impl Answer {
     /// # Errors
     /// When the output fails, or the format does not support the type of a column.
     pub fn write_to(&self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
-        let export =
-            Export { schema: self.schema(), kind: self.kind(), origin: self.origin, format };
+        let schema = format.mark_types(self.schema(), &self.types);
+        let export = Export { schema: &schema, kind: self.kind(), origin: self.origin, format };
         let mut report = export.write(self.batches().iter().cloned().map(Ok), out)?;
         report.notes.extend_from_slice(self.notes());
         Ok(report)

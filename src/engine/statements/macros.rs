@@ -11,6 +11,7 @@ use swath_sql::macros::{self, Macro};
 use swath_sql::parser::markers;
 use swath_sql::statement::create::{CreateMacro, CreateType, IfExists};
 use swath_sql::statement::{DropObjects, ObjectKind, Statement as SqlStatement};
+use swath_sql::types::type_names::parse_sql_type;
 use swath_storage::catalog::Kind;
 
 use super::stored_definitions::store_macros;
@@ -123,7 +124,14 @@ pub(super) async fn set_variable(
     // A variable keeps the value that its expression has now.
     if macros::is_computed(&value) {
         let query = build::select_value(build::nested(value));
-        value = desugar::literal(&planner.first_value(query, request.params).await?)?;
+        let (found, logical_type) = planner.first_value(query, request.params).await?;
+        value = desugar::literal(&found)?;
+        // The literal of a VARIANT is JSON, not a string.
+        for step in logical_type.into_iter().flat_map(|it| [it.without_variants(), it]) {
+            let (name, state) =
+                (step.sql_name(&found.data_type()), planner.catalog.context().state());
+            value = parse_sql_type(&name, &state, |_| {}).into_iter().fold(value, build::cast);
+        }
     }
     check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
     planner.executor.commit()?;

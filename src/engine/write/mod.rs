@@ -8,6 +8,7 @@ mod delta;
 mod existing_files;
 pub(super) mod immediate;
 pub(super) mod load;
+mod logical_types;
 mod null_partitions;
 pub(super) mod options;
 pub(super) mod padded_keys;
@@ -507,7 +508,7 @@ impl Target {
         let is_asked = || self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json);
         let embeds = matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl)
             && (self.is_insert || self.load.is_none() && is_asked());
-        with_embedded_json(schema, if embeds { types } else { &[] })
+        self.format.mark_types(&with_embedded_json(schema, if embeds { types } else { &[] }), types)
     }
 
     /// Adapts the write to what its query reads. Another commit is a conflict only if that

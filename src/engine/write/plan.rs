@@ -1,5 +1,6 @@
 //! Plans the query of a COPY for its target.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
@@ -14,6 +15,7 @@ use swath_sql::types::assignment::TargetColumn;
 
 use super::Target;
 use super::append_check::check_appended_numbers;
+use super::logical_types::assign_logical_types;
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
 use crate::planner::assignment::{self, AssignedQuery, Conversion, Writes};
@@ -44,7 +46,7 @@ impl Target {
                 targets: names.iter().map(named).collect(),
             });
         }
-        let (mut logical, types) = planner.review(query, &writes)?;
+        let (mut logical, mut types) = planner.review(query, &writes)?;
         if let Some((_, source)) = load {
             source.select_files(planner, &logical).await?;
             logical = source.restrict_scans(logical)?;
@@ -60,6 +62,7 @@ impl Target {
             let rows = Projection::new_from_schema(Arc::new(logical), schema);
             logical = fill_defaults(planner, rows, &names, defaults)?;
         }
+        logical = assign_logical_types(planner, self, (logical, &names[..]), &mut types).await?;
         let mut logical =
             add_defaults(logical, &mut names, defaults, &planner.catalog.context().state())?;
         if let Some((columns, source)) = load {
@@ -74,7 +77,9 @@ impl Target {
         let logical = cast_appended_times(planner, self, logical, &names).await?;
         let mut logical = format_times(planner, self, logical, &names)?;
         if let Some(load) = &self.load {
+            let mut by_name: HashMap<_, _> = names.iter().cloned().zip(types).collect();
             logical = load.put_in_order(logical, &mut names)?;
+            types = names.iter().map(|name| by_name.remove(name).flatten()).collect();
         }
         let physical = planner.runnable(&logical, bound.keeps_order).await?;
         let planned =

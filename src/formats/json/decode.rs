@@ -10,14 +10,16 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, ListArray, NullBufferBuilder, StringViewBuilder, StructArray,
+    ArrayRef, BinaryBuilder, ListArray, NullBufferBuilder, StringViewBuilder, StructArray,
 };
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::error::ArrowError;
 use serde::de::IgnoredAny;
 use swath_common::logical_type::{LogicalType, VALUE};
+use swath_common::nested_types::contains_type;
 use swath_common::nested_values::build_maps;
+use swath_common::values::json_blob::parse_json_blob;
 use swath_common::values::nested::entry_types;
 use swath_common::values::parse::Conversion;
 
@@ -75,6 +77,7 @@ pub(super) struct Decoder {
 enum Values {
     Scalar(Box<ColumnBuilder>),
     Json(Box<ColumnBuilder>),
+    Blob(Box<BinaryBuilder>),
     List { field: FieldRef, items: Box<Decoder>, offsets: Vec<i32>, nulls: NullBufferBuilder },
     Struct { fields: Fields, members: Box<ObjectDecoder>, nulls: NullBufferBuilder },
     Map(Box<MapDecoder>),
@@ -99,7 +102,14 @@ impl Decoder {
             Decoder::new(&spec, basis)
         };
         let (path, nulls) = (Arc::<str>::from(spec.field_name()), NullBufferBuilder::new(0));
+        let own_value = match logical_type {
+            Some(LogicalType::Map(entry)) => entry.field(VALUE),
+            _ => None,
+        };
         let values = match &spec.data_type {
+            DataType::Binary | DataType::LargeBinary | DataType::BinaryView => {
+                Values::Blob(Box::default())
+            }
             DataType::List(field)
             | DataType::LargeList(field)
             | DataType::FixedSizeList(field, _) => {
@@ -118,11 +128,10 @@ impl Decoder {
             }
             map if let Ok((key_type, value_type)) = entry_types(map)
                 && key_type.is_string()
-                && let Some(LogicalType::Map(entry)) = logical_type
-                && let Some(own) =
-                    entry.field(VALUE).filter(|own| !own.json_paths().is_empty()) =>
+                && (own_value.is_some_and(|own| !own.json_paths().is_empty())
+                    || contains_type(value_type, DataType::is_binary)) =>
             {
-                let values = child(format!("{path}.*"), value_type, Some(own.clone()));
+                let values = child(format!("{path}.*"), value_type, own_value.cloned());
                 let (keys, lengths) = (StringViewBuilder::new(), Vec::new());
                 Values::Map(Box::new(MapDecoder { keys, values, lengths, nulls }))
             }
@@ -136,7 +145,7 @@ impl Decoder {
                 }
                 let builder = Box::new(ColumnBuilder::new(spec));
                 match logical_type {
-                    Some(LogicalType::Json) => Values::Json(builder),
+                    Some(LogicalType::Json | LogicalType::Variant) => Values::Json(builder),
                     _ => Values::Scalar(builder),
                 }
             }
@@ -187,6 +196,11 @@ impl Decoder {
                     context.events.count(Event::QuotedJson, &self.path, line);
                 }
                 is_pushed
+            }
+            Values::Blob(builder) => {
+                let decoded = parse_json_blob(text).filter(|_| kind == Kind::String);
+                builder.append_value(decoded.as_deref().unwrap_or(text));
+                true
             }
             // The builder would read an empty string as NULL, as in CSV.
             Values::Scalar(builder) => !text.is_empty() && builder.push(text, true).is_ok(),
@@ -264,6 +278,7 @@ impl Decoder {
     pub(super) fn push_null(&mut self) {
         match &mut self.values {
             Values::Scalar(builder) | Values::Json(builder) => builder.push_null(),
+            Values::Blob(builder) => builder.append_null(),
             Values::List { offsets, nulls, .. } => {
                 offsets.push(offsets[offsets.len() - 1]);
                 nulls.append_null();
@@ -286,6 +301,7 @@ impl Decoder {
                 events.count_rounded(&self.path, std::mem::take(&mut builder.rounded_count));
                 builder.finish()
             }
+            Values::Blob(builder) => strict_cast(&builder.finish(), &self.data_type),
             Values::List { field, items, offsets, nulls } => {
                 let offsets = OffsetBuffer::new(std::mem::replace(offsets, vec![0]).into());
                 let items = items.finish(events)?;

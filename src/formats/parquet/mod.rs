@@ -49,7 +49,7 @@ pub use self::footer::{Footer, RowGroups};
 pub use self::footer_cache::FooterCache;
 pub use self::layout::ParquetLayout;
 pub use self::metadata::inspect;
-pub use self::schema::categorical_values;
+pub use self::schema::{LOGICAL_TYPES_KEY, categorical_values};
 pub use self::shared_layouts::SharedLayouts;
 use super::compression::Compression;
 use super::csv::Depth;

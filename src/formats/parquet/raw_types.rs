@@ -1,6 +1,6 @@
 //! Types that the `parquet` crate reads as plain bytes, and that swath decodes: intervals with
-//! months, days and milliseconds, and the 128-bit integers of Polars. [`super::variant`] and
-//! [`super::field_defaults`] decode structs in the same way.
+//! months, days and milliseconds, the exact intervals of catalog tables, and the 128-bit integers
+//! of Polars. [`super::variant`] and [`super::field_defaults`] decode structs in the same way.
 //!
 //! The fields that hold them are marked in the Arrow schema of the footer that the crate gets,
 //! so the mark reaches the expression adapter of a scan with the schema of the file.
@@ -28,6 +28,8 @@ const NANOS_PER_MILLI: i64 = 1_000_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RawType {
     Interval,
+    /// Signed months, days and nanoseconds. The stored Arrow schema has its mark.
+    ExactInterval,
     Int128,
     UInt128,
 }
@@ -36,6 +38,7 @@ impl RawType {
     fn name(self) -> &'static str {
         match self {
             RawType::Interval => "interval",
+            RawType::ExactInterval => "exact_interval",
             RawType::Int128 => "int128",
             RawType::UInt128 => "uint128",
         }
@@ -44,13 +47,15 @@ impl RawType {
     pub(super) fn len_bytes(self) -> i32 {
         match self {
             RawType::Interval => 12,
-            RawType::Int128 | RawType::UInt128 => 16,
+            RawType::ExactInterval | RawType::Int128 | RawType::UInt128 => 16,
         }
     }
 
     fn data_type(self) -> DataType {
         match self {
-            RawType::Interval => DataType::Interval(IntervalUnit::MonthDayNano),
+            RawType::Interval | RawType::ExactInterval => {
+                DataType::Interval(IntervalUnit::MonthDayNano)
+            }
             RawType::Int128 | RawType::UInt128 => INT128_TYPE,
         }
     }
@@ -62,7 +67,8 @@ impl RawType {
 
     fn from_mark(field: &Field) -> Option<Self> {
         let name = field.metadata().get(MARK)?;
-        [RawType::Interval, RawType::Int128, RawType::UInt128].into_iter().find(|raw| {
+        let all = [Self::Interval, Self::ExactInterval, Self::Int128, Self::UInt128];
+        all.into_iter().find(|raw| {
             raw.name() == name.as_str()
                 && *field.data_type() == DataType::FixedSizeBinary(raw.len_bytes())
         })
@@ -75,7 +81,7 @@ impl RawType {
             integers.with_data_type(INT128_TYPE).into_data()
         };
         match self {
-            RawType::Interval => {
+            RawType::Interval | RawType::ExactInterval => {
                 let intervals = values.iter().map(|bytes| decode_interval(bytes?));
                 intervals.collect::<IntervalMonthDayNanoArray>().into_data()
             }
@@ -88,9 +94,34 @@ impl RawType {
 fn decode_interval(bytes: &[u8]) -> Option<IntervalMonthDayNano> {
     let (months, rest) = bytes.split_first_chunk::<4>()?;
     let (days, rest) = rest.split_first_chunk::<4>()?;
-    let millis = u32::from_le_bytes(*rest.first_chunk()?);
+    let nanos = match rest.first_chunk::<8>() {
+        Some(nanos) => i64::from_le_bytes(*nanos),
+        None => i64::from(u32::from_le_bytes(*rest.first_chunk()?)) * NANOS_PER_MILLI,
+    };
     let (months, days) = (i32::from_le_bytes(*months), i32::from_le_bytes(*days));
-    Some(IntervalMonthDayNano::new(months, days, i64::from(millis) * NANOS_PER_MILLI))
+    Some(IntervalMonthDayNano::new(months, days, nanos))
+}
+
+/// The field under which a column is stored with exact intervals.
+pub fn with_exact_intervals(field: &FieldRef) -> FieldRef {
+    let raw = RawType::ExactInterval;
+    let bytes = DataType::FixedSizeBinary(raw.len_bytes());
+    map_leaves(field, &mut |leaf| match *leaf.data_type() == raw.data_type() {
+        true => raw.mark(&leaf.as_ref().clone().with_data_type(bytes.clone())),
+        false => Arc::clone(leaf),
+    })
+}
+
+/// Gives a column the type of its field from [`with_exact_intervals`]. An interval has the same
+/// bytes in memory as in the file.
+pub fn encode_exact_intervals(data: ArrayData, stored: &FieldRef) -> Result<ArrayData, ArrowError> {
+    if !has_raw_values(stored) {
+        return Ok(data);
+    }
+    let parts = data.child_data().iter().zip(children(stored.data_type()));
+    let parts = parts.map(|(part, field)| encode_exact_intervals(part.clone(), field));
+    let parts = parts.collect::<Result<Vec<_>, _>>()?;
+    data.into_builder().data_type(stored.data_type().clone()).child_data(parts).build()
 }
 
 /// Whether a column of a file has values that must go through [`decode_column`].

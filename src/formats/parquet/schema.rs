@@ -33,6 +33,9 @@ use super::{int96, variant, viewed};
 use crate::{FileLayout, Found};
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
+/// The metadata key under which swath records, by column name, the logical types that the
+/// annotations of its files do not describe.
+pub const LOGICAL_TYPES_KEY: &str = "swath.logical_types";
 
 #[derive(Clone)]
 pub(super) struct FileSchema {
@@ -40,7 +43,7 @@ pub(super) struct FileSchema {
     pub(super) arrow: SchemaRef,
     /// For each column that cannot be read, the name of the type in it that is not supported.
     pub(super) unsupported: BTreeMap<String, String>,
-    /// The columns that are UUIDs or contain JSON.
+    /// The columns that are or contain JSON, VARIANT or UUID values.
     pub(super) logical_types: BTreeMap<String, logical_type::LogicalType>,
     /// Whether the footer has an Arrow schema that is invalid or does not match the columns.
     pub(super) has_unusable_hint: bool,
@@ -93,6 +96,9 @@ impl FileSchema {
         };
         let mut pairs = with_hint(file, hint.map(|hint| hint.encoded.clone()));
         let mut arrow = parquet_to_arrow_schema(&described, Some(&pairs))?;
+        let recorded = arrow.metadata().get(LOGICAL_TYPES_KEY);
+        let recorded: BTreeMap<String, logical_type::LogicalType> =
+            recorded.and_then(|types| serde_json::from_str(types).ok()).unwrap_or_default();
         let mut variant_leaves = Vec::new();
         variant::find_first_leaves(stored.root_schema(), false, &mut variant_leaves);
         let has_variants = variant_leaves.contains(&true);
@@ -113,7 +119,7 @@ impl FileSchema {
             || hint.map(|hint| hint.encoded.as_str()) != stored_hint(file);
         let mut leaves = stored.columns().iter();
         let logical_types = arrow.fields().iter().filter_map(|field| {
-            let annotated = annotated_type(field, &mut leaves)?;
+            let annotated = annotated_type(field, recorded.get(field.name()), &mut leaves)?;
             Some((field.name().clone(), annotated))
         });
         Ok(FileSchema {
@@ -244,27 +250,38 @@ fn raw_type(column: &ColumnDescriptor, hinted: Option<HintedType>) -> Option<Raw
     (is_bytes && column.type_length() == raw.len_bytes()).then_some(raw)
 }
 
-/// The logical type that the annotations of a column give it. Takes its leaves from `leaves`.
+/// The logical type that the annotations of a column give it, with the parts of the `recorded` one
+/// that fit them. Takes its leaves from `leaves`.
 fn annotated_type(
     field: &FieldRef,
+    recorded: Option<&logical_type::LogicalType>,
     leaves: &mut std::slice::Iter<'_, ColumnDescPtr>,
 ) -> Option<logical_type::LogicalType> {
     use logical_type::LogicalType as ColumnType;
     let data_type = field.data_type();
+    let inner = match recorded {
+        Some(ColumnType::List(item) | ColumnType::Map(item)) => Some(&**item),
+        other => other,
+    };
+    let part = |name: &str| inner.and_then(|row| row.field(name));
     match data_type {
         DataType::Struct(fields) => {
-            let struct_type =
-                fields.iter().map(|field| (field.name(), annotated_type(field, leaves)));
+            let struct_type = fields
+                .iter()
+                .map(|field| (field.name(), annotated_type(field, part(field.name()), leaves)));
             let struct_type = ColumnType::new_struct(struct_type);
-            if variant::is_marked(field) { Some(ColumnType::Json) } else { struct_type }
+            if variant::is_marked(field) { Some(ColumnType::Variant) } else { struct_type }
         }
         DataType::Map(entries, _) => {
             let DataType::Struct(fields) = entries.data_type() else { return None };
-            let key = annotated_type(fields.first()?, leaves);
-            ColumnType::new_map(key, annotated_type(fields.get(1)?, leaves))
+            let key = annotated_type(fields.first()?, part(logical_type::KEY), leaves);
+            ColumnType::new_map(
+                key,
+                annotated_type(fields.get(1)?, part(logical_type::VALUE), leaves),
+            )
         }
         _ if let Some(item) = list_item(data_type) => {
-            annotated_type(item, leaves).map(ColumnType::into_list)
+            annotated_type(item, inner, leaves).map(ColumnType::into_list)
         }
         _ => {
             let leaf = leaves.next()?;
@@ -274,8 +291,13 @@ fn annotated_type(
             if is_uuid && leaf.path().parts().len() == 1 && leaf.max_rep_level() == 0 {
                 return Some(ColumnType::Uuid);
             }
-            (leaf.converted_type() == ConvertedType::JSON && data_type.is_string())
-                .then_some(ColumnType::Json)
+            match (leaf.converted_type(), recorded) {
+                _ if !data_type.is_string() => None,
+                (ConvertedType::JSON, Some(ColumnType::Variant))
+                | (ConvertedType::UTF8, Some(ColumnType::Uuid)) => recorded.cloned(),
+                (ConvertedType::JSON, _) => Some(ColumnType::Json),
+                _ => None,
+            }
         }
     }
 }

@@ -119,6 +119,8 @@ fn convert_to_json(stored: &ArrayRef, is_nullable: bool) -> Result<ArrayData, Ar
     for (row, value) in values.as_binary_view().iter().enumerate() {
         match value {
             _ if variants.is_null(row) => strings.append_null(),
+            // The byte 0 is the null of a VARIANT, which DuckDB writes for NULL.
+            None | Some([0]) if is_nullable => strings.append_null(),
             None => strings.append_value("null"),
             Some(value) => {
                 let bytes = metadata.value(row);

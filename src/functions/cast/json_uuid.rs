@@ -23,7 +23,8 @@ use super::nested_to_string;
 use crate::errors::quote_value;
 use crate::json::scan;
 
-const JSON: &str = "swath_json";
+pub const JSON: &str = "swath_json";
+pub const TRY_JSON: &str = "swath_try_json";
 pub const UUID: &str = "swath_uuid";
 pub const TRY_UUID: &str = "swath_try_uuid";
 /// Keeps the strings that are not UUIDs.
@@ -33,7 +34,7 @@ pub const NORMALIZE_UUID: &str = "swath_normalize_uuid";
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     let all = [
         (JSON, Kind::Json, OnInvalid::Fail),
-        ("swath_try_json", Kind::Json, OnInvalid::Null),
+        (TRY_JSON, Kind::Json, OnInvalid::Null),
         (UUID, Kind::Uuid, OnInvalid::Fail),
         (TRY_UUID, Kind::Uuid, OnInvalid::Null),
         (NORMALIZE_UUID, Kind::Uuid, OnInvalid::Keep),

@@ -192,6 +192,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_json").properties(&[ReturnsJson]),
     unlisted("swath_json_array").properties(&[ReturnsJson]),
     unlisted("swath_json_at").properties(&[Expensive, ReturnsJson]),
+    unlisted("swath_json_blobs"),
     unlisted("swath_json_each"),
     unlisted("swath_json_extract").properties(&[Expensive, ReturnsJson]),
     unlisted("swath_json_extract_string").properties(&[Expensive]),
@@ -202,4 +203,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_json_type_at"),
     unlisted("swath_try_json").properties(&[ReturnsJson]),
     unlisted("swath_unquote_json"),
+    unlisted("swath_variant"),
+    unlisted("swath_variant_blobs"),
+    unlisted("swath_variant_key"),
+    unlisted("swath_variant_value"),
 ];

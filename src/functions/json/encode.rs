@@ -13,6 +13,7 @@ use swath_common::logical_type::LogicalType;
 use swath_common::nested_values::{map_field, map_items, map_values_at};
 use swath_common::values::display::json::mark_json;
 
+use super::variant;
 use crate::cast::json_uuid::cast_to_json;
 use crate::cast::nested_to_string::{convert_in_parts, json};
 use crate::polymorphic_function::polymorphic_udf;
@@ -32,6 +33,8 @@ pub enum Step {
 #[derive(Serialize, Deserialize)]
 pub struct Encoding {
     pub steps: Vec<Step>,
+    /// Whether they become VARIANT values.
+    pub is_variant: bool,
     /// The paths within those values, as for [`map_values_at`], that lead to JSON. It is embedded.
     embedded: Vec<Vec<String>>,
 }
@@ -41,7 +44,7 @@ impl Encoding {
     pub fn new(logical_type: Option<&LogicalType>) -> Self {
         let paths = logical_type.map(LogicalType::json_paths).unwrap_or_default();
         let embedded = paths.iter().map(|path| path.iter().map(ToString::to_string).collect());
-        Encoding { steps: Vec::new(), embedded: embedded.collect() }
+        Encoding { steps: Vec::new(), is_variant: false, embedded: embedded.collect() }
     }
 
     /// Also returns the type of the result, which a typed NULL carries to the function.
@@ -69,7 +72,12 @@ impl Encoding {
             [] => {
                 let mark = |strings: &ArrayRef| cast_to_json(strings).map(mark_json);
                 let embed = |values: ArrayRef, path: &Vec<_>| map_values_at(&values, path, &mark);
-                write(&self.embedded.iter().try_fold(Arc::clone(values), embed)?)
+                let documents = write(&self.embedded.iter().try_fold(Arc::clone(values), embed)?)?;
+                if self.is_variant {
+                    variant::from_values(values, &documents)
+                } else {
+                    Ok(documents)
+                }
             }
         }
     }

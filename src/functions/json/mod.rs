@@ -1,6 +1,7 @@
 //! JSON functions, which extend those of `datafusion-functions-json`.
 
 pub mod arguments;
+pub mod blobs;
 pub(crate) mod catalog;
 mod children;
 pub mod computed_path;
@@ -25,6 +26,7 @@ pub mod transform;
 mod truncation;
 pub mod unquote;
 mod value;
+pub mod variant;
 
 use datafusion::logical_expr::ScalarUDF;
 
@@ -40,5 +42,7 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
         .chain(transform::functions())
         .chain(entries::functions())
         .chain(encode::functions())
+        .chain(blobs::functions())
+        .chain(variant::functions())
         .chain([leaves::function(), unquote::function()])
 }

@@ -13,6 +13,8 @@ use swath_common::nested_values::map_values_at;
 use super::value::Json;
 use crate::polymorphic_function::polymorphic_udf;
 
+pub const NAME: &str = "swath_unquote_json";
+
 /// Unquotes the JSON values that a path of field names leads to, as for [`map_values_at`].
 pub fn call(value: Expr, path: &[&str]) -> Expr {
     function().call([value].into_iter().chain(path.iter().map(|name| lit(*name))).collect())
@@ -20,17 +22,20 @@ pub fn call(value: Expr, path: &[&str]) -> Expr {
 
 pub(super) fn function() -> ScalarUDF {
     polymorphic_udf(
-        &["swath_unquote_json"],
+        &[NAME],
         &[],
         |_, types| Ok(types[0].clone()),
-        |call| {
-            let path = call.args[1..].iter().filter_map(|name| match name {
-                ColumnarValue::Scalar(ScalarValue::Utf8(name)) => name.clone(),
-                _ => None,
-            });
-            map_values_at(&call.array(0)?, &Vec::from_iter(path), &unquote_all)
-        },
+        |call| map_values_at(&call.array(0)?, &field_names(&call.args[1..]), &unquote_all),
     )
+}
+
+/// The path that some constant arguments spell.
+pub(super) fn field_names(args: &[ColumnarValue]) -> Vec<String> {
+    let names = args.iter().filter_map(|name| match name {
+        ColumnarValue::Scalar(ScalarValue::Utf8(name)) => name.clone(),
+        _ => None,
+    });
+    names.collect()
 }
 
 fn unquote_all(values: &ArrayRef) -> Result<ArrayRef> {

@@ -138,9 +138,11 @@ fn choose_layout(
     };
     let given = storable_schema(schema)?;
     let Some(current) = current else { return table.new_layout(&given, keys, |_| false) };
-    let old = storable_schema(&current.logical)?;
+    let old =
+        storable_schema(&crate::mark_logical_types(&current.logical, &current.logical_types()))?;
     let type_in = |schema: &Schema, name: &str| {
-        find_column(schema, name).map(|at| schema.field(at).data_type().clone())
+        let field = schema.field(find_column(schema, name)?);
+        Some((field.data_type().clone(), field.metadata().clone()))
     };
     let has_same_type = |name: &str| type_in(&old, name) == type_in(&given, name);
     // The schema of a table with column mapping stays, and values are converted to it.

@@ -7,15 +7,23 @@ use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Schema, TimeUnit,
 };
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::logical_type::LogicalType;
 use swath_common::sql_type::sql_type_name;
+use swath_storage::delta::write::LOGICAL_TYPE;
 
-/// The columns with the types that Delta stores, nullable at every level and without metadata.
+use crate::encode::parquet_logical::marked_type;
+
+/// The columns with the types that Delta stores, nullable at every level. The only metadata is
+/// the logical type of a column that has a mark.
 ///
 /// # Errors
 /// When Delta has no type that holds the values of a column.
 pub fn storable_schema(schema: &Schema) -> Result<Schema> {
     let storable = |field: &FieldRef| {
-        storable_field(field.name(), field).ok_or_else(|| {
+        let kept = LogicalType::kept_in_files(marked_type(field), field.data_type(), &mut |_| {});
+        let pair = kept.map(|kept| (LOGICAL_TYPE.to_string(), serde_json::json!(kept).to_string()));
+        let stored = storable_field(field.name(), field);
+        stored.map(|stored| stored.with_metadata(pair.into_iter().collect())).ok_or_else(|| {
             let (name, sql_type) = (field.name(), sql_type_name(field.data_type()));
             Error::sql(format!("cannot write column `{name}`: Delta has no type for {sql_type}"))
                 .with_code(ErrorCode::FeatureNotSupported)

@@ -16,6 +16,7 @@ pub(super) mod parquet_concat;
 mod parquet_dictionary;
 mod parquet_int96;
 mod parquet_intervals;
+pub(super) mod parquet_logical;
 pub(super) mod parquet_lookahead;
 pub(super) mod parquet_nodes;
 mod parquet_queue;

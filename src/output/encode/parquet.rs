@@ -37,6 +37,7 @@ use parquet::schema::types::SchemaDescriptor;
 use super::parquet_dictionary::would_overflow;
 use super::parquet_int96;
 use super::parquet_intervals::{self, encode_intervals};
+use super::parquet_logical::LogicalColumns;
 use super::parquet_queue::Queue;
 use super::parquet_template::{ParquetTemplate, declare_chunk};
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
@@ -55,6 +56,7 @@ pub(super) struct ParquetWriter<W: Write + Send> {
     leaves: SchemaDescriptor,
     /// For each column, whether the file declares it as INT96.
     is_int96: Vec<bool>,
+    logical: LogicalColumns,
     encoders: ArrowRowGroupWriterFactory,
     /// Encoders without dictionaries, once a column needs them.
     plain_encoders: Option<ArrowRowGroupWriterFactory>,
@@ -111,7 +113,10 @@ impl<W: Write + Send> ParquetWriter<W> {
                 field.is_nullable() || template.is_some_and(|it| it.is_optional(field));
             field.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)
         };
-        let fields: Vec<Field> = schema.fields().iter().map(storable).collect();
+        let mut fields: Vec<Field> = schema.fields().iter().map(storable).collect();
+        let logical = LogicalColumns::take(&mut fields, template);
+        let mut metadata = schema.metadata().clone();
+        logical.record(&mut metadata);
         let is_int96 = fields.iter().map(|field| template.is_some_and(|it| it.is_int96(field)));
         let is_int96: Vec<bool> = is_int96.collect();
         let encoded = fields.iter().zip(&is_int96).map(|(field, is_int96)| match is_int96 {
@@ -119,19 +124,20 @@ impl<W: Write + Send> ParquetWriter<W> {
             false => field.clone(),
         });
         let with_metadata =
-            |fields: Vec<Field>| Schema::new_with_metadata(fields, schema.metadata().clone());
+            |fields: Vec<Field>| Schema::new_with_metadata(fields, metadata.clone());
         let (schema, leaves) = parquet_intervals::schemas(&with_metadata(encoded.collect()))?;
-        let (file, encoders) = match template {
-            None => begin_file(out, &schema, leaves.clone(), properties)?,
+        // The encoders get no annotations: they truncate the bounds of JSON within a character.
+        let (_, encoders) = begin_file(io::sink(), &schema, leaves.clone(), properties.clone())?;
+        let annotated = logical.annotate(&leaves)?;
+        let file = match template {
+            None => begin_file(out, &schema, annotated, properties)?.0,
             Some(template) => {
                 let (declared, _) = parquet_intervals::schemas(&with_metadata(fields))?;
-                let footer = template.declare(&declared, &leaves)?;
-                let (_, encoders) =
-                    begin_file(io::sink(), &schema, leaves.clone(), properties.clone())?;
+                let footer = template.declare(&declared, &annotated)?;
                 let properties =
                     properties.into_builder().set_key_value_metadata(Some(footer.metadata));
                 let root = footer.leaves.root_schema_ptr();
-                (SerializedFileWriter::new(out, root, Arc::new(properties.build()))?, encoders)
+                SerializedFileWriter::new(out, root, Arc::new(properties.build()))?
             }
         };
         let pages = Arc::new(Pages::default());
@@ -142,6 +148,7 @@ impl<W: Write + Send> ParquetWriter<W> {
             schema,
             leaves,
             is_int96,
+            logical,
             encoders,
             plain_encoders: None,
             pages,
@@ -214,7 +221,7 @@ impl<W: Write + Send> ParquetWriter<W> {
                 false => TimeUnit::Microsecond,
             };
             let array = storable_column(array, finest).map_err(ParquetError::from)?;
-            group.queue.push(field, encode_intervals(array, field.name())?)?;
+            group.queue.push(field, encode_intervals(self.logical.encode(idx, array)?, field)?)?;
         }
         let queue_len_max =
             if self.thread_count > 1 { QUEUE_LEN_MAX_BYTES } else { SERIAL_QUEUE_LEN_MAX_BYTES };

@@ -16,6 +16,7 @@ use parquet::errors::Result;
 use parquet::schema::types::SchemaDescriptor;
 use swath_common::error::{Error, ErrorCode};
 use swath_common::nested_types::map_scalar_types;
+use swath_formats::parquet::raw_types::{encode_exact_intervals, has_raw_values};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const LEN_BYTES: i32 = 12;
@@ -46,11 +47,14 @@ pub(super) fn schemas(schema: &Schema) -> Result<(Arc<Schema>, SchemaDescriptor)
 }
 
 /// Replaces the intervals in a column by their bytes. It is an error if Parquet cannot hold one.
-pub(super) fn encode_intervals(column: ArrayRef, name: &str) -> Result<ArrayRef, Error> {
+pub(super) fn encode_intervals(column: ArrayRef, field: &FieldRef) -> Result<ArrayRef, Error> {
     if replace_in_type(column.data_type(), &BYTES) == *column.data_type() {
         return Ok(column);
     }
-    encode_data(column.to_data(), name).map(make_array)
+    if has_raw_values(field) {
+        return Ok(make_array(encode_exact_intervals(column.to_data(), field)?));
+    }
+    encode_data(column.to_data(), field.name()).map(make_array)
 }
 
 fn encode_data(data: ArrayData, name: &str) -> Result<ArrayData, Error> {

@@ -12,6 +12,7 @@ use datafusion::arrow::array::{Array, RecordBatch};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
 use parquet::file::properties::WriterProperties;
 use swath_common::error::{Error, ErrorCode};
+use swath_formats::parquet::raw_types::with_exact_intervals;
 
 use super::parquet::ParquetWriter;
 use super::parquet_template::ParquetTemplate;
@@ -35,6 +36,13 @@ pub(crate) fn writer<'a, W: Write + Send + 'a>(
         has_nanoseconds(data_type) && !kept.contains(data_type)
     };
     let narrowed: Vec<usize> = (0..schema.fields().len()).filter(is_narrowed).collect();
+    let schema = match options.has_exact_intervals {
+        true => {
+            let fields = Vec::from_iter(schema.fields().iter().map(with_exact_intervals));
+            Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
+        }
+        false => schema,
+    };
     if narrowed.is_empty() {
         return Ok(Box::new(ParquetWriter::new(
             out,

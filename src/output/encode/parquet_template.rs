@@ -17,10 +17,12 @@ use parquet::errors::Result;
 use parquet::file::metadata::{ColumnChunkMetaData, KeyValue};
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
 use serde_json::{Value, json};
+use swath_common::logical_type::LogicalType;
 use swath_formats::parquet::ParquetLayout;
 use swath_formats::parquet::original::{map_leaf_types, value_field};
 use swath_formats::parquet::raw_types::has_raw_values;
 
+use super::parquet_logical::marked_type;
 use super::parquet_nodes::{optional_node, with_ids_of};
 
 /// The metadata keys in which other tools store a schema. They prefer it to the Parquet schema, but
@@ -47,6 +49,7 @@ struct Column {
     /// As the Arrow schema in the footer has it.
     hint: FieldRef,
     node: TypePtr,
+    logical_type: Option<LogicalType>,
 }
 
 /// The footer of a new file.
@@ -65,7 +68,9 @@ impl ParquetTemplate {
                 file.schema().get_fields().iter().find(|node| node.name() == field.name())?;
             let (_, hint) = hints.as_ref()?.fields().find(field.name())?;
             let [field, hint] = [field, hint].map(Arc::clone);
-            (!has_raw_values(&field)).then(|| Column { field, hint, node: Arc::clone(node) })
+            let (node, logical_type) =
+                (Arc::clone(node), footer.logical_types().get(field.name()).cloned());
+            (!has_raw_values(&field)).then_some(Column { field, hint, node, logical_type })
         });
         let mut pairs = file.key_value_metadata().into_iter().flatten();
         ParquetTemplate {
@@ -93,6 +98,22 @@ impl ParquetTemplate {
             template.columns.retain(|column| nodes.contains(&column.node));
         }
         Some(template)
+    }
+
+    /// Drops the columns that have another logical type than their mark in `schema`.
+    pub fn for_types_of(mut self, schema: &Schema) -> Self {
+        self.columns.retain(|column| {
+            let new = schema.fields().find(column.field.name());
+            new.is_none_or(|(_, field)| marked_type(field) == column.logical_type)
+        });
+        self
+    }
+
+    /// The logical type of a column, if the file has that column and a type for it.
+    pub(super) fn find_logical_type(&self, field: &Field) -> Option<Option<LogicalType>> {
+        let is_similar = |column: &&Column| column.field.name().eq_ignore_ascii_case(field.name());
+        let column = self.find_column(field).or_else(|| self.columns.iter().find(is_similar))?;
+        (!column.field.data_type().is_null()).then(|| column.logical_type.clone())
     }
 
     fn find_column(&self, field: &Field) -> Option<&Column> {

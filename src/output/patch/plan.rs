@@ -20,6 +20,7 @@ use swath_formats::parquet::viewed;
 
 use super::PatchOptions;
 use super::shred::Shredder;
+use crate::encode::parquet_logical::LogicalColumns;
 use crate::encode::parquet_nodes::{node_id, optional_node, with_ids_of};
 use crate::encode::parquet_types::storable_type;
 
@@ -157,10 +158,12 @@ impl Column {
         Ok(Column { node, leaves, field: value_field(field), origin, assignment })
     }
 
-    fn from_field(field: Field, origin: Origin, assignment: Option<usize>) -> Result<Self> {
+    fn from_field(mut field: Field, origin: Origin, assignment: Option<usize>) -> Result<Self> {
+        let logical = LogicalColumns::take(std::slice::from_mut(&mut field), None);
         let data_type = storable_type(field.data_type(), TimeUnit::Nanosecond);
         let field = value_field(&Arc::new(field.with_data_type(data_type)));
         let schema = ArrowSchemaConverter::new().convert(&Schema::new(vec![Arc::clone(&field)]))?;
+        let schema = logical.annotate(&schema)?;
         Column::new(Arc::clone(&schema.root_schema().get_fields()[0]), &field, origin, assignment)
     }
 

@@ -215,6 +215,8 @@ fn encode_primitive(
         }
         (DataType::Interval(IntervalUnit::YearMonth), _) => out.extend(value.iter().chain(&[0; 8])),
         (DataType::Interval(IntervalUnit::DayTime), _) => out.extend([0_u8; 4].iter().chain(value)),
+        // The exact intervals of a catalog table.
+        (DataType::Interval(_), _) if physical_len(leaf) == Some(value.len()) => out.extend(value),
         (DataType::Interval(IntervalUnit::MonthDayNano), _) => {
             out.extend(&value[..8]);
             out.extend(u32::try_from(divided(NANOS_PER_MILLI)?).ok()?.to_le_bytes());

@@ -11,7 +11,7 @@ use swath_engine::{Session, Statement, adapt_expressions, adapt_type_names};
 use super::catalog::CatalogQuery;
 use super::command::Command;
 use super::tokens::Tokens;
-use super::values::types::{Column, JSON};
+use super::values::types::{Column, JSON, VARIANT};
 use crate::error::{ClientError, Result, sqlstate};
 
 /// The protocol counts parameters in 16 bits.
@@ -127,7 +127,7 @@ impl Query {
             let is_catalog =
                 self.catalog.as_ref().is_some_and(|it| it.may_have_system_type(field.data_type()));
             let mut column = Column::new(field, is_catalog);
-            if logical_types.get(idx).and_then(Option::as_deref) == Some(JSON) {
+            if matches!(logical_types.get(idx).and_then(Option::as_deref), Some(JSON | VARIANT)) {
                 column.wire_type = Type::JSON;
             }
             // The precision of a decimal can depend on the values of parameters.

@@ -8,11 +8,12 @@
 //! JSON keys are matched with columns by name, and the columns of other formats by position. Text
 //! is read with the types of the table, so that no inferred type changes a value on its way.
 
-use datafusion::arrow::datatypes::Field;
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName,
 };
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::nested_types::contains_type;
 use swath_dataset::options::{OptionDoc, ReadOptions};
 use swath_formats::compression::Compression;
 use swath_formats::csv::sniff::declared::{DeclaredColumn, DeclaredValues};
@@ -124,15 +125,17 @@ impl CopiedColumns {
                 options.types_in_order = fields.map(|field| viewed(field.data_type())).collect();
             }
             Some(InputFormat::Json) => {
-                let scalars = fields.filter(|field| !field.data_type().is_nested());
+                let declared = fields.filter(|it| {
+                    !it.data_type().is_nested()
+                        || contains_type(it.data_type(), DataType::is_binary)
+                });
                 let types =
-                    scalars.map(|field| (field.name().to_lowercase(), viewed(field.data_type())));
+                    declared.map(|field| (field.name().to_lowercase(), viewed(field.data_type())));
                 options.types.extend(types);
                 // A string keeps its quotes in a JSON column.
-                let json = self
-                    .columns
-                    .iter()
-                    .filter(|(_, declared)| *declared == Some(LogicalType::Json));
+                let json = self.columns.iter().filter(|(_, declared)| {
+                    declared.as_ref().is_some_and(LogicalType::is_document)
+                });
                 let json = json.map(|(field, _)| (field.name().to_lowercase(), LogicalType::Json));
                 options.logical_types.extend(json);
                 options.allows_unused_types = true;

@@ -4,7 +4,7 @@
 //! | From | To | Where |
 //! |---|---|---|
 //! | A dictionary | The type of its values | Arguments, operands |
-//! | A string literal | The type that its use needs | Arguments, operands, conditions |
+//! | A string literal, a VARIANT | The type that its use needs | Arguments, operands, conditions |
 //! | A number | BOOLEAN | Conditions |
 //! | BOOLEAN | BIGINT | Arguments of aggregates |
 //! | DECIMAL | DOUBLE | Arguments |
@@ -26,6 +26,7 @@ use datafusion::logical_expr::{
 };
 use swath_functions::cast::implicit;
 use swath_functions::cast::table::decoded;
+use swath_functions::json::unquote;
 use swath_functions::registry::sees_encoding;
 
 use super::string_literals::number_type;
@@ -41,6 +42,11 @@ pub(crate) fn string_literal(expr: &Expr) -> Option<&str> {
 
 pub(crate) fn is_null_literal(expr: &Expr) -> bool {
     implicit::as_written(expr).as_literal() == Some(&ScalarValue::Null)
+}
+
+/// Whether a value is the content of a VARIANT, which takes the type that its use needs.
+fn is_unquoted(value: &Expr) -> bool {
+    matches!(value, Expr::ScalarFunction(call) if call.name() == unquote::NAME)
 }
 
 pub(crate) fn cast_implicitly(value: Expr, target: DataType) -> Expr {
@@ -92,6 +98,7 @@ fn targets(value: &Expr, value_type: &DataType, schema: &DFSchema) -> Vec<DataTy
             .into_iter()
             .filter(|target| ScalarValue::from(text).cast_to(target).is_ok())
             .collect(),
+        _ if is_unquoted(value) => vec![Float64, Int64, TIMESTAMP, DataType::Boolean],
         (_, Decimal128(_, 0)) => vec![Int64, Float64],
         (_, decimal) if decimal.is_decimal() => vec![Float64],
         (_, integer) if integer.is_integer() && *integer != Int64 => vec![Int64],
@@ -195,7 +202,9 @@ pub(crate) fn to_condition(value: Expr, schema: &DFSchema) -> Expr {
         {
             value
         }
-        literal if string_literal(literal).is_some() => cast(value, DataType::Boolean),
+        text if string_literal(text).is_some() || is_unquoted(text) => {
+            cast(value, DataType::Boolean)
+        }
         number if number.get_type(schema).is_ok_and(|value_type| value_type.is_numeric()) => {
             value.not_eq(lit(0_i64))
         }
@@ -206,6 +215,10 @@ pub(crate) fn to_condition(value: Expr, schema: &DFSchema) -> Expr {
 /// Gives a type to a string literal in arithmetic: an interval beside a time, a number beside a
 /// number.
 pub(crate) fn type_operand(literal: &mut Expr, other: &Expr, schema: &DFSchema) {
+    if is_unquoted(literal) {
+        let is_time = other.get_type(schema).is_ok_and(|it| it.is_temporal());
+        *literal = cast(literal.clone(), if is_time { TIMESTAMP } else { DataType::Float64 });
+    }
     let Some(text) = string_literal(literal) else { return };
     let target = match other.get_type(schema) {
         Ok(value_type) if value_type.is_numeric() => number_type(text),

@@ -10,7 +10,8 @@ pub(crate) use swath_common::logical_type::{KEY, VALUE};
 pub use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_functions::annotation;
 use swath_functions::cast::enums::EnumConversion;
-use swath_functions::cast::json_uuid::{NORMALIZE_UUID, TRY_UUID, UUID};
+use swath_functions::cast::json_uuid::{JSON, NORMALIZE_UUID, TRY_JSON, TRY_UUID, UUID};
+use swath_functions::json::variant;
 
 use super::implicit_casts::string_literal;
 
@@ -20,11 +21,14 @@ pub trait LogicalTypeExt: Sized {
     /// values.
     fn convert_enums(&self, conversion: EnumConversion, value: Expr) -> Expr;
 
-    /// Converts strings implicitly, as for an assignment. Only an ENUM rejects any; with `is_try`
-    /// they become NULL.
+    /// Applies a function of [`variant`] to each VARIANT in the same way.
+    fn convert_variants(&self, function: &str, value: Expr) -> Expr;
+
+    /// Validates and normalizes strings, as casts and assignments do. With `is_try`, invalid ones
+    /// become NULL.
     fn convert(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr>;
 
-    /// Converts strings explicitly, so that invalid UUIDs are rejected too, and declares the type.
+    /// Converts strings, and declares the type.
     fn cast(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr>;
 
     /// Normalizes the strings that a value has where this type has UUIDs.
@@ -45,17 +49,27 @@ impl LogicalTypeExt for LogicalType {
         })
     }
 
+    fn convert_variants(&self, function: &str, value: Expr) -> Expr {
+        let variants = self.leaves().into_iter().filter(|(_, leaf)| **leaf == Self::Variant);
+        variants.fold(value, |value, (path, _)| variant::call(function, value, &path))
+    }
+
     fn convert(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr> {
-        Ok(self.convert_enums(enum_check(is_try), self.normalize_uuids(value, state)?))
+        let (json, uuid, labels) = match is_try {
+            true => (TRY_JSON, TRY_UUID, EnumConversion::TryCheck),
+            false => (JSON, UUID, EnumConversion::Check),
+        };
+        let value = convert_leaves(self, (Self::Json, json), value, state)?;
+        let value = convert_leaves(self, (Self::Uuid, uuid), value, state)?;
+        Ok(self.convert_enums(labels, self.convert_variants(variant::NORMALIZE, value)))
     }
 
     fn cast(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr> {
-        let value = convert_uuids(self, value, if is_try { TRY_UUID } else { UUID }, state)?;
-        Ok(self.annotate(self.convert_enums(enum_check(is_try), value)))
+        Ok(self.annotate(self.convert(value, is_try, state)?))
     }
 
     fn normalize_uuids(&self, value: Expr, state: &SessionState) -> Result<Expr> {
-        convert_uuids(self, value, NORMALIZE_UUID, state)
+        convert_leaves(self, (Self::Uuid, NORMALIZE_UUID), value, state)
     }
 
     fn annotate(&self, value: Expr) -> Expr {
@@ -69,23 +83,20 @@ impl LogicalTypeExt for LogicalType {
     }
 }
 
-fn enum_check(is_try: bool) -> EnumConversion {
-    if is_try { EnumConversion::TryCheck } else { EnumConversion::Check }
-}
-
-fn convert_uuids(
+fn convert_leaves(
     target: &LogicalType,
+    (kind, function): (LogicalType, &str),
     mut value: Expr,
-    function: &str,
     state: &SessionState,
 ) -> Result<Expr> {
-    for (path, _) in target.leaves().into_iter().filter(|(_, leaf)| **leaf == LogicalType::Uuid) {
+    for (path, _) in target.leaves().into_iter().filter(|(_, leaf)| **leaf == kind) {
         value = state.udf(function)?.call(vec![value, lit(serde_json::json!(path).to_string())]);
     }
     Ok(value)
 }
 
-/// Converts the columns of a plan to their logical types, as an assignment does.
+/// Converts the columns of a plan to the types that a reader declares. Files with invalid JSON or
+/// UUIDs remain readable.
 pub(crate) fn convert_columns(
     plan: LogicalPlan,
     types: &[Option<LogicalType>],
@@ -99,7 +110,9 @@ pub(crate) fn convert_columns(
         let name = column.name.clone();
         columns.push(match types.get(position) {
             Some(Some(logical_type)) => {
-                logical_type.convert(Expr::Column(column), false, state)?.alias(name)
+                let value = logical_type.normalize_uuids(Expr::Column(column), state)?;
+                let value = logical_type.convert_variants(variant::NORMALIZE, value);
+                logical_type.convert_enums(EnumConversion::Check, value).alias(name)
             }
             _ => Expr::Column(column),
         });

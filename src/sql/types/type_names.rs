@@ -245,7 +245,7 @@ fn custom_to_arrow_type(name: &str) -> Option<DataType> {
         "timestamp_ms" => DataType::Timestamp(TimeUnit::Millisecond, None),
         "timestamp_us" | "timestamp_ntz" => DataType::Timestamp(TimeUnit::Microsecond, None),
         "timestamp_ns" => DataType::Timestamp(TimeUnit::Nanosecond, None),
-        "bpchar" => DataType::Utf8View,
+        "bpchar" | "variant" => DataType::Utf8View,
         "null" => DataType::Null,
         "logical" => DataType::Boolean,
         _ => return None,

@@ -46,6 +46,8 @@ pub struct TableColumn {
     pub data_type: DataType,
     /// Set if it contains VARIANT values, which are read as JSON.
     pub logical_type: Option<LogicalType>,
+    /// The type of the strings that swath has written for JSON, VARIANT or UUID values.
+    pub recorded_type: Option<LogicalType>,
     delta_type: DeltaType,
 }
 
@@ -99,6 +101,7 @@ impl TableVersion {
             Ok(TableColumn {
                 name: field.name().clone(),
                 physical_name: field.physical_name(mode).to_string(),
+                recorded_type: super::write::recorded_type(field, &data_type),
                 data_type,
                 logical_type: logical_type(field.data_type()),
                 delta_type: field.data_type().clone(),
@@ -316,7 +319,7 @@ fn nested_arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType
 
 fn logical_type(delta_type: &DeltaType) -> Option<LogicalType> {
     match delta_type {
-        DeltaType::Variant(_) => Some(LogicalType::Json),
+        DeltaType::Variant(_) => Some(LogicalType::Variant),
         DeltaType::Struct(fields) => LogicalType::new_struct(
             fields.fields().map(|it| (it.name(), logical_type(it.data_type()))),
         ),

@@ -206,7 +206,7 @@ impl Type {
         };
         match self {
             Type::Primitive(Primitive::Uuid) => Some(LogicalType::Uuid),
-            Type::Variant => Some(LogicalType::Json),
+            Type::Variant => Some(LogicalType::Variant),
             Type::Struct(fields) => {
                 LogicalType::new_struct(fields.iter().map(|field| (&field.name, nested(field))))
             }

@@ -196,7 +196,7 @@ async fn evaluate(planner: &Planner<'_>, value: &SqlExpr, request: Request<'_>) 
     if let Some(text) = text_in(value) {
         return Ok(text.to_string());
     }
-    let result = planner
+    let (result, _) = planner
         .first_value(build::select_value(build::varchar(value.clone())), request.params)
         .await?;
     result.try_as_str().flatten().map(str::to_string).ok_or_else(|| {

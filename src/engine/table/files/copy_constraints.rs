@@ -49,8 +49,9 @@ pub(crate) async fn open_existing(
         )?;
         return definition.bind_defaults(planner).await.map(Some);
     }
+    let types = swath_dataset::logical_types::logical_types_of_files(rows.as_ref());
     let definition =
-        define_directory(&target.shown(), target.path(), Some(text), &rows.schema(), &[])?;
+        define_directory(&target.shown(), target.path(), Some(text), &rows.schema(), &types)?;
     definition.bind_defaults(planner).await.map(Some)
 }
 

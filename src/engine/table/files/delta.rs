@@ -72,7 +72,8 @@ pub(super) fn define(
     let schema = Schema::new(fields.collect::<Vec<_>>());
     let reset = format!("use ALTER TABLE {name} UNSET TBLPROPERTIES ('{DECLARATIONS}')");
     let declared = parse_declarations(table.property(DECLARATIONS), name, &schema, &reset)?;
-    let definition = Definition::new(name.to_string(), TableKind::Files, &schema, &[], declared);
+    let types = layout.logical_types();
+    let definition = Definition::new(name.into(), TableKind::Files, &schema, &types, declared);
     Ok(Definition { partition_columns: layout.keys.clone(), ..definition })
 }
 

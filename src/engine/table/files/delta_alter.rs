@@ -62,10 +62,10 @@ pub(super) async fn alter(
         }
         check_not_generated(&alteration.declared)?;
         let field = |table: NewTable, name: &Ident| -> Result<Field> {
-            let existing =
-                table.definition.schema.field(table.definition.find_column(&name.value)?);
-            let schema =
-                Schema::new(vec![Field::new(&name.value, existing.data_type().clone(), true)]);
+            let column = &table.definition.columns[table.definition.find_column(&name.value)?];
+            let field = Field::new(&name.value, column.field.data_type().clone(), true);
+            let types = std::slice::from_ref(&column.logical_type);
+            let schema = swath_output::mark_logical_types(&Schema::new(vec![field]), types);
             Ok(storable_schema(&schema)?.field(0).clone())
         };
         match operation {

@@ -78,10 +78,9 @@ impl Table for Directory {
             .iter()
             .filter(|key| target.partition_keys().contains(key.name()));
         fields.extend(keys.cloned().map(Arc::new));
-        let declared_type = |field: &FieldRef| {
-            inferred.options.logical_types.get(&field.name().to_lowercase()).cloned()
-        };
-        let types: LogicalTypes = fields.iter().map(declared_type).collect();
+        let all = inferred.logical_types();
+        let find_type = |it: &FieldRef| all.get(inferred.schema.index_of(it.name()).ok()?)?.clone();
+        let types: LogicalTypes = fields.iter().map(find_type).collect();
         let mut definition =
             define_directory(shown, path, target.declarations(), &Schema::new(fields), &types)?;
         for (idx, column) in definition.columns.iter_mut().enumerate() {

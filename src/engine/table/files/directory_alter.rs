@@ -44,7 +44,8 @@ pub(super) async fn alter(
     check_not_generated(&alteration.declared)?;
     let rows = Arc::new(DatasetTable::new(Arc::clone(&dataset)));
     let new = old.plan_altered(planner, (&location.name, rows), &alteration).await?;
-    let mut fields = new.definition.nullable_schema().fields().to_vec();
+    let (schema, types) = (new.definition.nullable_schema(), new.definition.logical_types());
+    let mut fields = swath_output::mark_logical_types(&schema, &types).fields().to_vec();
     fields.retain(|field| !is_key(field.name()));
     directory.redefine(planner, fields, new.definition.declared.to_text(&new.definition.schema)?);
     if alteration.changes_columns() {

@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
 use datafusion::arrow::array::{Array, AsArray, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, FieldRef, Float64Type};
+use datafusion::arrow::datatypes::{FieldRef, Float64Type};
 use parquet::basic::ConvertedType;
 use swath_common::error::{Error, Result};
 use swath_common::sql_type::sql_type_name;
 use swath_dataset::Dataset;
 use swath_formats::Found;
-use swath_formats::parquet::{ParquetLayout, raw_types, uuid, variant};
+use swath_formats::parquet::{ParquetLayout, raw_types, variant};
 use swath_output::commit::{find_foreign_directory, has_declarations};
 use swath_sql::binder::identifiers::is_same_name;
 
@@ -69,11 +69,10 @@ pub(super) fn find_lossy_column(
         for leaf in footer.file_metadata().schema_descr().columns() {
             let is_kept = match leaf.logical_type_ref() {
                 Some(Annotation::Time(time)) => !time.is_adjusted_to_u_t_c,
-                Some(Annotation::Uuid | Annotation::Json | Annotation::Bson | Annotation::Enum) => {
-                    false
-                }
+                Some(Annotation::Uuid) => leaf.path().parts().len() == 1,
+                Some(Annotation::Bson | Annotation::Enum) => false,
                 Some(Annotation::Geometry(_) | Annotation::Geography(_)) => false,
-                _ => !matches!(leaf.converted_type(), ConvertedType::JSON | ConvertedType::BSON),
+                _ => leaf.converted_type() != ConvertedType::BSON,
             };
             if let Some(name) =
                 leaf.path().parts().first().filter(|name| !is_kept && !is_replaced(name))
@@ -159,16 +158,7 @@ pub(super) fn check_one_table(dataset: &Dataset, directory: &Path, shown: &str) 
 
 /// A column whose Parquet type a new file would not have.
 pub(super) fn find_unwritable_column(dataset: &Dataset) -> Option<&String> {
-    let is_string = |name: &str| {
-        let mut columns = dataset.columns.iter();
-        columns.any(|it| it.name.eq_ignore_ascii_case(name) && it.data_type.is_string())
-    };
-    let unwritable = stored_fields(dataset).find(|stored| {
-        raw_types::has_raw_values(stored)
-            || uuid::is_read_as_text(stored.data_type(), &DataType::Utf8View)
-                && is_string(stored.name())
-    });
-    unwritable.map(|field| field.name())
+    stored_fields(dataset).find(|it| raw_types::has_raw_values(it)).map(|field| field.name())
 }
 
 /// The columns of each file.

@@ -23,7 +23,9 @@ use swath_output::commit::{
     check_outside_declared, recover_target,
 };
 use swath_output::partition::names;
-use swath_output::{ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds};
+use swath_output::{
+    ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds, mark_logical_types,
+};
 use swath_sql::locations::sources::Source;
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::table_names::quote_name;
@@ -90,7 +92,8 @@ impl ChangedDirectory {
         let version = DirectoryVersion::read(path).map_err(failed)?;
         let text = storage.directory_changes().read_declarations(path).map_err(failed)?;
         let mut dataset = open_checked(planner, source, path, shown).await?;
-        let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
+        let marked = mark_logical_types(&dataset.schema, &dataset.recorded_logical_types());
+        let fields = marked.fields()[..dataset.columns.len()].to_vec();
         let mut untyped = fields.iter().filter(|field| field.data_type().is_null()).peekable();
         // As in a load, a column without values takes strings.
         if matches!(verb, Some(Verb::Update | Verb::Merge)) && untyped.peek().is_some() {
@@ -170,7 +173,8 @@ fn plan_new_files(
     let exact: HashSet<String> = exact.map(|field| field.name().to_lowercase()).collect();
     let columns = dataset.columns.iter().filter(|it| exact.contains(&it.name.to_lowercase()));
     file.nanosecond_types = columns.map(|column| column.data_type.clone()).collect();
-    file.template = footers(dataset).next().map(|it| Arc::new(ParquetTemplate::for_sibling(it)));
+    let template = footers(dataset).next().map(ParquetTemplate::for_sibling);
+    file.template = template.map(|it| Arc::new(it.for_types_of(&Schema::new(fields.clone()))));
     let key_start = fields.len();
     let above = format!("{}/", path.display());
     options.padded_keys = list_padded_keys(dataset);
@@ -278,7 +282,9 @@ impl ChangedDirectory {
 
 impl FileTable for ChangedDirectory {
     fn stored_fields(&self) -> Vec<Option<FieldRef>> {
-        let fields = self.dataset.schema.fields().iter().enumerate();
+        let marked =
+            mark_logical_types(&self.dataset.schema, &self.dataset.recorded_logical_types());
+        let fields = marked.fields().iter().enumerate();
         let count = self.dataset.columns.len();
         fields.map(|(idx, field)| (idx < count).then(|| Arc::clone(field))).collect()
     }

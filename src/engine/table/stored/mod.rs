@@ -281,6 +281,7 @@ fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
 fn data_file_options(executor: &Executor, schema: &Schema) -> FileOptions {
     FileOptions {
         row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
+        has_exact_intervals: true,
         nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
         thread_count: executor.runtime.thread_count(),
         ..FileOptions::default()

@@ -10,6 +10,7 @@ use crate::error::{ClientError, Result, sqlstate};
 
 /// As in [`swath_engine::Description::logical_types`].
 pub(crate) const JSON: &str = "\"Json\"";
+pub(crate) const VARIANT: &str = "\"Variant\"";
 pub(crate) const UUID: &str = "\"Uuid\"";
 
 /// The element types, their array types, their names in SQL and their sizes.

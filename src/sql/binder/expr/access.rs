@@ -16,7 +16,7 @@ use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
 use crate::parser::grammar::omitted_bound;
 use crate::types::implicit_casts::{decode, string_literal};
-use crate::types::logical::LogicalType;
+use crate::types::logical::{LogicalType, LogicalTypeExt};
 
 impl Binder<'_> {
     pub(super) fn bind_constructor(
@@ -125,8 +125,8 @@ impl Binder<'_> {
         name: &str,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        if scope.logical_type_of(&value) == Some(LogicalType::Json) {
-            return self.call_builtin("json_get_json", vec![value, lit(name)]);
+        if scope.logical_type_of(&value).is_some_and(|it| it.is_document()) {
+            return self.bind_subscript(value, lit(name), scope);
         }
         let name = match scope.type_of(&value)? {
             DataType::Struct(fields) => {
@@ -138,12 +138,11 @@ impl Binder<'_> {
     }
 
     fn bind_subscript(&self, value: Expr, index: Expr, scope: &Scope<'_>) -> Result<Expr> {
-        if scope.logical_type_of(&value) == Some(LogicalType::Json) {
-            return self.call_with_casts(
-                self.state.udf("json_get_json")?,
-                vec![value, index],
-                scope,
-            );
+        if let Some(document) = scope.logical_type_of(&value).filter(LogicalType::is_document) {
+            let function = self.state.udf("json_get_json")?;
+            let member = self.call_with_casts(function, vec![value, index], scope)?;
+            let is_json = document == LogicalType::Json;
+            return Ok(if is_json { member } else { document.cast(member, false, self.state)? });
         }
         match (scope.type_of(&value)?, &index) {
             (list, _) if list.is_list() => {

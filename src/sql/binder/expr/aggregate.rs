@@ -16,6 +16,7 @@ use swath_common::units::HIDDEN;
 
 use super::call::CallClauses;
 use super::enums::in_enum_order;
+use super::json::read_variants;
 use crate::ast::inspect::arguments;
 use crate::binder::plans::{
     contains, find_parts, is_aggregate, is_subquery, is_window, to_local_references,
@@ -66,6 +67,7 @@ impl Binder<'_> {
             }
             (_, false) => {}
         }
+        read_variants(function.name(), &mut args, scope);
         implicit_casts::match_aggregate(function, &mut args, scope.schema())?;
         let filter = self.bind_filter(call, scope)?;
         let mut operands =

@@ -11,6 +11,7 @@ use swath_functions::cast::common_type::Context;
 use swath_functions::datetime::{self, units};
 use swath_functions::registry::{Parameter, Property, generic_parameters, has_property};
 
+use super::json::read_variants;
 use super::unify::{Operand, narrow_nullif_literal};
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
@@ -26,6 +27,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         let name = function.name();
+        read_variants(name, &mut args, scope);
         if name == "nvl" && args.len() == 2 {
             // Unlike `coalesce`, it accepts a label beside numbers.
             let has_text = args.iter().any(|arg| implicit_casts::string_literal(arg).is_some());

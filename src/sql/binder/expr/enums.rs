@@ -1,5 +1,5 @@
-//! The order of ENUM values. They are strings, so whatever orders them gets their sort keys
-//! instead.
+//! The order of ENUM and VARIANT values. They are strings, so whatever orders them gets their sort
+//! keys instead.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{Expr, cast, lit};
@@ -8,6 +8,7 @@ use swath_common::error::Error;
 use swath_functions::cast::enums::EnumConversion;
 use swath_functions::errors::wrong_argument_type;
 use swath_functions::json::arguments::wrong_arguments;
+use swath_functions::json::variant;
 use swath_functions::registry::{Property, has_property};
 use swath_functions::window::general::GeneralWindow;
 
@@ -20,9 +21,13 @@ use crate::types::logical::{LogicalType, LogicalTypeExt};
 /// A value that sorts as this one should.
 pub(in crate::binder) fn sortable(value: Expr, scope: &Scope<'_>) -> Expr {
     match scope.logical_type_of(&value) {
-        Some(enum_type) => enum_type.convert_enums(EnumConversion::ToKey, value),
+        Some(logical_type) => to_key(&logical_type, value),
         None => value,
     }
+}
+
+fn to_key(ordered: &LogicalType, value: Expr) -> Expr {
+    ordered.convert_variants(variant::TO_KEY, ordered.convert_enums(EnumConversion::ToKey, value))
 }
 
 /// The operands of an inequality. Unless all are of one ENUM or literals, they compare as strings.
@@ -46,7 +51,7 @@ pub(super) fn in_enum_order(
     scope: &Scope<'_>,
     finish: impl FnOnce(Expr) -> Result<Expr>,
 ) -> Result<Expr> {
-    let result = scope.logical_type_of(&call).filter(LogicalType::has_enum);
+    let result = scope.logical_type_of(&call).filter(|it| it.has_enum() || it.has_variant());
     let is_general_window =
         matches!(&call, Expr::WindowFunction(call) if GeneralWindow::in_call(call).is_some());
     let (name, args) = match &mut call {
@@ -69,24 +74,24 @@ pub(super) fn in_enum_order(
             .hint("use enum_code(x) for the values, and integers for the bins")
             .into());
     }
-    if !has_property(name, Property::ComparesArguments) && !has_property(name, Property::SortsItems)
-    {
+    // The arguments of a general window call include its sort keys.
+    let orders = [Property::ComparesArguments, Property::SortsItems];
+    if !is_general_window && !orders.iter().any(|it| has_property(name, *it)) {
         return finish(call);
     }
 
     for arg in args.iter_mut().filter(|arg| !is_null_literal(arg)) {
         match (has_property(name, Property::UnifiesArguments), &result) {
-            (true, Some(enum_type)) => {
-                *arg = enum_type.convert_enums(EnumConversion::ToKey, std::mem::take(arg))
-            }
+            (true, Some(common)) => *arg = to_key(common, std::mem::take(arg)),
             (true, None) => {}
             (false, _) => *arg = sortable(std::mem::take(arg), scope),
         }
     }
     let call = finish(call)?;
     Ok(match result {
-        Some(enum_type) => {
-            enum_type.annotate(enum_type.convert_enums(EnumConversion::FromKey, call))
+        Some(result) => {
+            let call = result.convert_variants(variant::FROM_KEY, call);
+            result.annotate(result.convert_enums(EnumConversion::FromKey, call))
         }
         None => call,
     })

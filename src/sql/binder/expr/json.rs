@@ -18,7 +18,8 @@ use swath_functions::json::is_json_function;
 use swath_functions::json::leaves::QUOTE_LEAVES;
 use swath_functions::json::structure::{blank_trailing_commas, scalar_type_names};
 use swath_functions::json::transform::{FROM_JSON, FROM_JSON_STRICT};
-use swath_functions::registry::{Property, has_property};
+use swath_functions::json::unquote;
+use swath_functions::registry::{Property, computes_with_scalars, has_property};
 
 use super::call::positional_arguments;
 use crate::binder::identifiers::written_name;
@@ -59,7 +60,7 @@ impl Binder<'_> {
                     .collect::<Result<_>>()?,
             )?,
             ("swath_json" | "swath_try_json", [value]) => match scope.logical_type_of(value) {
-                Some(nested) if nested.has_json() && nested != LogicalType::Json => {
+                Some(nested) if nested.has_json() && !nested.is_document() => {
                     self.convert_to_json(value.clone(), scope)?
                 }
                 _ => self.call_builtin(name, args)?,
@@ -129,7 +130,7 @@ impl Binder<'_> {
             }
         }
         match scope.logical_type_of(value).filter(LogicalType::has_json) {
-            Some(LogicalType::Json) => {
+            Some(LogicalType::Json | LogicalType::Variant) => {
                 self.call_builtin("swath_json", vec![value.clone()]).map(Some)
             }
             nested => Ok(nested.map(|nested| to_document(value.clone(), &nested))),
@@ -205,12 +206,32 @@ impl Binder<'_> {
     }
 }
 
+/// Replaces a VARIANT by its content, for an operation on strings, numbers or times.
+pub(super) fn read_variant(value: &mut Expr, scope: &Scope<'_>) {
+    if scope.logical_type_of(value) == Some(LogicalType::Variant) {
+        *value = unquote::call(std::mem::take(value), &[]);
+    }
+}
+
+/// The same for the arguments of a function, if it is such an operation.
+pub(super) fn read_variants(function: &str, args: &mut [Expr], scope: &Scope<'_>) {
+    for arg in args {
+        let given = scope.logical_type_of(arg);
+        let given = given
+            .as_ref()
+            .map(|it| if function == "array_to_string" { it.innermost() } else { it });
+        if given == Some(&LogicalType::Variant) && computes_with_scalars(function) {
+            *arg = unquote::call(std::mem::take(arg), &[]);
+        }
+    }
+}
+
 /// The mask of [`QUOTE_LEAVES`] for a type, if it contains JSON.
 fn json_leaf_mask(sql_type: &ast::DataType) -> Option<Value> {
     use ast::ArrayElemTypeDef::{AngleBracket, SquareBracket};
     use ast::DataType as Sql;
     match sql_type {
-        Sql::JSON | Sql::JSONB => Some(Value::Bool(true)),
+        _ if LogicalType::from_sql(sql_type)?.is_document() => Some(Value::Bool(true)),
         Sql::Array(AngleBracket(item) | SquareBracket(item, _)) | Sql::Map(_, item) => {
             Some(Value::Array(vec![json_leaf_mask(item)?]))
         }

@@ -105,6 +105,7 @@ impl Binder<'_> {
     fn bind_decoded(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
         let mut value = self.bind_expr(syntax, scope)?;
         implicit_casts::decode(&mut value, scope.schema());
+        json::read_variant(&mut value, scope);
         Ok(value)
     }
 

@@ -335,7 +335,7 @@ fn resolve_position(name: &Ident, scope: &Scope<'_>) -> Option<Resolved> {
 
 fn has_fields(value: &Expr, scope: &Scope<'_>) -> bool {
     scope.type_of(value).is_ok_and(|value_type| value_type.is_nested() || value_type.is_null())
-        || scope.logical_type_of(value) == Some(LogicalType::Json)
+        || scope.logical_type_of(value).as_ref().is_some_and(LogicalType::is_document)
 }
 
 /// The error for a name that nothing in scope has.

@@ -16,6 +16,7 @@ use swath_functions::operators::compares;
 
 use super::call::positional_arguments;
 use super::enums::comparable;
+use super::json::read_variant;
 use super::unsupported_syntax;
 use crate::ast::build;
 use crate::binder::scope::Scope;
@@ -34,8 +35,15 @@ impl Binder<'_> {
         if compares(op) || *op == ast::BinaryOperator::Spaceship {
             self.unify_compared([&mut left, &mut right], scope)?;
         } else {
-            implicit_casts::decode(&mut left, scope.schema());
-            implicit_casts::decode(&mut right, scope.schema());
+            // The other operators look into a document.
+            let is_scalar = plan_operator(op)
+                .is_ok_and(|it| !matches!(it, Operator::AtArrow | Operator::ArrowAt));
+            for operand in [&mut left, &mut right] {
+                implicit_casts::decode(operand, scope.schema());
+                if is_scalar {
+                    read_variant(operand, scope);
+                }
+            }
         }
         if compares(op) && !matches!(op, ast::BinaryOperator::Eq | ast::BinaryOperator::NotEq) {
             [left, right] = comparable([left, right], scope);
@@ -145,11 +153,12 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         use ast::UnaryOperator::{Minus, Not, Plus};
-        let operand = if op == Not {
+        let mut operand = if op == Not {
             self.bind_condition(operand, scope)?
         } else {
             self.bind_decoded(operand, scope)?
         };
+        implicit_casts::type_operand(&mut operand, &Expr::default(), scope.schema());
         let operand_type = scope.type_of(&operand)?;
         let has_sign = operand_type.is_numeric()
             || matches!(
@@ -231,8 +240,9 @@ impl Binder<'_> {
                         Error::sql(format!("ESCAPE requires one character, got {escape}"))
                     })
                 });
-                let (value, pattern) =
-                    (self.bind_expr(expr, scope)?, self.bind_expr(pattern, scope)?);
+                let mut operands = [self.bind_expr(expr, scope)?, self.bind_expr(pattern, scope)?];
+                operands.iter_mut().for_each(|operand| read_variant(operand, scope));
+                let [value, pattern] = operands;
                 Expr::Like(Like::new(
                     *negated,
                     Box::new(value),

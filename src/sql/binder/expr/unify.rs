@@ -19,6 +19,7 @@ use swath_functions::cast::implicit::{self, Mode};
 use swath_functions::cast::labels::has_label;
 use swath_functions::cast::table::{TypeClass, decoded};
 use swath_functions::datetime::units::choose_unit;
+use swath_functions::json::variant;
 use uuid::Uuid;
 
 use crate::binder::plans::column_at;
@@ -28,7 +29,7 @@ use crate::types::assignment::number_as_time_hint;
 use crate::types::implicit_casts::{
     cast_implicitly, elapsed_time, is_null_literal, nearest_double, string_literal,
 };
-use crate::types::json_conversion::{SqlType, unquote_for};
+use crate::types::json_conversion::{SqlType, convert_from, unquote_for};
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{comes_from_bytea, read_bytea};
 use crate::types::string_literals::{is_label, literal_type};
@@ -119,6 +120,10 @@ impl Operand {
         self.logical_type == Some(LogicalType::Json)
     }
 
+    fn has_variant(&self) -> bool {
+        self.logical_type.as_ref().is_some_and(LogicalType::has_variant)
+    }
+
     /// Whether it is a list, a struct or a map with JSON in it.
     fn contains_json(&self) -> bool {
         !self.is_json() && self.logical_type.as_ref().is_some_and(LogicalType::has_json)
@@ -127,6 +132,35 @@ impl Operand {
     pub(super) fn replace(&mut self, data_type: DataType, change: impl FnOnce(Expr) -> Expr) {
         (self.value, self.data_type) = (change(std::mem::take(&mut self.value)), data_type);
     }
+}
+
+/// Beside a VARIANT, other values become VARIANTs, and a comparison gets their sort keys. A VARIANT
+/// has times as strings, so it is compared with a time as JSON is.
+fn convert_beside_variant(operands: &mut [Operand], context: Context) -> Result<()> {
+    let is_compared = context == Context::Comparison;
+    let Some(first) = operands.iter().find(|it| it.has_variant()) else { return Ok(()) };
+    if is_compared && operands.iter().any(|it| it.data_type.is_temporal()) {
+        return Ok(());
+    }
+    let common = (first.data_type.clone(), first.logical_type.clone());
+    for operand in operands {
+        let (mut from, mut to) =
+            ((operand.data_type.clone(), operand.logical_type.take()), common.clone());
+        if let Some(list) = &operand.list_type {
+            from = (list.clone(), from.1.map(LogicalType::into_list));
+            to = (DataType::new_list(to.0, true), to.1.map(LogicalType::into_list));
+        }
+        let [source, target] =
+            [&from, &to].map(|it| SqlType { arrow: &it.0, logical: it.1.as_ref() });
+        let (mut value, data_type) = convert_from(source, operand.value.clone(), target)?;
+        if let Some(keyed) = to.1.take_if(|_| is_compared) {
+            value = keyed.convert_variants(variant::TO_KEY, value);
+        }
+        let (logical_type, list_type, definition, alternative) = (to.1, None, None, None);
+        let new = Operand { value, data_type, logical_type, list_type, definition, alternative };
+        *operand = if operand.list_type.is_some() { new.into_items() } else { new };
+    }
+    Ok(())
 }
 
 /// JSON is read as the type of the values that it is compared with, at any depth.
@@ -159,7 +193,7 @@ impl Binder<'_> {
         let mut values = Vec::from_iter(values);
         let operands = values.iter_mut().map(|value| Operand::new(std::mem::take(*value), scope));
         let mut operands = Vec::from_iter(operands);
-        if operands.iter().any(Operand::is_json) {
+        if operands.iter().any(Operand::is_json) && !operands.iter().any(Operand::has_variant) {
             for operand in operands.iter_mut().filter(|operand| operand.contains_json()) {
                 let document = self.convert_to_json(std::mem::take(&mut operand.value), scope)?;
                 *operand = Operand::new(document, scope);
@@ -187,6 +221,7 @@ impl Binder<'_> {
         purpose: &str,
         rows: &[&LogicalPlan],
     ) -> Result<()> {
+        convert_beside_variant(operands, context)?;
         self.choose_readings(operands, context, rows);
         choose_alternatives(operands, context);
         self.convert_beside_json(operands, context)?;

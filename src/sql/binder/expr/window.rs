@@ -15,6 +15,7 @@ use swath_functions::window::general::{GeneralWindow, Positional};
 use swath_functions::window::navigation::{Navigation, Options};
 
 use super::call::CallClauses;
+use super::json::read_variants;
 use super::unsupported_syntax;
 use crate::ast::window_call::{WindowCall, classify_window_call};
 use crate::binder::plans::{contains, is_unnest, is_window};
@@ -51,6 +52,7 @@ impl Binder<'_> {
                     let function = GeneralWindow::new(name, aggregate, spec)
                         .ok_or_else(|| self.undefined_function(name, call))?;
                     let mut values = self.bind_exprs(leading.iter().chain(&args), scope)?;
+                    read_variants(name, &mut values[leading.len()..], scope);
                     if args.is_empty() && name == "count" {
                         values.push(self.bind_counted_row(call, scope)?);
                     }
@@ -105,12 +107,16 @@ impl Binder<'_> {
         let mut bound = match (aggregate, self.state.window_functions().get(name)) {
             (Some(function), _) => {
                 let mut args = self.bind_aggregate_arguments(function, call, scope)?;
+                read_variants(function.name(), &mut args, scope);
                 implicit_casts::match_aggregate(function, &mut args, scope.schema())?;
                 WindowFunction::new(Arc::clone(function), args)
             }
             (None, Some(function)) => {
                 let mut args = self.bind_arguments(call, function.signature(), scope)?;
                 if let ("lag" | "lead", [value, _, default]) = (name, &mut args[..]) {
+                    if scope.logical_type_of(value).is_some_and(|it| it.has_variant()) {
+                        self.unify([&mut *value, &mut *default], Context::Arguments, name, scope)?;
+                    }
                     let (found, target) = (scope.type_of(default)?, scope.type_of(value)?);
                     check_assignment(&found, &Field::new(name, target.clone(), true))?;
                     let fits = default.as_literal().is_none_or(|it| it.cast_to(&target).is_ok());

@@ -10,6 +10,7 @@ use delta_kernel::schema::{StructField, StructType};
 use delta_kernel::table_features::ColumnMappingMode;
 use serde_json::{Value, json};
 use swath_common::error::Result;
+use swath_common::logical_type::{LogicalType, LogicalTypes};
 
 use super::actions::now_ms;
 use super::{DeltaTable, Operation, PartitionValues, Transaction};
@@ -27,6 +28,22 @@ pub struct Layout {
     declared: Arc<StructType>,
     /// The `protocol` and `metaData` actions, if these change.
     pub(super) actions: Vec<Value>,
+}
+
+impl Layout {
+    /// The logical types of the columns that are stored as strings.
+    pub fn logical_types(&self) -> LogicalTypes {
+        let columns = self.declared.fields().zip(self.logical.fields());
+        columns.map(|(column, field)| recorded_type(column, field.data_type())).collect()
+    }
+}
+
+/// The key in the metadata of a column of strings that has its logical type, which Delta lacks.
+pub const LOGICAL_TYPE: &str = "swath.logicalType";
+
+pub(crate) fn recorded_type(column: &StructField, data_type: &DataType) -> Option<LogicalType> {
+    let recorded = serde_json::from_str(&column.metadata.get(LOGICAL_TYPE)?.to_string()).ok();
+    LogicalType::kept_in_files(recorded, data_type, &mut |_| {})
 }
 
 impl DeltaTable {

@@ -16,6 +16,7 @@ use swath_common::units::quote_literal;
 
 use super::Change;
 use super::retention::normalize_duration;
+use crate::delta::write::LOGICAL_TYPE;
 use crate::delta::write::features::add_feature;
 use crate::delta::write::{DeltaTable, Layout, Operation};
 
@@ -139,6 +140,10 @@ impl Alteration {
         let at =
             self.find_column(field.name()).ok_or_else(|| Error::undefined_column(field.name()))?;
         self.fields[at]["type"] = self.declare(field)?["type"].take();
+        if let Some(metadata) = self.fields[at]["metadata"].as_object_mut() {
+            metadata.remove(LOGICAL_TYPE);
+            metadata.extend(field.metadata().iter().map(|(key, it)| (key.clone(), json!(it))));
+        }
         self.operation = Some("CHANGE COLUMN");
         Ok(())
     }

@@ -1,0 +1,238 @@
+//! VARIANT values, which are JSON documents that compare by value.
+//!
+//! Equal values have the same canonical form: no spaces, sorted keys, one spelling of each number,
+//! and NULL for `null`. A sort key is a string whose order is that of the values: booleans,
+//! numbers, strings, arrays, objects. The canonical form follows it, so that `max` can return it.
+
+use std::fmt::Write;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, StringViewBuilder};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Float64Type};
+use datafusion::common::Result;
+use datafusion::logical_expr::{Expr, ScalarUDF, lit};
+use swath_common::nested_values::map_values_at;
+
+use super::arguments::with_stack;
+use super::unquote::field_names;
+use super::value::Json;
+use crate::polymorphic_function::polymorphic_udf;
+
+/// Converts JSON to its canonical form.
+pub const NORMALIZE: &str = "swath_variant";
+pub const TO_KEY: &str = "swath_variant_key";
+pub const FROM_KEY: &str = "swath_variant_value";
+
+/// Separates a key from the canonical form.
+const SEPARATOR: char = '\0';
+/// Ends a string, an array or an object in a key, and sorts before their content.
+const END: char = '\u{1}';
+const ESCAPE: char = '\u{2}';
+/// Larger exponents are written out, so a DECIMAL never has one.
+const PLAIN_EXPONENT_MAX: i64 = 40;
+/// Makes every exponent a number of ten digits.
+const EXPONENT_BIAS: i64 = 5_000_000_000;
+
+/// Applies one of the functions to the values at a path, as for [`map_values_at`].
+pub fn call(name: &str, value: Expr, path: &[&str]) -> Expr {
+    function(name).call([value].into_iter().chain(path.iter().map(|name| lit(*name))).collect())
+}
+
+pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
+    [NORMALIZE, TO_KEY, FROM_KEY].into_iter().map(function)
+}
+
+fn function(name: &str) -> ScalarUDF {
+    polymorphic_udf(
+        &[name],
+        &[],
+        |_, types| Ok(types[0].clone()),
+        |call| {
+            let convert = |values: &ArrayRef| with_stack(|| convert_all(values, call.name));
+            map_values_at(&call.array(0)?, &field_names(&call.args[1..]), &convert)
+        },
+    )
+}
+
+/// Converts values to VARIANT, given their JSON. Those that JSON lacks become the same strings as
+/// in a scan.
+pub(super) fn from_values(values: &ArrayRef, documents: &ArrayRef) -> Result<ArrayRef> {
+    let mut documents = cast(documents, &DataType::Utf8View)?;
+    if values.data_type().is_binary() {
+        let blobs = cast(values, &DataType::LargeBinary)?;
+        let encode = |bytes: &[u8]| format!("\"{}\"", STANDARD.encode(bytes));
+        let strings = blobs.as_binary::<i64>().iter().map(|bytes| bytes.map(encode));
+        documents = Arc::new(strings.collect::<StringViewArray>());
+    } else if values.data_type().is_floating() {
+        let numbers = cast(values, &DataType::Float64)?;
+        let pairs = numbers.as_primitive::<Float64Type>().iter().zip(documents.as_string_view());
+        let strings = pairs.map(|(number, document)| match number? {
+            f64::INFINITY => Some("\"Infinity\""),
+            f64::NEG_INFINITY => Some("\"-Infinity\""),
+            number if number.is_nan() => Some("\"NaN\""),
+            _ => document,
+        });
+        let strings: StringViewArray = strings.collect();
+        documents = Arc::new(strings);
+    }
+    with_stack(|| convert_all(&documents, NORMALIZE))
+}
+
+fn convert_all(values: &ArrayRef, function: &str) -> Result<ArrayRef> {
+    let strings = cast(values, &DataType::Utf8View)?;
+    let (mut converted, mut out) = (StringViewBuilder::with_capacity(values.len()), String::new());
+    for text in strings.as_string_view() {
+        if function == FROM_KEY {
+            converted.append_option(text.and_then(|key| key.rsplit(SEPARATOR).next()));
+            continue;
+        }
+        let Some(mut json) = text.map(Json::parse).transpose()?.filter(|it| !it.is_null()) else {
+            converted.append_null();
+            continue;
+        };
+        json.for_each_object(|members| members.sort_by(|one, other| one.0.cmp(&other.0)));
+        out.clear();
+        if function == TO_KEY {
+            write_key(&json, &mut out);
+            out.push(SEPARATOR);
+        }
+        write_canonical(&json, &mut out);
+        converted.append_value(&out);
+    }
+    Ok(cast(&converted.finish(), values.data_type())?)
+}
+
+/// The number `0.digits × 10^exponent`. Its first and last digits are not 0, and zero has none.
+struct Number {
+    is_negative: bool,
+    digits: String,
+    exponent: i64,
+}
+
+impl Number {
+    fn parse(text: &str) -> Self {
+        let unsigned = text.trim_start_matches('-');
+        let (mantissa, power) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
+        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+        let all = [whole, fraction].concat();
+        let significant = all.trim_start_matches('0');
+        let extreme = if power.starts_with('-') { i32::MIN } else { i32::MAX };
+        let power = i64::from(power.parse::<i32>().unwrap_or(extreme));
+        Number {
+            is_negative: text.starts_with('-'),
+            digits: significant.trim_end_matches('0').to_string(),
+            exponent: power + significant.len() as i64 - fraction.len() as i64,
+        }
+    }
+
+    fn write(&self, out: &mut String) {
+        let (digits, places) = (self.digits.as_str(), self.exponent.unsigned_abs() as usize);
+        if digits.is_empty() {
+            return out.push('0');
+        }
+        out.extend(self.is_negative.then_some('-'));
+        let _ = if self.exponent.abs() > PLAIN_EXPONENT_MAX {
+            let point = if digits.len() > 1 { "." } else { "" };
+            write!(out, "{}{point}{}e{}", &digits[..1], &digits[1..], self.exponent - 1)
+        } else if self.exponent <= 0 {
+            write!(out, "0.{}{digits}", "0".repeat(places))
+        } else if places < digits.len() {
+            write!(out, "{}.{}", &digits[..places], &digits[places..])
+        } else {
+            write!(out, "{digits:0<places$}")
+        };
+    }
+
+    fn write_key(&self, out: &mut String) {
+        let _ = if self.digits.is_empty() {
+            out.write_char('e')
+        } else if self.is_negative {
+            let inverted = self.digits.bytes().map(|digit| char::from(b'9' - digit + b'0'));
+            write!(out, "d{}{}~", EXPONENT_BIAS - self.exponent, inverted.collect::<String>())
+        } else {
+            write!(out, "f{}{}{END}", EXPONENT_BIAS + self.exponent, self.digits)
+        };
+    }
+}
+
+fn write_canonical(json: &Json<'_>, out: &mut String) {
+    let (open, close) = match json {
+        Json::Number(text) => return Number::parse(text).write(out),
+        Json::Array(_) => ('[', ']'),
+        Json::Object(_) => ('{', '}'),
+        scalar => {
+            let _ = write!(out, "{scalar}");
+            return;
+        }
+    };
+    out.push(open);
+    for (position, (key, value)) in json.children().enumerate() {
+        out.extend((position > 0).then_some(','));
+        if let Some(key) = key {
+            let _ = write!(out, "{}:", Json::String(key.into()));
+        }
+        write_canonical(value, out);
+    }
+    out.push(close);
+}
+
+fn write_key(json: &Json<'_>, out: &mut String) {
+    match json {
+        Json::Bool(value) => out.push(if *value { 'b' } else { 'a' }),
+        // Infinity and NaN, as strings, are already greater than all numbers.
+        Json::String(text) if text == "-Infinity" => out.push('c'),
+        Json::Number(text) => Number::parse(text).write_key(out),
+        Json::String(text) => write_string_key(text, out),
+        Json::Array(_) | Json::Object(_) => {
+            out.push(if matches!(json, Json::Array(_)) { 't' } else { 'u' });
+            for (key, value) in json.children() {
+                if let Some(key) = key {
+                    write_string_key(key, out);
+                }
+                write_key(value, out);
+            }
+            out.push(END);
+        }
+        Json::Null => out.push('z'),
+    }
+}
+
+fn write_string_key(text: &str, out: &mut String) {
+    out.push('s');
+    for character in text.chars() {
+        out.extend((character <= ESCAPE).then_some(ESCAPE));
+        out.push(character);
+    }
+    out.push(END);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn convert(text: &str, function: &str) -> String {
+        let values: ArrayRef = Arc::new(StringViewArray::from(vec![text]));
+        convert_all(&values, function).expect("valid").as_string_view().value(0).to_string()
+    }
+
+    #[test]
+    fn keys_have_the_order_of_their_values_and_convert_back() {
+        let sorted = r#"false true "-Infinity" -1e300 -10 -9.55 -9.5 -9 -0.01 0 1.5e-300 0.001 0.1 9
+            9.5 10 9007199254740992 9007199254740993 1e300 "" "10" "9" "a" "a\u0000" "a\u0002" "a!"
+            "é" [] [-1] [1] [1,2] [1,null] [1.5] [10] {} {"a":2} {"a":2,"b":1} {"a":10} {"b":1}"#;
+        let keys = Vec::from_iter(sorted.split_whitespace().map(|text| convert(text, TO_KEY)));
+        assert!(keys.is_sorted_by(|one, other| one < other), "{keys:?}");
+        for (text, key) in sorted.split_whitespace().zip(&keys) {
+            assert_eq!(convert(key, FROM_KEY), text);
+        }
+    }
+
+    #[test]
+    fn equal_values_have_one_form() {
+        let written = r#"{"b": [-0.0, 1E+2, 1.50, 25e-3], "a": "\u0041"}"#;
+        assert_eq!(convert(written, NORMALIZE), r#"{"a":"A","b":[0,100,1.5,0.025]}"#);
+    }
+}

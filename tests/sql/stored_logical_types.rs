@@ -1,0 +1,129 @@
+//! Each assignment to each kind of table validates and normalizes JSON and UUID values, and files
+//! and variables keep the logical types.
+
+use swath::Engine;
+use tempfile::TempDir;
+
+use crate::support::with_slashes;
+
+const UPPER: &str = "'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'";
+
+struct Scratch(Engine, TempDir);
+
+impl Scratch {
+    fn new() -> Self {
+        Scratch(Engine::open().expect("an engine"), tempfile::tempdir().expect("a directory"))
+    }
+
+    /// Runs statements, in which `@` is the directory and `$u` a UUID in upper case.
+    fn run(&self, statements: &str) -> swath::Result<swath::Answer> {
+        let sql = statements.replace('@', &with_slashes(self.1.path())).replace("$u", UPPER);
+        let mut answers = sql.split("; ").map(|statement| self.0.query(statement));
+        let first = answers.next().expect("a statement")?;
+        answers.try_fold(first, |_, answer| answer)
+    }
+
+    fn check(&self, statements: &str) {
+        let holds = self.run(statements).and_then(|answer| answer.scalar::<bool>());
+        assert!(matches!(holds, Ok(true)), "{statements}: {holds:?}");
+    }
+
+    fn check_error(&self, statements: &str, expected: &str) {
+        let error = self.run(statements).expect_err(statements).to_string();
+        assert!(error.contains(expected), "{statements}: {error}");
+    }
+}
+
+#[test]
+fn every_assignment_validates_and_normalizes() {
+    let assignments = [
+        "INSERT INTO $t VALUES (3, $x, $j)",
+        "INSERT INTO $t SELECT 3, $x, $j",
+        "UPDATE $t SET u = $x, j = $j WHERE n = 2",
+        "MERGE INTO $t USING (SELECT 3 AS n) s USING (n) WHEN NOT MATCHED THEN INSERT VALUES (3, $x, $j)",
+        "COPY (SELECT 3 AS n, $x AS u, $j AS j) TO '@/a.parquet'; COPY $t FROM '@/a.parquet'",
+        "COPY (SELECT 3 AS n, $x AS u, $j AS j) TO '@/a.parquet'; COPY INTO $t FROM '@/a.parquet'",
+        "COPY (SELECT 3 AS n, $x AS u, $j AS j) TO $t (APPEND)",
+    ];
+    let rows = "(FROM (VALUES (1, $u::UUID, '1'::JSON), (2, uuid(), NULL)) v(n, u, j))";
+    let tables = [
+        ("t", format!("CREATE TABLE t AS {rows}")),
+        ("'@/d/'", format!("COPY {rows} TO '@/d/'")),
+        #[cfg(feature = "delta")]
+        ("'@/lake'", format!("COPY {rows} TO '@/lake' (FORMAT delta)")),
+    ];
+    let scratch = Scratch::new();
+    for (table, create) in tables {
+        scratch.run(&format!("{create}; ALTER TABLE {table} ADD UNIQUE (u)")).expect("created");
+        for assignment in &assignments[..if table == "t" { 5 } else { assignments.len() }] {
+            for (uuid, json, error) in
+                [("'n/a'", "'1'", "to UUID"), ("uuid()", "'{'", "to JSON"), ("$u", "'1'", "a0eebc")]
+            {
+                let sql = assignment.replace("$t", table).replace("$x", uuid).replace("$j", json);
+                scratch.check_error(&sql, error);
+            }
+        }
+        scratch.check_error(&format!("ALTER TABLE {table} ADD x UUID DEFAULT 'n/a'"), "to UUID");
+        scratch.check(&format!(
+            "ALTER TABLE {table} ADD x UUID DEFAULT $u; SELECT x = $u AND to_json(j) = '1' FROM {table} WHERE u = $u"
+        ));
+    }
+}
+
+#[test]
+fn files_and_variables_keep_the_types() {
+    let scratch = Scratch::new();
+    for (value, condition) in [
+        ("$u::UUID", "$x = $u"),
+        ("'[5]'::JSON", "to_json($x) = '[5]'"),
+        ("'a'::VARIANT", "$x = 'a' AND to_json($x) = '\"a\"'"),
+    ] {
+        for (value, part) in [(value.to_string(), "v"), (format!("[{value}]"), "v[1]")] {
+            for route in [
+                "COPY (SELECT $v AS v) TO '@/a.parquet'; COPY (FROM '@/a.parquet') TO '@/b.parquet'; SELECT $c FROM '@/b.parquet'",
+                #[cfg(feature = "delta")]
+                "COPY (SELECT $v AS v) TO '@/lake' (FORMAT delta, OVERWRITE); SELECT $c FROM '@/lake'",
+                "SET VARIABLE x = (SELECT $v); SELECT $c FROM (SELECT getvariable('x') AS v)",
+            ] {
+                scratch.check(
+                    &route.replace("$v", &value).replace("$c", &condition.replace("$x", part)),
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn the_files_of_a_directory_agree_on_their_types() {
+    let (typed, plain) = ("$u::UUID AS u, '1'::JSON AS j", "$u AS u, '1' AS j");
+    for (first, later) in [(typed, plain), (plain, typed)] {
+        Scratch::new().check(&format!(
+            "COPY (SELECT {first}, 1 AS k) TO '@/d' (PARTITION_BY k); \
+             COPY (SELECT {later}, 2 AS k) TO '@/d' (APPEND); \
+             INSERT INTO '@/d' SELECT {later}, 3; \
+             COPY (SELECT {later}) TO '@/d/k=4/'; \
+             UPDATE '@/d' SET k = 5 WHERE k = 3; \
+             SELECT count(*) = 2 FROM (SELECT DISTINCT name, logical_type \
+                 FROM parquet_schema('@/d') WHERE name IN ('u', 'j'))"
+        ));
+    }
+}
+
+#[test]
+fn a_blob_returns_from_json() {
+    let scratch = Scratch::new();
+    for (value, name) in [
+        ("'a\\xFF'::BLOB", "BLOB"),
+        ("[''::BLOB, 'ab'::BLOB]", "BLOB[]"),
+        ("{'b': 'ab'::BLOB, 's': 'ab'}", "STRUCT(b BLOB, s VARCHAR)"),
+        ("MAP {'ab': 'ab'::BLOB}", "MAP(VARCHAR, BLOB)"),
+    ] {
+        scratch.check(&format!(
+            "COPY (SELECT {value} AS v) TO '@/a.json'; CREATE OR REPLACE TABLE t (v {name}); \
+             COPY t FROM '@/a.json'; INSERT INTO t SELECT to_json({value}); \
+             SELECT bool_and(v = {value} AND to_json(v)::{name} = v) FROM t"
+        ));
+    }
+    scratch
+        .check("SELECT from_json('[\"6162\", \"xyz\"]', '[\"BLOB\"]') = ['ab'::BLOB, 'xyz'::BLOB]");
+}
