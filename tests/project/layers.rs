@@ -97,6 +97,42 @@ fn the_engine_does_not_name_the_parser() {
     }
 }
 
+/// Lists what they may use, so that a new re-export of syntax is not missed.
+#[test]
+fn tables_and_the_handlers_of_changes_use_no_syntax() {
+    const ALLOWED: [&str; 14] = [
+        "binder::change::",
+        "binder::declared::",
+        "binder::definition::",
+        "binder::identifiers::is_same_name;",
+        "locations::sources::Source;",
+        "types::assignment::TargetColumn;",
+        "types::logical::",
+        // Enums without fields.
+        "statement::change::Verb;",
+        "statement::create::IfExists;",
+        // Stored definitions, which a table reads from text and writes as text.
+        "statement::declarations::Declarations;",
+        "statement::declarations::UniqueKey;",
+        "statement::spark_conditions::parse_checks;",
+        "statement::spark_conditions::{format_check, parse_checks};",
+        "statement::table_names::quote_name;",
+    ];
+    let (tables, handlers) = ("src/engine/table", "src/engine/statements/change");
+    for path in [tables, handlers].into_iter().flat_map(|it| sources(Path::new(it))) {
+        let code = code(&path);
+        for used in code.split("swath_sql::").skip(1).filter_map(|rest| rest.lines().next()) {
+            let is_allowed = ALLOWED.iter().any(|allowed| used.starts_with(allowed));
+            assert!(is_allowed && !used.contains("ChangedTable"), "{} uses {used}", path.display());
+        }
+        for word in code.split(|c: char| !c.is_alphanumeric() && c != '_') {
+            let holds_syntax = ["Bound", "OpenChange", "Request", "Statement"].contains(&word);
+            let is_planner = word == "Planner" && path.starts_with(tables);
+            assert!(!holds_syntax && !is_planner, "{} uses {word}", path.display());
+        }
+    }
+}
+
 #[test]
 fn the_library_reads_no_environment_and_no_terminal() {
     for path in sources(Path::new("src")) {

@@ -307,6 +307,27 @@ fn explain_changes_nothing_and_shows_no_internal_name() {
 }
 
 #[test]
+fn explain_analyze_runs_each_query_of_a_merge_and_leaves_no_trace() {
+    fn list(directory: &Path) -> std::collections::BTreeSet<std::path::PathBuf> {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        entries.flat_map(|entry| list(&entry.path()).into_iter().chain([entry.path()])).collect()
+    }
+    let merge = "MERGE INTO $t t USING '$d/raw' s ON t.k = s.k - 1 \
+        WHEN MATCHED THEN UPDATE SET v = s.v WHEN NOT MATCHED THEN INSERT \
+        WHEN NOT MATCHED BY SOURCE THEN DELETE";
+    for kind in KINDS.into_iter().filter(|kind| kind.0 != "Other directory") {
+        let table = Table::create(kind);
+        let before = list(&table.directory.path().join("t"));
+        let plan = table.run(&format!("EXPLAIN ANALYZE {merge}")).expect("a plan");
+        for step in ["Scan csv", "Keep the source", "matched rows", "by source", "Insert: "] {
+            assert_eq!(plan.matches(step).count(), 1, "{kind:?}: {step}\n{plan}");
+        }
+        assert_eq!(list(&table.directory.path().join("t")), before, "{kind:?}");
+        assert_eq!(table.check("ROWS => 1,10,a 2,20,b"), None);
+    }
+}
+
+#[test]
 fn copy_obeys_the_constraints_of_files() {
     for kind in &KINDS[2..6] {
         assert_eq!(Table::create(*kind).check(COPY_SCRIPT), None, "{kind:?}");

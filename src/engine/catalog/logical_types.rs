@@ -2,17 +2,12 @@
 
 use std::sync::{Arc, Weak};
 
-use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
-use datafusion::common::{DFSchema, Result};
-use datafusion::execution::SessionState;
-use datafusion::logical_expr::Expr;
 use parking_lot::Mutex;
 use swath_dataset::logical_types::logical_types_of_files;
 use swath_output::{EMBEDDED_JSON, is_embedded_json};
-use swath_sql::types::logical::{LogicalType, LogicalTypeExt, LogicalTypes};
+use swath_sql::types::logical::{LogicalType, LogicalTypes};
 
 use super::zoned_table::ZonedTable;
 
@@ -36,29 +31,6 @@ impl TableTypes {
         let known = self.0.lock().iter().find(|(known, _)| known.ptr_eq(&wanted)).cloned();
         known.map_or_else(|| logical_types_of_files(table.as_ref()), |(_, types)| types)
     }
-}
-
-/// Converts new rows of a table to its logical types, as INSERT does.
-pub(crate) fn convert_rows(
-    rows: &mut [RecordBatch],
-    types: &[Option<LogicalType>],
-    state: &SessionState,
-) -> Result<()> {
-    let Some(first) = rows.first() else { return Ok(()) };
-    let schema = DFSchema::try_from(first.schema())?;
-    for (position, logical_type) in types.iter().enumerate() {
-        let Some(logical_type) = logical_type else { continue };
-        let converted =
-            logical_type.convert(Expr::from(schema.qualified_field(position)), false, state)?;
-        let converted = state.create_physical_expr(converted, &schema)?;
-        for batch in rows.iter_mut() {
-            let values = converted.evaluate(batch)?.into_array(batch.num_rows())?;
-            let mut columns = batch.columns().to_vec();
-            columns[position] = cast(&values, columns[position].data_type())?;
-            *batch = RecordBatch::try_new(batch.schema(), columns)?;
-        }
-    }
-    Ok(())
 }
 
 /// The schema of a result whose JSON values the JSON writer embeds. It removes the marks of an

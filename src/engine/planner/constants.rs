@@ -12,7 +12,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::ast::{Expr as SqlExpr, build};
-use swath_sql::binder::{self, Binding, BoundPlan, Environment};
+use swath_sql::binder::{self, Binding, BoundPlan, BoundStatement, Environment};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::{complexity_limits, desugar, unsupported};
 
@@ -38,12 +38,14 @@ impl Resolver<'_> {
             virtual_columns: &virtual_columns,
             inferred: None,
             values: &[],
-            targets: &[],
+            target: None,
             user: self.runtime.user_name(),
             database: crate::catalog::names::DATABASE,
             schema: &self.catalog.current_schema(),
         };
-        let Binding::Plan(BoundPlan { plan, .. }) = binder::bind(&statement, environment)? else {
+        let Binding::Bound(BoundStatement::Plan(BoundPlan { plan, .. })) =
+            binder::bind(&statement, environment)?
+        else {
             return Err(not_constant());
         };
         unsupported::check_plan(&plan)?;

@@ -14,21 +14,21 @@ use swath_dataset::field_text::{has_text_fields, scan_with_text};
 use swath_dataset::logical_types::has_declared_logical_types;
 use swath_optimizer::field_text::{self, TextScans};
 use swath_plan::field_text::{Source, text_name};
+use swath_sql::binder::change::ChangedTable;
 use swath_sql::binder::identifiers::{self, is_same_name};
 use swath_sql::binder::inferred_types::InferredColumns;
-use swath_sql::binder::{self, Binding, BoundPlan, Environment, FoundTable};
+use swath_sql::binder::{self, Binding, BoundPlan, BoundStatement, Environment, FoundTable};
 use swath_sql::locations::fields::find_fields;
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::types::assignment::TargetColumn;
 use swath_sql::types::logical::LogicalTypes;
 use swath_sql::types::type_names;
 use swath_sql::{desugar, unsupported};
 
+use super::Planner;
 use super::assignment::Writes;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
 use super::unseen_columns::needs_all_files;
-use super::{Planner, Request};
 use crate::catalog::session_catalog::SessionCatalog;
 
 impl Planner<'_> {
@@ -85,43 +85,26 @@ impl Planner<'_> {
         }
     }
 
-    /// A planner for queries that contain the plan of this one, and are bound only to find out how
-    /// they use its columns. `None` if that does not matter.
-    pub(crate) fn for_enclosing_queries(&self) -> Option<Self> {
-        self.inputs.inferred.as_ref()?;
-        let quiet = self.quiet();
-        quiet.executor.files.select_all();
-        Some(quiet)
-    }
-
-    /// Binds such a query. `inner` is the planner of the plan that it contains.
-    pub(crate) async fn bind_enclosing_query(
-        &mut self,
-        query: SqlStatement,
-        request: Request<'_>,
-        inner: &Planner<'_>,
-    ) -> Planning<LogicalPlan> {
-        let bound = Box::pin(self.bind_statement(query, request)).await?;
-        self.inputs.inferred.clone_from(&inner.inputs.inferred);
-        Ok(self.bind_plan(&bound.statement).await?.plan)
-    }
-
     /// Runs the binder, and the queries whose values it needs.
     pub(crate) async fn bind_plan(&self, statement: &SqlStatement) -> Planning<BoundPlan> {
-        self.bind_rows(statement, &[]).await
+        let BoundStatement::Plan(bound) = self.bind_against(statement, None).await? else {
+            return Err(Error::internal("expected a query").into());
+        };
+        self.add_read_tables(&bound.plan)?;
+        Ok(bound)
     }
 
-    /// The same for a query whose columns are assigned to `targets`.
-    pub(crate) async fn bind_rows(
+    /// The same for any statement. A change needs its table.
+    pub(super) async fn bind_against(
         &self,
         statement: &SqlStatement,
-        targets: &[TargetColumn],
-    ) -> Planning<BoundPlan> {
+        target: Option<ChangedTable<'_>>,
+    ) -> Planning<BoundStatement> {
         let borrowed = self.executor.borrow_state();
         let (state, virtual_columns) = (&*borrowed, &self.inputs.virtual_columns);
         if let SqlStatement::Delegated(delegated) = statement {
             let plan = state.statement_to_plan(delegated.to_datafusion()).await?;
-            return Ok(BoundPlan { plan, logical_types: Vec::new() });
+            return Ok(BoundStatement::Plan(BoundPlan { plan, logical_types: Vec::new() }));
         }
         let inferred = self.inputs.inferred.as_deref().map(|inputs| inputs as &dyn InferredColumns);
         let (mut tables, mut values) = (HashMap::new(), Vec::new());
@@ -138,22 +121,19 @@ impl Planner<'_> {
                 virtual_columns,
                 inferred,
                 values: &values,
-                targets,
+                target,
                 user: self.executor.runtime.user_name(),
                 database: crate::catalog::names::DATABASE,
                 schema: &self.catalog.current_schema(),
             };
             let query = match binder::bind(statement, environment)? {
-                Binding::Plan(bound)
+                Binding::Bound(bound)
                     if self.executor.files.is_partial()
-                        && needs_all_files(statement, &bound.plan, environment)? =>
+                        && needs_all_files(statement, bound.first_plan(), environment)? =>
                 {
                     return Err(Unplanned::Needs(Need::AllFiles));
                 }
-                Binding::Plan(bound) => {
-                    self.add_read_tables(&bound.plan)?;
-                    return Ok(bound);
-                }
+                Binding::Bound(bound) => return Ok(bound),
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
                     let answer =

@@ -12,6 +12,7 @@
 
 pub(super) mod assignment;
 pub(super) mod bound_inputs;
+mod change;
 pub(super) mod column_use;
 mod constants;
 pub(super) mod definitions;
@@ -53,8 +54,6 @@ use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalTypes;
 use swath_optimizer::logical::tie_break::Ties;
 use swath_sql::ast::{ObjectName, build};
-use swath_sql::binder::HiddenColumns;
-use swath_sql::binder::identifiers::written_name;
 use swath_sql::locations::copy_from::CopiedColumns;
 use swath_sql::locations::scan_hints::find_scan_hints;
 use swath_sql::params::Params;
@@ -274,20 +273,6 @@ impl<'a> Planner<'a> {
         let state = self.catalog.context().state_ref();
         let keeps_order = desugar_statement(&mut statement, is_summary, &state.read())?;
         Ok(Bound { statement, headers, keeps_order, tables })
-    }
-
-    /// Like [`Planner::add_hidden_table`]. `*` covers only the first `visible_count` columns.
-    pub(super) fn add_table_with_virtual_columns(
-        &mut self,
-        table: Arc<dyn TableProvider>,
-        visible_count: usize,
-        need_qualifier: bool,
-    ) -> ObjectName {
-        let (schema, name) = (table.schema(), self.add_hidden_table(table));
-        let columns = schema.fields().iter().skip(visible_count).map(|field| field.name().clone());
-        let hidden = HiddenColumns { virtual_columns: columns.collect(), need_qualifier };
-        self.inputs.virtual_columns.insert(written_name(&name), hidden);
-        name
     }
 
     /// Registers a table under a new name that no list shows, until the attempt ends.

@@ -27,6 +27,8 @@ use crate::runtime::update_check::UpdateCheck;
 pub(crate) struct Inherited {
     /// Whether the aggregate cache is used whenever there is one, regardless of the setting.
     pub(crate) reuses_aggregates: bool,
+    /// Whether a change is only explained or described, so that it must leave no trace.
+    pub(crate) is_dry_run: bool,
     /// Set for the query of a write.
     pub(crate) read_set: Option<ReadSet>,
     pub(crate) update_check: Option<UpdateCheck>,

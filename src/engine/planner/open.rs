@@ -18,7 +18,7 @@ use swath_formats::InputFormat;
 use swath_formats::csv::reject::OnError;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::has;
-use swath_sql::binder::{HiddenColumns, VirtualColumns, identifiers};
+use swath_sql::binder::{VirtualColumns, identifiers};
 use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
 use swath_sql::locations::scan_hints::NamedJoinKeys;
 use swath_sql::locations::sources::{Purpose, Source};
@@ -81,11 +81,7 @@ impl<'a> Registered<'a> {
     }
 
     pub(super) fn virtual_columns(&self) -> VirtualColumns {
-        let hidden = |table: &OpenTable| HiddenColumns {
-            virtual_columns: table.hidden.clone(),
-            need_qualifier: false,
-        };
-        self.tables.iter().map(|table| (table.name.clone(), hidden(table))).collect()
+        self.tables.iter().map(|table| (table.name.clone(), table.hidden.clone())).collect()
     }
 
     /// The bytes of the files of all tables.

@@ -9,44 +9,32 @@ use datafusion::logical_expr::{Cast, Expr as LogicalExpr, LogicalPlan, TryCast};
 use swath_common::error::Result;
 use swath_common::notes::Notes;
 use swath_common::traverse::{Traverse, TraverseSubqueries};
-use swath_sql::binder::references::{compare_with_items, parameter_key};
+use swath_sql::binder::BoundStatement;
+use swath_sql::binder::change::ChangedTable;
+use swath_sql::binder::references::compare_with_items;
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 
 use super::statement::{Mode, ParameterTypes, Statement};
 use super::{Planner, Request};
 
-/// The types of the parameters that `params` lacks. `query` is the query within the statement.
+/// The types of the parameters that `params` lacks. `query` is the query within the statement, or
+/// the change of `table`.
 pub(crate) async fn infer_parameter_types(
     planner: &Planner<'_>,
     statement: &Statement,
-    query: Option<&SqlStatement>,
+    (query, table): (Option<&SqlStatement>, Option<ChangedTable<'_>>),
     params: &Params,
 ) -> ParameterTypes {
     let open = Statement { mode: Mode::KeepPlaceholders, ..statement.clone() };
     let request = Request { statement: &open, params };
     let mut types = ParameterTypes::new();
-    let inner = match &statement.parsed {
-        SqlStatement::Explain(explain) => &explain.statement,
-        other => other,
-    };
-    if let SqlStatement::Change(change) = inner
-        && let Some((columns, rows)) = change.assigned_values()
-        && let Ok(plan) = plan_for_types(planner, columns.into(), request).await
-    {
-        for row in rows {
-            for (value, column) in row.into_iter().zip(plan.schema().fields().iter()) {
-                if let Some(key) = parameter_key(value) {
-                    record(&mut types, key, column.data_type());
-                }
-            }
-        }
+    for (key, data_type) in table.iter().flat_map(|it| it.assigned_parameters()).flatten() {
+        record(&mut types, key, data_type);
     }
-    let mut query = query.cloned();
-    let lists = query.as_mut().map(|query| compare_with_items(query, params)).unwrap_or_default();
-    if let Some(query) = query
-        && let Ok(plan) = plan_for_types(planner, query, request).await
-    {
+    let Some(mut query) = query.cloned() else { return types };
+    let lists = compare_with_items(&mut query, params);
+    for plan in plan_for_types(planner, &query, table, request).await.unwrap_or_default() {
         // The closures do not fail.
         let _ = plan.apply_deep(|node| {
             node.apply_expressions(|expr| {
@@ -71,15 +59,21 @@ pub(crate) async fn infer_parameter_types(
 
 async fn plan_for_types(
     planner: &Planner<'_>,
-    query: SqlStatement,
+    query: &SqlStatement,
+    table: Option<ChangedTable<'_>>,
     request: Request<'_>,
-) -> Result<LogicalPlan> {
+) -> Result<Vec<LogicalPlan>> {
     // Placeholders must not influence the types that the statement chooses for columns.
     let mut planner = planner.with_inferred_types();
     planner.executor.notes = Notes::default();
     planner
-        .plan_with(&query, request, async |planner, bound| {
-            Ok(planner.bind_plan(&bound.statement).await?.plan)
+        .plan_with(query, request, async |planner, bound| {
+            Ok(match planner.bind_against(&bound.statement, table).await? {
+                BoundStatement::Plan(query) => vec![query.plan],
+                BoundStatement::Change(it) => {
+                    it.queries.into_iter().chain(it.returning).map(|query| query.plan).collect()
+                }
+            })
         })
         .await
 }

@@ -274,10 +274,7 @@ impl Planner<'_> {
         &self,
         query: &LogicalPlan,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        self.plan_in_order(query).await.map_err(|unplanned| match unplanned {
-            Unplanned::Failed(error) => error,
-            Unplanned::Needs(_) => Error::internal("a table with a declared schema was sampled"),
-        })
+        self.plan_in_order(query).await.map_err(Unplanned::into_error)
     }
 }
 

@@ -46,6 +46,16 @@ impl From<DataFusionError> for Unplanned {
     }
 }
 
+impl Unplanned {
+    /// The error of a step outside the loop, whose tables are known to be complete.
+    pub(crate) fn into_error(self) -> Error {
+        match self {
+            Unplanned::Failed(error) => error,
+            Unplanned::Needs(_) => Error::internal("a table that must be complete was sampled"),
+        }
+    }
+}
+
 impl Planner<'_> {
     /// Binds a statement and plans it with `make_plan`. That may be called several times, so it
     /// must have no effect: the caller executes what it returns.

@@ -107,7 +107,7 @@ fn bind_with_column(
         tables.insert(reference.clone(), table.as_ref().map(extend).map_err(Clone::clone));
     }
     match binder::bind(statement, Environment { tables: &tables, ..environment }) {
-        Ok(Binding::Plan(bound)) => Some(Usage::find_used(&bound.plan)),
+        Ok(Binding::Bound(bound)) => Some(Usage::find_used(bound.first_plan())),
         Ok(_) => None,
         // As with an alias in GROUP BY, the statement has no other valid meaning.
         Err(error) => matches!(error.code(), ErrorCode::AmbiguousColumn | ErrorCode::GroupingError)

@@ -2,18 +2,26 @@
 //!
 //! A unique index is a named UNIQUE constraint, and other indexes are not recorded.
 
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use futures::FutureExt;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_sql::ast::inspect::as_identifier;
-use swath_sql::ast::{ObjectName, build};
+use swath_sql::ast::{ObjectName, TableFactor, build};
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::binder::identifiers::{
     is_same_name, name_parts, normalize, table_reference, view_key,
 };
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::alter::{AlterOperation, Comment, CreateIndex, Rename};
+use swath_sql::statement::alter::{AlterOperation, ColumnChange, Comment, CreateIndex, Rename};
+use swath_sql::statement::alteration::Alteration;
 use swath_sql::statement::declarations::find_column;
 use swath_sql::statement::table_names::{as_location, other_schema};
+use swath_sql::types::assignment::TargetColumn;
 
+use super::find_table::find_table;
 use super::view::{rename_view, undefined_view};
 use crate::catalog::ddl::redeclare_stored;
 use crate::catalog::memory_tables::all_declarations;
@@ -22,7 +30,12 @@ use crate::catalog::session_catalog::SessionCatalog;
 use crate::catalog::stored::lock_table;
 use crate::catalog::temporary_tables::HIDING_SCHEMA;
 use crate::planner::{Planned, Planner, Request};
-use crate::table::{find_table, not_a_table};
+use crate::runtime::remote::Remote;
+use crate::table::alter::{AlterStep, BoundAlter};
+use crate::table::context::with_defaults;
+use crate::table::create::NewTable;
+use crate::table::files::check_not_generated;
+use crate::table::not_a_table;
 
 pub(super) async fn alter_table(planner: &Planner<'_>, request: Request<'_>) -> Result<Planned> {
     let mut statement = request.statement.parsed.clone();
@@ -41,13 +54,84 @@ async fn alter(
     name: &ObjectName,
     operations: &[AlterOperation],
 ) -> Result<Planned> {
-    find_table(planner, &exact_name(planner.catalog, name))
-        .await?
-        .alter(planner, operations)
-        .await?
-        .commit()
-        .await?;
+    let name = &exact_name(planner.catalog, name);
+    let bind = |old, rows, is_delta| {
+        bind_alter(planner, name, operations, (old, rows, is_delta)).boxed_local()
+    };
+    find_table(planner, name).await?.alter(planner, &bind).await?.commit().await?;
     Ok(Planned::done())
+}
+
+async fn bind_alter(
+    planner: &Planner<'_>,
+    name: &ObjectName,
+    operations: &[AlterOperation],
+    (old, rows, is_delta): (Definition, Arc<dyn TableProvider>, bool),
+) -> Result<BoundAlter> {
+    use AlterOperation::{AddColumn, AlterColumn, DropColumn, DropConstraint, RenameColumn};
+    let mut nested = planner.with_independent_types();
+    nested.executor.remote = Remote::default();
+    nested.catalog.default_schema().logical_types.set(&rows, old.logical_types());
+    let alias = name_parts(name).pop().filter(|_| as_location(name).is_none());
+    let alias = alias.map(|alias| build::alias_in_schema(alias, other_schema(name)));
+    let rows = build::table(nested.add_hidden_table(rows), None, alias);
+    let mut new = Alteration::new(old.name.clone(), &old.schema, old.declared.clone());
+    let mut steps = Vec::new();
+    for operation in operations {
+        match operation {
+            AddColumn { column, if_not_exists: true } if new.has_column(&column.name) => continue,
+            DropColumn { name, if_exists: true } if !new.has_column(name) => continue,
+            DropConstraint { name, if_exists }
+                if is_delta && !new.declared.has_constraint(&name.value) =>
+            {
+                steps.push(AlterStep::DropCheck(name.value.clone(), *if_exists));
+            }
+            RenameColumn { old, new } if is_delta && is_same_name(&old.value, &new.value) => {}
+            _ => new.apply(operation, &planner.executor.notes)?,
+        }
+        if old.kind != TableKind::Files {
+            continue;
+        }
+        check_not_generated(&new.declared)?;
+        let typed = async |name: &str| -> Result<TargetColumn> {
+            let table = plan_altered(&nested, &old, &rows, &new).await?.definition;
+            Ok(table.columns[table.find_column(name)?].clone())
+        };
+        steps.push(match operation {
+            AddColumn { column, .. } => {
+                AlterStep::Add(column.name.value.clone(), typed(&column.name.value).await?)
+            }
+            AlterColumn(name, ColumnChange::Type(..)) => {
+                AlterStep::Retype(name.value.clone(), typed(&name.value).await?)
+            }
+            DropColumn { name, .. } => AlterStep::Drop(name.value.clone()),
+            RenameColumn { old, new } => AlterStep::Rename(old.value.clone(), new.value.clone()),
+            _ => continue,
+        });
+    }
+    let mut table = plan_altered(&nested, &old, &rows, &new).await?;
+    planner.catalog.pin_sequences(&mut table.definition.declared)?;
+    table.definition = with_defaults(planner, table.definition).await?;
+    let (changes_columns, Alteration { changes_values, adds_constraint, .. }) =
+        (new.changes_columns(), new);
+    Ok(BoundAlter { table, steps, changes_columns, changes_values, adds_constraint })
+}
+
+async fn plan_altered(
+    planner: &Planner<'_>,
+    old: &Definition,
+    rows: &TableFactor,
+    new: &Alteration,
+) -> Result<NewTable> {
+    let (plan, types) = planner
+        .with_independent_types()
+        .plan_part(new.select_rows(rows.clone()).into(), async |planner, bound| {
+            let (query, types) = planner.logical_with_types(&bound.statement).await?;
+            Ok((planner.runnable(&query, true).await?, types))
+        })
+        .await?;
+    let (schema, declared) = (plan.schema(), new.declared.clone());
+    Ok(NewTable::new(old.name.clone(), old.kind, (&schema, &types), declared, Some(plan)))
 }
 
 /// The name of a table in the case in which it was created.

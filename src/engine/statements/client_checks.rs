@@ -6,12 +6,12 @@ use swath_sql::binder::identifiers::{name_parts, table_reference};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_storage::object_store;
 
+use super::find_table::names_files;
 use super::targets::{find_locations, find_replaced};
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::statement::Statement;
 use crate::runtime::update_check::TableId;
-use crate::table::names_files;
 
 pub(super) fn install(planner: &mut Planner<'_>, statement: &Statement) {
     if let Some(check) = &statement.note_check {

@@ -39,6 +39,8 @@ pub(super) async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> 
     let Err(Failure { error, keeps_memory }) = result else {
         for key in keys.iter().flatten() {
             // The commit has taken effect, and the next write merges what this one leaves.
+            let Ok(lease) = catalog.refresh_catalog() else { continue };
+            planner.executor.catalog_lease = lease.map(Into::into);
             let _ = merge_small_files(planner, key).await;
         }
         return Ok(());

@@ -8,16 +8,17 @@ use swath_common::error::{Error, Result};
 use swath_output::commit::IfExists;
 use swath_sql::ast::Query;
 use swath_sql::ast::inspect::passes_columns_on;
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::copy::CopyTo;
 use swath_sql::statement::table_names::location_name;
 
+use super::find_table::has_rows;
 use super::inherited_record::Inheritance;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
 use crate::runtime::shared::blocking;
-use crate::table::definition::{Definition, TableKind};
 use crate::table::files::copy_constraints::{open_existing, stage_checked};
 use crate::write::Target;
 use crate::write::options::OptionValue;
@@ -119,7 +120,7 @@ impl PlannedWrite {
         let keeps_own = rewrites || target.if_exists().keeps_existing_files();
         let base = keeps_own.then(|| target.load_record()).transpose()?;
         let name = location_name(target.path().to_string_lossy());
-        let existing = (rewrites || target.keeps_rows()).then_some(&name);
+        let existing = (rewrites || target.keeps_rows()).then_some(has_rows(planner, &name));
         if let Some(load) = inputs.into_load(planner, (existing, TableKind::Files), base).await? {
             target.set_load(load);
         }

@@ -9,6 +9,7 @@ use swath_common::units::quote_literal;
 use swath_functions::cast::rounding_check;
 use swath_optimizer::logical::tie_break;
 use swath_sql::ast::build;
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::binder::identifiers::{table_reference, view_key};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::copy::CopyTo;
@@ -27,8 +28,8 @@ use crate::catalog::temporary_tables::shown_name;
 use crate::planner::assignment::AssignedQuery;
 use crate::planner::materialized_view::discard_view_store;
 use crate::planner::{Planned, Planner, Request};
-use crate::table::create::{NewTable, plan_new_rows};
-use crate::table::definition::{Definition, TableKind};
+use crate::table::context::with_defaults;
+use crate::table::create::NewTable;
 use crate::table::files::check_not_generated;
 #[cfg(feature = "delta")]
 use crate::table::files::delta_create::create_empty;
@@ -188,7 +189,7 @@ async fn plan_table(
                     let query = report_rounding(Arc::unwrap_or_clone(create.input), &unreported)?;
                     let query = tie_break::break_ties(query, planner.ties)?;
                     schema = rows
-                        .insert(plan_new_rows(planner, &query, kind, bound.keeps_order).await?)
+                        .insert(planner.runnable(&query, planner.keeps_new_order(kind)).await?)
                         .schema();
                 }
                 let mut new =
@@ -199,7 +200,7 @@ async fn plan_table(
         )
         .await?;
     if has_generated {
-        new.definition = new.definition.bind_defaults(planner).await?;
+        new.definition = with_defaults(planner, new.definition).await?;
     }
     Ok(new)
 }
@@ -257,7 +258,7 @@ async fn create_files(
     if let Some(text) = declared.to_text(&write.schema)? {
         let definition =
             Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);
-        definition.bind_defaults(planner).await?;
+        with_defaults(planner, definition).await?;
         write.target.set_declarations(text)?;
     }
     write.run(planner).await

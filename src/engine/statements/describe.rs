@@ -11,13 +11,16 @@ use datafusion::common::ScalarValue;
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::listing::STDIN;
-use swath_sql::ast::build;
+use swath_sql::binder::change::ChangedTable;
 use swath_sql::params::{Param, Params};
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::change::{ChangeKind, Verb};
+use swath_sql::statement::change::{Change, Insert, Verb};
 use swath_sql::statement::prepare::PreparedAction;
 
+use super::change::result::ReturnedRows;
 use super::dispatch;
+use super::find_table::names_files;
+use super::open_change::OpenChange;
 use crate::catalog::stored::enter_catalog;
 use crate::planner::open::reads_pipe;
 use crate::planner::parameter_types::infer_parameter_types;
@@ -25,8 +28,10 @@ use crate::planner::statement::{Mode, ParameterTypes, Statement};
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::remote::Remote;
-use crate::table::names_files;
 use crate::write::writer::result_schema;
+
+/// The result of [`query_within`], and its table if it is a change.
+type Within<'a> = (Option<&'a SqlStatement>, Option<ChangedTable<'a>>);
 
 /// A plan without rows that has the schema of a statement's result.
 pub(super) async fn plan_description(
@@ -47,10 +52,21 @@ pub(super) async fn plan_description(
     // Materialized views are planned and not refreshed.
     planner.views.explain_only();
     let query = query_within(&statement.parsed);
+    planner.inherited.is_dry_run = true;
+    let open = match &query {
+        Some(SqlStatement::Change(it)) if needs_plan(it) => {
+            Some(OpenChange::new(planner, it).await?)
+        }
+        Some(SqlStatement::Change(it)) if !statement.parameters().is_empty() => {
+            OpenChange::new(planner, it).await.ok()
+        }
+        _ => None,
+    };
+    let within = (query.as_ref(), open.as_ref().map(OpenChange::table));
     let (params, missing) =
-        complete_params(planner, &statement, query.as_ref(), request.params, types).await?;
+        complete_params(planner, &statement, within, request.params, types).await?;
     let request = Request { statement: &statement, params: &params };
-    let planned = plan_schema(planner, request, query).await.map_err(|error| {
+    let planned = plan_schema(planner, request, within).await.map_err(|error| {
         match missing.is_empty() || error.code() != ErrorCode::InvalidStatement {
             true => error,
             false => error.hint(format!("pass a value for ${}", missing.join(", $"))),
@@ -64,7 +80,7 @@ pub(super) async fn plan_description(
 async fn complete_params(
     planner: &Planner<'_>,
     statement: &Statement,
-    query: Option<&SqlStatement>,
+    (query, table): Within<'_>,
     given: &Params,
     types: &Mutex<ParameterTypes>,
 ) -> Result<(Params, Vec<String>)> {
@@ -90,7 +106,7 @@ async fn complete_params(
         // A filter on NULL would rule out the files that a real value selects.
         planner.executor.files.select_all();
         params.retain(|key, _| !missing.contains(key));
-        inferred = infer_parameter_types(planner, statement, query, &params).await;
+        inferred = infer_parameter_types(planner, statement, (query, table), &params).await;
     }
     let state = planner.catalog.context().state();
     let mut types = types.lock();
@@ -111,7 +127,7 @@ async fn complete_params(
 async fn plan_schema(
     planner: &mut Planner<'_>,
     request: Request<'_>,
-    query: Option<SqlStatement>,
+    (query, table): Within<'_>,
 ) -> Result<Planned> {
     let statement = request.statement;
     match &statement.parsed {
@@ -121,19 +137,19 @@ async fn plan_schema(
         other if statement.is_summary() || other.only_inspects() => {
             return Box::pin(dispatch(planner, statement, request.params)).await;
         }
-        SqlStatement::Change(change)
-            if let Some(query) = change.returning_query(change.target(), &build::text("")) =>
-        {
-            let statement = &Statement { parsed: query.into(), ..statement.clone() };
-            let query = Some(statement.parsed.clone());
-            return Box::pin(plan_schema(planner, Request { statement, ..request }, query)).await;
-        }
         _ => {}
     }
     let mut rows = None;
-    if let Some(query) = query.filter(|_| !inserts_values(&statement.parsed)) {
+    if let Some(table) = table.filter(|table| needs_plan(table.written)) {
+        let mut change = planner.plan_change(table, request, async |_, it| Ok(it)).await?;
+        if let Some(returned) = ReturnedRows::take(planner, &mut change, table.definition)
+            && statement.has_returning()
+        {
+            return returned.plan(planner).await;
+        }
+    } else if let Some(query) = query.filter(|it| !matches!(it, SqlStatement::Change(_))) {
         rows = planner
-            .plan_with(&query, request, async |planner, bound| {
+            .plan_with(query, request, async |planner, bound| {
                 let (logical, types) = planner.logical_with_types(&bound.statement).await?;
                 let physical = planner.runnable(&logical, bound.keeps_order).await?;
                 Ok(Some(Planned { types, ..Planned::from_plan(physical, bound.headers.clone()) }))
@@ -171,20 +187,20 @@ fn without_rows(schema: Schema) -> Planned {
     Planned::from_batch(RecordBatch::new_empty(Arc::new(schema)))
 }
 
-/// The query that a statement is, explains, or takes its rows from.
+/// The query or the change that a statement is, explains, or takes its rows from.
 fn query_within(statement: &SqlStatement) -> Option<SqlStatement> {
     match statement {
         SqlStatement::Explain(explain) => query_within(&explain.statement),
         SqlStatement::Summarize(query) => Some(SqlStatement::Query(query.clone())),
-        SqlStatement::Change(change) if change.verb() == Verb::Merge => None,
-        SqlStatement::Describe(_) => Some(statement.clone()),
+        SqlStatement::Change(_) | SqlStatement::Describe(_) => Some(statement.clone()),
         other if other.only_inspects() => None,
         other => Some(other.reading_part().ok()?.0),
     }
 }
 
-/// The VALUES of an INSERT may be invalid on their own: they take their types from the table.
-fn inserts_values(statement: &SqlStatement) -> bool {
-    let SqlStatement::Change(change) = statement else { return false };
-    matches!(&change.kind, ChangeKind::Insert(insert) if insert.values().is_some())
+/// Whether a change is planned to describe it. VALUES and the source of a MERGE often consist of
+/// parameters, which may be invalid as NULL.
+fn needs_plan(change: &Change) -> bool {
+    change.returning.is_some()
+        || change.verb() != Verb::Merge && change.as_insert().and_then(Insert::values).is_none()
 }

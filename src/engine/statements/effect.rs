@@ -36,7 +36,7 @@ pub(crate) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> E
             let prepared = catalog.apply_prepared(action).ok().flatten();
             prepared.map_or(Effect::Read, |run| effect_of(catalog, &run))
         }),
-        // A write is explained by its query.
+        // EXPLAIN runs only the queries of a write.
         SqlStatement::Analyze(_)
         | SqlStatement::Explain(_)
         | SqlStatement::NoEffect(_)

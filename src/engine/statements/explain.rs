@@ -1,34 +1,52 @@
-//! EXPLAIN, EXPLAIN STAGES and EXPLAIN ANALYZE. A statement that writes is explained by its query.
+//! EXPLAIN, EXPLAIN STAGES and EXPLAIN ANALYZE. A statement that writes is explained by its queries.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use datafusion::execution::SendableRecordBatchStream;
-use datafusion::execution::memory_pool::MemoryPool;
+use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
-use futures::StreamExt;
-use swath_common::error::{Error, Result};
+use futures::{Stream, StreamExt, stream};
+use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_common::secrets::mask_url_secrets;
 use swath_exec::explain::stages;
 use swath_exec::progress::RemoteProgress;
-use swath_exec::stage_graph::{Exchange, Run};
+use swath_exec::stage_graph::{Exchange, Run, StageGraph};
 use swath_optimizer::logical::tie_break;
 use swath_optimizer::passes::with_partitions;
+use swath_sql::binder::change::Role;
 use swath_sql::binder::explain_plan;
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::change::Change;
 use swath_sql::statement::explain::{Explain, ExplainView};
 
+use super::change::collect::{Collector, pending_spool};
+use super::open_change::OpenChange;
+use crate::planner::rebind::Unplanned;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::executor::Executor;
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// The plans of a statement so far.
+struct Explanation<'a> {
+    explain: &'a Explain,
+    tree: String,
+    graph: StageGraph,
+}
 
 pub(super) async fn plan_explain(
     planner: &mut Planner<'_>,
     explain: &Explain,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let (statement, written) = explain.statement.reading_part()?;
     planner.views.explain_only();
+    let mut shown = Explanation { explain, tree: String::new(), graph: StageGraph::default() };
+    if let SqlStatement::Change(change) = &explain.statement {
+        return Box::pin(explain_change(planner, change, shown, request)).await;
+    }
+    let (statement, written) = explain.statement.reading_part()?;
     let physical = planner
         .plan_with(&statement, request, async |planner, bound| {
             let logical =
@@ -48,86 +66,155 @@ pub(super) async fn plan_explain(
     if explain.is_drawn_by_datafusion() {
         return Ok(Planned::from_plan(physical, None));
     }
-    let text =
-        render_plan(&planner.executor, physical, explain.options.analyze, explain.view, written)
-            .await?;
-    let mut lines: Vec<String> = mask_url_secrets(text).lines().map(str::to_string).collect();
-    if explain.view != ExplainView::Json {
-        lines.extend(planner.views.take_summaries());
-    }
-    Ok(Planned { kind: AnswerKind::Text, ..Planned::from_strings([("plan", lines)])? })
+    shown.add_last(&planner.executor, physical, written).await?;
+    shown.finish(planner)
 }
 
-/// Draws a plan, after running it if `analyze` is set. `written` describes the skipped write.
-async fn render_plan(
-    executor: &Executor,
-    mut physical: Arc<dyn ExecutionPlan>,
-    analyze: bool,
-    view: ExplainView,
-    written: Option<String>,
-) -> Result<String> {
-    let options = executor.runtime.context().copied_config();
-    let mut remote_stages = executor.remote.stages(&physical, options.options())?;
-    let mut run = None;
-    if analyze {
-        executor.check_scan(&physical)?;
-        let progress = RemoteProgress::default();
-        physical =
-            executor.remote.submit(physical, options.options(), &executor.notes, &progress).await?;
-        let context = executor.task_context(&physical);
-        let pool = Arc::clone(context.memory_pool());
-        run = Some(measure(execute_stream(Arc::clone(&physical), context)?, &pool).await?);
-        if let Some(remote_stages) = &mut remote_stages {
-            let measured = progress.measured().into_iter().map(Some);
-            remote_stages
-                .stages
-                .iter_mut()
-                .zip(measured)
-                .for_each(|(stage, did)| stage.measured = did);
+/// Shows each query of a change. ANALYZE runs them, and discards the changes that they find.
+async fn explain_change(
+    planner: &mut Planner<'_>,
+    written: &Change,
+    mut shown: Explanation<'_>,
+    request: Request<'_>,
+) -> Result<Planned> {
+    planner.inherited.is_dry_run = true;
+    let open = match OpenChange::new(planner, written).await {
+        Err(error) if error.code() == ErrorCode::FeatureNotSupported => {
+            let nothing: Plan = Arc::new(EmptyExec::new(Planned::done().schema));
+            shown.add(&nothing, None, Some(format!("Refused: {}", error.message())));
+            return shown.finish(planner);
+        }
+        open => open?,
+    };
+    let (change, first) = open.plan(planner, request).await?;
+    let mut collector = Collector::new(planner, &change, open.table().definition).await?;
+    let (explain, executor, mut batches) = (shown.explain, &planner.executor, Vec::new());
+    let estimate = stages::split(&first, false).stages.pop().and_then(|it| it.row_estimate);
+    for (idx, query) in change.queries.iter().enumerate() {
+        let spool = match explain.options.analyze {
+            true => collector.spool_for(query.role),
+            false => pending_spool(query.role, &first.schema(), estimate.unwrap_or(1) as usize),
+        };
+        if explain.is_drawn_by_datafusion() {
+            let logical = query.read_from(Arc::clone(&spool))?;
+            let logical = explain_plan(logical, explain, &planner.catalog.context().state())?;
+            let plan = planner.plan_step(query, &logical).await.map_err(Unplanned::into_error)?;
+            batches.extend(executor.collect(plan).await?.concat());
+        }
+        let plan =
+            if idx == 0 { Arc::clone(&first) } else { planner.plan_over(query, spool).await? };
+        let (table, is_last) = (&written.table, idx + 1 == change.queries.len());
+        let label = Some(match query.role {
+            Role::NewRows if is_last => format!("Insert: {table}"),
+            Role::NewRows | Role::Source => "Keep the source rows".to_string(),
+            Role::Matched => format!("Modify table: {table}, matched rows"),
+            Role::TargetOnly => format!("Modify table: {table}, rows not matched by source"),
+            Role::SourceOnly => format!("Insert: {table}, rows not matched"),
+            Role::Truncate => format!("Modify table: {table}, all rows without reading them"),
+            Role::Filtered | Role::Returning => format!("Modify table: {table}"),
+        });
+        if !is_last {
+            let work = stream::once(collector.run(planner, query.role, Arc::clone(&plan)));
+            shown.measure(executor, work).await?;
+            shown.add(&plan, None, label);
+        } else if !explain.is_drawn_by_datafusion() {
+            shown.add_last(executor, plan, label).await?;
         }
     }
-    if analyze && written.is_some() {
-        let message = "nothing was written: EXPLAIN ANALYZE runs only the query";
-        executor.notes.add(NoteKind::NotWritten, message);
+    match batches.first().cloned() {
+        Some(batch) => Ok(Planned { ready: batches, ..Planned::from_batch(batch) }),
+        None => shown.finish(planner),
     }
-    let stages = || {
-        let stages = remote_stages.clone();
-        let mut stages = stages.unwrap_or_else(|| stages::split(&physical, analyze));
-        stages.run = run;
-        if let (Some(last), Some(into)) = (stages.stages.last_mut(), written.clone()) {
+}
+
+impl Explanation<'_> {
+    fn is_tree(&self) -> bool {
+        self.explain.view == ExplainView::Tree && !self.explain.options.analyze
+    }
+
+    /// `written` describes what becomes of the rows of the plan, if they are not the result.
+    fn add(&mut self, plan: &Plan, remote: Option<StageGraph>, written: Option<String>) {
+        if self.is_tree() {
+            self.tree += &swath_exec::explain::draw(plan, written.as_deref());
+            return;
+        }
+        let earlier = std::mem::take(&mut self.graph);
+        self.graph = match remote {
+            Some(remote) => StageGraph { run: earlier.run, ..remote },
+            None => stages::split_after(earlier, plan, self.explain.options.analyze),
+        };
+        if let (Some(last), Some(into)) = (self.graph.stages.last_mut(), written) {
             last.exchange = Exchange::Write { into };
         }
-        stages
-    };
-    let text = match view {
-        ExplainView::Tree if !analyze => swath_exec::explain::draw(
-            &executor.remote.as_executed(Arc::clone(&physical))?,
-            written.as_deref(),
-        ),
-        ExplainView::Tree | ExplainView::Stages => stages::draw(&stages()),
-        ExplainView::Json => serde_json::to_string_pretty(&stages())
-            .map_err(|error| Error::internal(error.to_string()))?,
-    };
-    Ok(text)
-}
-
-/// Runs a plan to its end, and returns its time and peak memory.
-async fn measure(
-    mut batches: SendableRecordBatchStream,
-    pool: &Arc<dyn MemoryPool>,
-) -> Result<Run> {
-    const SAMPLE_INTERVAL: Duration = Duration::from_millis(1);
-    let (since, before) = (Instant::now(), pool.reserved());
-    let (mut peak, mut ticks) = (0, tokio::time::interval(SAMPLE_INTERVAL));
-    loop {
-        tokio::select! {
-            batch = batches.next() => match batch {
-                Some(batch) => drop(batch?),
-                None => break,
-            },
-            _ = ticks.tick() => {}
-        }
-        peak = peak.max(pool.reserved().saturating_sub(before));
     }
-    Ok(Run { seconds: since.elapsed().as_secs_f64(), memory_bytes: peak as u64 })
+
+    /// Adds a plan whose rows nothing reads. Only such a plan can run on a cluster.
+    async fn add_last(
+        &mut self,
+        executor: &Executor,
+        mut plan: Plan,
+        written: Option<String>,
+    ) -> Result<()> {
+        let config = executor.runtime.context().copied_config();
+        let mut remote = executor.remote.stages(&plan, config.options())?;
+        if self.is_tree() {
+            plan = executor.remote.as_executed(plan)?;
+        } else if self.explain.options.analyze {
+            executor.check_scan(&plan)?;
+            let progress = RemoteProgress::default();
+            plan =
+                executor.remote.submit(plan, config.options(), &executor.notes, &progress).await?;
+            let rows = execute_stream(Arc::clone(&plan), executor.task_context(&plan))?;
+            self.measure(executor, rows.map(|batch| batch.map(drop).map_err(Error::from))).await?;
+            let stages = remote.iter_mut().flat_map(|graph| &mut graph.stages);
+            stages.zip(progress.measured()).for_each(|(stage, did)| stage.measured = Some(did));
+            if written.is_some() {
+                let message = "nothing was written: EXPLAIN ANALYZE runs only the query";
+                executor.notes.add(NoteKind::NotWritten, message);
+            }
+        }
+        self.add(&plan, remote, written);
+        Ok(())
+    }
+
+    /// With ANALYZE, runs a plan and adds its time and its peak memory.
+    async fn measure(
+        &mut self,
+        executor: &Executor,
+        work: impl Stream<Item = Result<()>>,
+    ) -> Result<()> {
+        if !self.explain.options.analyze {
+            return Ok(());
+        }
+        let run = self.graph.run.get_or_insert(Run { seconds: 0.0, memory_bytes: 0 });
+        let pool = Arc::clone(executor.runtime.task_context().memory_pool());
+        let (since, before, mut work) = (Instant::now(), pool.reserved(), std::pin::pin!(work));
+        let mut ticks = tokio::time::interval(Duration::from_millis(1));
+        loop {
+            tokio::select! {
+                step = work.next() => match step {
+                    Some(step) => step?,
+                    None => break,
+                },
+                _ = ticks.tick() => {}
+            }
+            run.memory_bytes = run.memory_bytes.max(pool.reserved().saturating_sub(before) as u64);
+        }
+        run.seconds += since.elapsed().as_secs_f64();
+        Ok(())
+    }
+
+    fn finish(self, planner: &Planner<'_>) -> Result<Planned> {
+        let text = match self.explain.view {
+            _ if self.is_tree() => self.tree,
+            ExplainView::Tree | ExplainView::Stages => stages::draw(&self.graph),
+            ExplainView::Json => serde_json::to_string_pretty(&self.graph)
+                .map_err(|error| Error::internal(error.to_string()))?,
+        };
+        let mut lines: Vec<String> = mask_url_secrets(text).lines().map(str::to_string).collect();
+        if self.explain.view != ExplainView::Json {
+            lines.extend(planner.views.take_summaries());
+        }
+        Ok(Planned { kind: AnswerKind::Text, ..Planned::from_strings([("plan", lines)])? })
+    }
 }

@@ -22,15 +22,13 @@ use swath_dataset::Dataset;
 use swath_dataset::listing::{StorageContext, canonical_address};
 use swath_dataset::provider::DatasetTable;
 use swath_output::commit::JOURNAL;
-use swath_sql::ast::ObjectName;
+use swath_sql::binder::definition::TableKind;
 use swath_storage::load_record::{Load, LoadRecord, Trace, concurrent_load};
 use swath_storage::object_store::{is_url, shown};
 
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::read_tables::ReadTable;
-use crate::table::definition::TableKind;
-use crate::table::has_rows;
 use crate::write::load::{path_of, read_record_at};
 
 /// The inputs of one write.
@@ -100,11 +98,11 @@ impl Inheritance {
     }
 
     /// The change to the record of a table, which has the parts `base`. That is `None` if the write
-    /// replaces the record. `existing` is the name of the table, if it may keep earlier rows.
+    /// replaces the record. `has_rows` is set if the table may keep earlier rows.
     pub(super) async fn into_load(
         self,
         planner: &Planner<'_>,
-        (existing, kind): (Option<&ObjectName>, TableKind),
+        (has_rows, kind): (Option<impl Future<Output = Result<bool>>>, TableKind),
         base: Option<HashSet<String>>,
     ) -> Result<Option<Load>> {
         let parts = base.clone().unwrap_or_default();
@@ -112,8 +110,8 @@ impl Inheritance {
         let (mut added, was_loaded) = self.find_added(planner, &parts, needs_traces)?;
         if !was_loaded
             && added.has_files()
-            && let Some(name) = existing
-            && has_rows(planner, name).await.unwrap_or(true)
+            && let Some(has_rows) = has_rows
+            && has_rows.await.unwrap_or(true)
         {
             added.traces.push(Trace::ANY_FILE);
         }

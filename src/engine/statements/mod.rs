@@ -4,7 +4,6 @@ mod alter;
 #[cfg(feature = "iceberg")]
 mod attach;
 mod change;
-mod changed_table;
 mod client_checks;
 mod commit;
 mod copy;
@@ -13,13 +12,15 @@ pub(super) mod describe;
 mod drop_relations;
 pub(super) mod effect;
 mod explain;
+mod find_table;
 mod identity;
 mod inherited_record;
-mod insert;
 mod isolation;
+mod key_conflicts;
 mod load;
 mod macros;
 pub(crate) mod maintain;
+mod open_change;
 mod outcome;
 mod query;
 mod schemas;
@@ -28,6 +29,7 @@ pub(super) mod set;
 mod show;
 mod stored_definitions;
 mod summarize;
+mod table_context;
 mod targets;
 pub(super) mod transaction;
 mod validate;
@@ -40,7 +42,6 @@ use swath_common::notes::NoteKind;
 use swath_sql::ast::Query;
 use swath_sql::locations::external_table;
 use swath_sql::params::Params;
-use swath_sql::statement::change::ChangeKind;
 use swath_sql::statement::delegated::Delegated;
 use swath_sql::statement::prepare::PreparedAction;
 use swath_sql::statement::{Dependents, DropObjects, ObjectKind, Statement as SqlStatement};
@@ -124,12 +125,9 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         SqlStatement::Explain(explain) => {
             Box::pin(explain::plan_explain(planner, explain, request)).await
         }
-        SqlStatement::Change(change) => match &change.kind {
-            ChangeKind::Insert(insert) => {
-                Box::pin(insert::run_insert(planner, change, insert, request)).await
-            }
-            _ => Box::pin(change::run_change(planner, change, request)).await,
-        },
+        SqlStatement::Change(change) => {
+            Box::pin(open_change::run_change(planner, change, request)).await
+        }
         SqlStatement::CopyTo(copy) => Box::pin(copy::run_copy(planner, copy, request)).await,
         SqlStatement::CopyInto(copy) => Box::pin(load::run_load(planner, copy, request)).await,
         SqlStatement::CreateTable(table) => {
@@ -194,7 +192,9 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         SqlStatement::Maintenance(maintenance) => {
             Box::pin(maintain::plan_maintenance(planner, maintenance, request)).await
         }
-        SqlStatement::Transaction(_) => Err(Error::internal("transaction control has no handler")),
+        SqlStatement::Declared(_) | SqlStatement::Transaction(_) => {
+            Err(Error::internal("the statement has no handler"))
+        }
         SqlStatement::NoEffect(note) => {
             planner.executor.notes.add(NoteKind::NoEffect, note.clone());
             Ok(Planned::done())

@@ -10,8 +10,8 @@ use swath_sql::statement::on_conflict::{OnConflict, Resolution};
 use swath_sql::statement::table_names::{as_location, location_name};
 use swath_sql::statement::{ObjectKind, Statement as SqlStatement};
 
+use super::find_table::names_files;
 use crate::planner::Planner;
-use crate::table::names_files;
 use crate::write::options::OptionValue;
 
 /// The tables whose existing rows a statement can change or remove.

@@ -9,12 +9,11 @@ use swath_sql::statement::transaction::TransactionControl;
 
 use super::commit::end;
 use super::effect::{Effect, effect_of};
+use super::find_table::{find_table, names_files};
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::catalog::transaction::{Modes, TransactionStatus};
 use crate::planner::statement::{Mode, Statement};
 use crate::planner::{Planned, Planner};
-use crate::table::memory::MemoryTable;
-use crate::table::names_files;
 use crate::write::immediate::check_immediate_write;
 
 pub(super) async fn run_control(
@@ -98,6 +97,6 @@ pub(super) async fn is_immediate_write(
     let is_foreign = planner.catalog.transaction_status() != TransactionStatus::Idle
         && !names_files(planner, name)
         && planner.catalog.stored_kind(&view_key(name)).is_none()
-        && MemoryTable::find(planner, name).await.is_ok_and(|it| it.as_foreign().is_some());
+        && find_table(planner, name).await.is_ok_and(|it| it.as_foreign(planner).is_some());
     Ok(is_foreign && check_immediate_write(planner, "a registered table")?)
 }

@@ -8,10 +8,10 @@ use swath_common::error::Result;
 use swath_common::platform::paths::path_text;
 use swath_dataset::transaction_reads::ReadVersions;
 
+use super::key_conflicts::{check_added, check_merged};
 use crate::catalog::pending::Prepared;
 use crate::catalog::transaction::{Assumptions, Ended, SearchedTable};
 use crate::planner::Planner;
-use crate::table::key_conflicts::{check_added, check_merged};
 
 pub(super) struct Validation<'a> {
     planner: &'a Planner<'a>,

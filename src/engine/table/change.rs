@@ -7,10 +7,10 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;
 use swath_common::error::{Error, Result};
 use swath_common::row_edits::RowEdits;
+use swath_sql::binder::definition::Definition;
 use swath_storage::load_record::Load;
 
 use super::Staged;
-use super::definition::Definition;
 
 /// One version of a table that a statement changes.
 pub(crate) struct ChangeTarget {

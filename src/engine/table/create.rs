@@ -3,22 +3,18 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Schema;
-use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::{StreamExt, TryStreamExt, stream};
 use swath_common::error::Result;
-use swath_common::traverse::Traverse;
 use swath_common::units::unique_names;
-use swath_optimizer::logical::tie_break::Ties;
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::declarations::Declarations;
 use swath_sql::types::logical::LogicalTypes;
 
 use super::NewRows;
-use super::definition::{Definition, TableKind};
+use super::context::Context;
 use super::unique::OldRows;
 use super::validator::Validator;
-use crate::planner::Planner;
-use crate::planner::rebind::Planning;
 
 /// A table that does not exist yet.
 pub(crate) struct NewTable {
@@ -47,59 +43,31 @@ impl NewTable {
     /// Passes the rows to `write`, and fails if they violate a constraint.
     pub(super) async fn write<T>(
         &self,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         write: impl AsyncFnOnce(NewRows<'_>) -> Result<T>,
     ) -> Result<T> {
-        let mut validator = Validator::compile(planner, &self.definition).await?;
+        let mut validator = Validator::compile(context, &self.definition).await?;
         let rows = match &self.rows {
             Some(plan) => {
-                planner
-                    .executor
+                context
+                    .executor()
                     .execute(Arc::clone(plan), self.definition.nullable_schema())
                     .await?
             }
             None => stream::empty().boxed(),
         };
         let written = write(rows.map(|batch| validator.accept(batch?)).boxed_local()).await?;
-        validator.keys.run(planner, OldRows::None).await?;
+        validator.keys.run(context, OldRows::None).await?;
         Ok(written)
     }
 
     /// Only checks the constraints.
-    pub(super) async fn validate(&self, planner: &Planner<'_>) -> Result<()> {
+    pub(super) async fn validate(&self, context: &dyn Context) -> Result<()> {
         // A stream that is always ready would keep a cancellation from being noticed.
         let skip = async |_| {
             tokio::task::yield_now().await;
             Ok(())
         };
-        self.write(planner, async |rows| rows.try_for_each(skip).await).await
+        self.write(context, async |rows| rows.try_for_each(skip).await).await
     }
-}
-
-/// The plan of the rows that a query adds to a table. Its ties are broken already.
-pub(crate) async fn plan_new_rows(
-    planner: &Planner<'_>,
-    query: &LogicalPlan,
-    kind: TableKind,
-    keeps_order: bool,
-) -> Planning<Arc<dyn ExecutionPlan>> {
-    // The order of the rows is visible when the table is read later.
-    let keeps_order = keeps_order
-        || kind != TableKind::Files && planner.ties == Ties::All
-        || kind == TableKind::Catalog && !reorders_rows(query)?;
-    planner.runnable(query, keeps_order).await
-}
-
-/// Whether the rows of a query come in another order than those of its input.
-pub(crate) fn reorders_rows(query: &LogicalPlan) -> Result<bool> {
-    Ok(query.exists(|node| {
-        Ok(matches!(
-            node,
-            LogicalPlan::Aggregate(_)
-                | LogicalPlan::Distinct(_)
-                | LogicalPlan::Join(_)
-                | LogicalPlan::Sort(_)
-                | LogicalPlan::Window(_)
-        ))
-    })?)
 }

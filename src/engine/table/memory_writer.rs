@@ -17,12 +17,12 @@ use swath_exec::spool::Spool;
 use swath_storage::load_record::Load;
 
 use super::change::ChangeWriter;
+use super::context::Context;
 use super::memory::as_mem_table;
 use super::validator::conform;
 use super::{Appender, NewRows, Staged, not_a_table};
 use crate::catalog::schema::SessionSchema;
 use crate::catalog::zoned_table::ZonedTable;
-use crate::planner::Planner;
 
 /// A longer batch is split, so that a change of one row copies little.
 const BATCH_ROWS_MAX: usize = 65_536;
@@ -103,7 +103,7 @@ pub(super) struct MemoryWriter {
 
 impl MemoryWriter {
     pub(super) async fn open(
-        planner: &Planner<'_>,
+        context: &dyn Context,
         name: &str,
         table: &Arc<dyn TableProvider>,
         reads_rows: bool,
@@ -121,8 +121,8 @@ impl MemoryWriter {
             original,
             rows: EditedBatches::default(),
             load: None,
-            commit_point: planner.executor.cancellation.commit_point.clone(),
-            session: Arc::clone(planner.catalog.default_schema()),
+            commit_point: context.executor().cancellation.commit_point.clone(),
+            session: Arc::clone(context.catalog().default_schema()),
         })
     }
 
@@ -207,7 +207,7 @@ impl Appender for MemoryWriter {
 
     async fn stage(
         mut self: Box<Self>,
-        _: &Planner<'_>,
+        _: &dyn Context,
         _: SchemaRef,
         mut rows: NewRows<'_>,
         load: Option<Load>,

@@ -3,12 +3,11 @@
 //! A write has two steps. The first does all that can fail because of the data, and returns a
 //! [`Staged`] change that no reader sees. The second commits it.
 
-mod alter;
+pub(super) mod alter;
 pub(super) mod change;
+pub(super) mod context;
 pub(super) mod create;
-pub(super) mod definition;
 pub(super) mod files;
-pub(super) mod key_conflicts;
 pub(super) mod memory;
 mod memory_writer;
 mod row_projection;
@@ -23,21 +22,15 @@ use async_trait::async_trait;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
-use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{LogicalPlanBuilder, lit};
-use futures::TryStreamExt;
 use futures::stream::LocalBoxStream;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_sql::ast::ObjectName;
-use swath_sql::binder::identifiers::{table_reference, view_key};
-use swath_sql::statement::alter::AlterOperation;
+use swath_sql::binder::definition::Definition;
 use swath_sql::statement::change::Verb;
-use swath_sql::statement::table_names::as_location;
 use swath_storage::load_record::Load;
 
+use self::alter::BindAlter;
 use self::change::ChangeTarget;
-use self::definition::Definition;
-use super::planner::Planner;
+use self::context::Context;
 use super::runtime::shared::blocking;
 
 /// The rows that a statement writes.
@@ -47,15 +40,20 @@ pub(super) type NewRows<'a> = LocalBoxStream<'a, Result<RecordBatch>>;
 /// of table cannot do.
 #[async_trait(?Send)]
 pub(super) trait Table {
-    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>>;
+    async fn scan(&self, context: &dyn Context) -> Result<Arc<dyn TableProvider>>;
 
     /// Opens it for new rows. If it has unique keys, any other write from now on is a conflict.
-    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget>;
+    async fn append(&self, context: &dyn Context) -> Result<AppendTarget>;
 
     /// Opens it for new, updated and deleted rows.
-    async fn change(&self, planner: &Planner<'_>, verb: Verb) -> Result<ChangeTarget>;
+    async fn change(&self, context: &dyn Context, verb: Verb) -> Result<ChangeTarget>;
 
-    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged>;
+    async fn alter(&self, context: &dyn Context, bind: BindAlter<'_>) -> Result<Staged>;
+
+    /// Set for the table of a program that stores its rows itself.
+    fn as_foreign(&self, _: &dyn Context) -> Option<(Definition, Arc<dyn TableProvider>)> {
+        None
+    }
 }
 
 pub(super) struct AppendTarget {
@@ -73,7 +71,7 @@ pub(super) trait Appender {
     /// to the record in the same commit.
     async fn stage(
         self: Box<Self>,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         schema: SchemaRef,
         rows: NewRows<'_>,
         load: Option<Load>,
@@ -97,37 +95,6 @@ impl Staged {
     pub(super) async fn commit(self) -> Result<()> {
         blocking(self.0).await
     }
-}
-
-/// Whether a resolved name is a location or a view, which can stand for one.
-pub(super) fn names_files(planner: &Planner<'_>, name: &ObjectName) -> bool {
-    as_location(name).is_some() || planner.resolver().view(&view_key(name)).is_some()
-}
-
-/// The table with a resolved name.
-pub(super) async fn find_table(planner: &Planner<'_>, name: &ObjectName) -> Result<Box<dyn Table>> {
-    if names_files(planner, name) {
-        return files::find_files(planner, name);
-    }
-    Ok(match planner.catalog.stored_table(&table_reference(name)?)? {
-        Some(table) => Box::new(stored::CatalogTable { name: name.clone(), table }),
-        None => Box::new(memory::MemoryTable::find(planner, name).await?),
-    })
-}
-
-/// Whether the table with a resolved name has a row. A location without files has none.
-pub(super) async fn has_rows(planner: &Planner<'_>, name: &ObjectName) -> Result<bool> {
-    let quiet = planner.quiet();
-    let table = match find_table(&quiet, name).await?.scan(&quiet).await {
-        Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => {
-            return Ok(false);
-        }
-        table => provider_as_source(table?),
-    };
-    let first =
-        LogicalPlanBuilder::scan("rows", table, None)?.project([lit(1)])?.limit(0, Some(1))?;
-    let rows = quiet.executor.stream_rows(quiet.plan_declared(&first.build()?).await?).await?;
-    rows.try_any(|batch| std::future::ready(batch.num_rows() > 0)).await
 }
 
 pub(super) fn not_a_table(name: &str) -> Error {

@@ -8,20 +8,15 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::catalog::TableProvider;
-use datafusion::datasource::empty::EmptyTable;
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_expr::PhysicalExpr;
-use swath_common::error::{Error, Result};
-use swath_sql::ast::inspect::is_subquery;
-use swath_sql::ast::visit::has;
-use swath_sql::ast::{Expr as SqlExpr, build};
-use swath_sql::binder::has_columns;
+use swath_common::error::Result;
+use swath_sql::binder::declared::{Declared, not_on_one_row};
+use swath_sql::binder::definition::Definition;
 
-use super::definition::Definition;
-use crate::planner::Planner;
+use super::context::Context;
 
 #[derive(Debug)]
 pub(super) struct RowProjection {
@@ -31,29 +26,20 @@ pub(super) struct RowProjection {
 }
 
 impl RowProjection {
-    /// Compiles named values, which may refer to earlier ones and to the columns `inputs`.
     pub(super) async fn compile(
-        planner: &Planner<'_>,
+        context: &dyn Context,
         table: &Definition,
-        inputs: Vec<usize>,
-        values: Vec<(String, SqlExpr)>,
-    ) -> Result<Self> {
-        if values.iter().any(|(_, value)| has(value, is_subquery) || has_columns(value)) {
-            return Err(not_on_one_row());
-        }
-        let schema = table.nullable_schema().project(&inputs)?;
-        let rows: Arc<dyn TableProvider> = Arc::new(EmptyTable::new(Arc::new(schema)));
-        let types = inputs.iter().map(|idx| table.columns[*idx].logical_type.clone()).collect();
-        planner.catalog.default_schema().logical_types.set(&rows, types);
-        let mut detached = planner.detached();
-        let rows = build::table(detached.add_hidden_table(rows), None, None);
-        let items = values.into_iter().map(|(name, value)| build::item(value, build::name(name)));
-        let plan = detached.bind_part(build::select_from(items, rows).into()).await?;
+        kind: Declared,
+    ) -> Result<Option<Self>> {
+        let Some(plan) = context.declared(table, kind).await? else { return Ok(None) };
         let mut compiled = RowProjection { used_columns: Vec::new(), projections: Vec::new() };
-        let state = planner.executor.bounds.apply(planner.catalog.context().state());
+        let state = context.executor().bounds.apply(context.catalog().context().state());
         compiled.add_plan(&state.optimize(&plan)?, &state)?;
-        compiled.used_columns.iter_mut().for_each(|idx| *idx = inputs[*idx]);
-        Ok(compiled)
+        if kind == Declared::Generated {
+            let inputs = table.assignable_columns();
+            compiled.used_columns.iter_mut().for_each(|idx| *idx = inputs[*idx]);
+        }
+        Ok(Some(compiled))
     }
 
     fn add_plan(&mut self, plan: &LogicalPlan, state: &SessionState) -> Result<()> {
@@ -91,9 +77,4 @@ impl RowProjection {
         }
         Ok(columns)
     }
-}
-
-fn not_on_one_row() -> Error {
-    Error::sql("a CHECK constraint or a generated column must be computed from one row")
-        .hint("remove subqueries, aggregates, window functions, unnest and COLUMNS")
 }

@@ -16,13 +16,12 @@ use datafusion::logical_expr::{
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::row_edits::ROW_ID;
 use swath_exec::spool::SpoolWriter;
+use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::statement::declarations::UniqueKey;
 
-use super::definition::Definition;
+use super::context::Context;
 use super::validator::conform;
-use crate::planner::Planner;
-use crate::planner::rebind::Unplanned;
 use crate::runtime::added_keys::NewKeys;
 
 const SHOWN_CHARS_MAX: usize = 60;
@@ -53,7 +52,7 @@ pub(crate) enum OldRows {
 }
 
 impl KeyCheck {
-    pub(super) fn new(planner: &Planner<'_>, table: &Definition) -> Self {
+    pub(crate) fn new(context: &dyn Context, table: &Definition) -> Self {
         let (keys, partition_columns) =
             (table.declared.keys.clone(), table.partition_columns.clone());
         let spooled: BTreeSet<usize> =
@@ -64,15 +63,15 @@ impl KeyCheck {
             keys,
             partition_columns,
             spooled: spooled.into_iter().collect(),
-            added: planner.executor.new_spool(),
+            added: context.executor().new_spool(),
             is_deferred: false,
-            removed: planner.executor.new_spool(),
+            removed: context.executor().new_spool(),
         }
     }
 
     /// The check of keys that statements have left to the commit of their transaction.
-    pub(super) fn from_deferred(planner: &Planner<'_>, new: &NewKeys) -> Result<Self> {
-        let mut added = planner.executor.new_spool();
+    pub(crate) fn from_deferred(context: &dyn Context, new: &NewKeys) -> Result<Self> {
+        let mut added = context.executor().new_spool();
         new.copy_to(&mut added)?;
         Ok(KeyCheck {
             table: new.table.clone(),
@@ -82,7 +81,7 @@ impl KeyCheck {
             spooled: new.spooled.clone(),
             added,
             is_deferred: true,
-            removed: planner.executor.new_spool(),
+            removed: context.executor().new_spool(),
         })
     }
 
@@ -107,22 +106,14 @@ impl KeyCheck {
     }
 
     /// Fails with the duplicate values if a new row has the key of another row.
-    pub(crate) async fn run(self, planner: &Planner<'_>, old: OldRows) -> Result<()> {
+    pub(crate) async fn run(self, context: &dyn Context, old: OldRows) -> Result<()> {
         let added = self.added.to_table(&self.schema.project(&self.spooled)?);
         if added.batch_lens().next().is_none() {
             return Ok(());
         }
-        let mut detached = planner.detached();
-        detached.executor.cancellation = planner.executor.cancellation.clone();
         let added: Arc<dyn TableProvider> = Arc::new(added);
         for key in &self.keys {
-            let query = self.select_duplicate(&key.columns, &added, &old)?;
-            let plan = detached.physical(detached.catalog.context().state(), &query).await;
-            let plan = plan.map_err(|unplanned| match unplanned {
-                Unplanned::Failed(error) => error,
-                Unplanned::Needs(_) => Error::internal("a table with a key was sampled"),
-            })?;
-            let found = detached.executor.collect(plan).await?.concat();
+            let found = context.query(&self.select_duplicate(&key.columns, &added, &old)?).await?;
             if let Some(batch) = found.iter().find(|batch| batch.num_rows() > 0) {
                 let values = format_row(&batch.columns()[..key.columns.len()], 0);
                 let (key, table) = (key.to_sql(&self.schema), &self.table);
@@ -132,7 +123,7 @@ impl KeyCheck {
                 .with_code(ErrorCode::UniqueViolation));
             }
         }
-        if let (Some(deferred), OldRows::All(_)) = (&planner.inherited.deferred_keys, &old) {
+        if let (Some(deferred), OldRows::All(_)) = (&context.inherited().deferred_keys, &old) {
             let KeyCheck { table, schema, keys, spooled, added, .. } = self;
             deferred.lock().push(NewKeys { table, schema, keys, spooled, added });
         }

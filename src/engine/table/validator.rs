@@ -5,18 +5,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, Field, SchemaRef};
-use datafusion::execution::SessionState;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::logical_type::LogicalType;
-use swath_sql::ast::{Expr as SqlExpr, build};
-use swath_sql::parser::markers::as_written;
-use swath_sql::types::assignment::TargetColumn;
-use swath_sql::types::type_names::parse_sql_type;
+use swath_sql::binder::declared::Declared;
+use swath_sql::binder::definition::Definition;
 
-use super::definition::Definition;
+use super::context::Context;
 use super::row_projection::RowProjection;
 use super::unique::{KeyCheck, format_row};
-use crate::planner::Planner;
 
 pub(crate) struct Validator {
     schema: SchemaRef,
@@ -28,38 +23,12 @@ pub(crate) struct Validator {
 }
 
 impl Validator {
-    pub(crate) async fn compile(planner: &Planner<'_>, table: &Definition) -> Result<Self> {
-        let (mut generated, mut checks) = (None, None);
-        let positions = table.generated_columns();
-        if !positions.is_empty() {
-            let state = planner.catalog.context().state();
-            let values = table.declared.columns.iter().zip(&table.columns).filter_map(
-                |(declared, column)| {
-                    Some((
-                        column.field.name().clone(),
-                        cast_to_column(declared.generated.clone()?, column, &state),
-                    ))
-                },
-            );
-            let inputs = table.assignable_columns();
-            let projection =
-                RowProjection::compile(planner, table, inputs, values.collect()).await?;
-            generated = Some((positions, projection));
-        }
-        if !table.declared.checks.is_empty() {
-            let all = || table.declared.checks.iter();
-            let labels =
-                all().map(|it| format!("{} of table {}", as_written(&it.to_sql()), table.name));
-            let values = all().enumerate().map(|(idx, check)| {
-                (format!("swath_check{idx}"), build::cast_to_boolean(check.condition.clone()))
-            });
-            let inputs = (0..table.columns.len()).collect();
-            checks = Some((
-                labels.collect(),
-                RowProjection::compile(planner, table, inputs, values.collect()).await?,
-            ));
-        }
-        let keys = KeyCheck::new(planner, table);
+    pub(crate) async fn compile(context: &dyn Context, table: &Definition) -> Result<Self> {
+        let generated = RowProjection::compile(context, table, Declared::Generated).await?;
+        let generated = generated.map(|projection| (table.generated_columns(), projection));
+        let checks = RowProjection::compile(context, table, Declared::Checks).await?;
+        let checks = checks.map(|projection| (table.check_labels(), projection));
+        let keys = KeyCheck::new(context, table);
         Ok(Validator { schema: Arc::clone(&table.schema), generated, checks, keys })
     }
 
@@ -104,16 +73,6 @@ impl Validator {
         self.check(&rows)?;
         self.keys.add_rows(&rows)?;
         Ok(rows)
-    }
-}
-
-/// A value with a cast to the type of its column. A type that SQL cannot name is that of the value.
-fn cast_to_column(value: SqlExpr, column: &TargetColumn, state: &SessionState) -> SqlExpr {
-    let name =
-        LogicalType::column_type_name(column.logical_type.as_ref(), column.field.data_type());
-    match parse_sql_type(&name, state, |_| {}) {
-        Some(sql_type) => build::cast(value, sql_type),
-        None => value,
     }
 }
 

@@ -154,15 +154,6 @@ pub fn object_name(name: impl Into<String>) -> ObjectName {
     ObjectName::from(vec![Ident::new(name)])
 }
 
-/// A possibly qualified name as a column reference.
-pub(crate) fn column_reference(name: &ObjectName) -> Expr {
-    let parts: Vec<Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
-    match &parts[..] {
-        [only] => Expr::Identifier(only.clone()),
-        _ => Expr::CompoundIdentifier(parts),
-    }
-}
-
 /// The type `TIMESTAMP_NS`.
 pub(crate) fn timestamp_ns_type() -> DataType {
     DataType::Custom(object_name("TIMESTAMP_NS"), Vec::new())

@@ -39,6 +39,15 @@ impl<'a> Binder<'a> {
     ) -> Result<Input> {
         let Some((first, rest)) = from.split_first() else { return Ok(Input::empty()) };
         let first = self.bind_joined_table(first, outer)?;
+        self.join_tables(first, rest, outer)
+    }
+
+    pub(super) fn join_tables(
+        &mut self,
+        first: Input,
+        rest: &[ast::TableWithJoins],
+        outer: Outer<'_>,
+    ) -> Result<Input> {
         rest.iter().try_fold(first, |left, table| {
             let right = self.bind_right_side(&left, &table.relation, &table.joins, outer)?;
             self.join(left, right, JoinType::Inner, &ast::JoinConstraint::None, outer)
@@ -178,10 +187,8 @@ impl<'a> Binder<'a> {
         let hidden = self.environment.virtual_columns.get(name.table());
         let mut input = rows.into_aliased_table(name, alias, outer, self.state)?;
         for column in input.columns_mut() {
-            if hidden.is_some_and(|it| it.virtual_columns.contains(&column.name)) {
+            if hidden.is_some_and(|it| it.contains(&column.name)) {
                 column.visibility = Visibility::Virtual;
-            } else if hidden.is_some_and(|it| it.need_qualifier) {
-                column.visibility = Visibility::Qualified;
             }
         }
         Ok(input)

@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 
 use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, Visit,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
@@ -16,7 +16,7 @@ use crate::ast::visit::{visit_expressions, visit_relations};
 use crate::statement::Statement;
 
 /// The last parts of all names that a statement mentions in its expressions, in lower case.
-pub fn mentioned(statement: &Statement) -> HashSet<String> {
+pub fn mentioned(statement: &impl Visit) -> HashSet<String> {
     let mut names = HashSet::new();
     let _ = visit_expressions(statement, |expr| {
         let name = match expr {
@@ -75,11 +75,14 @@ pub fn table_reference(name: &ObjectName) -> Result<TableReference> {
     }
 }
 
-/// The names of the tables, CTEs and table functions in a statement.
+/// The names of the tables, CTEs and table functions in a statement, without the target of a
+/// change, which is opened before it is bound.
 pub fn table_references(statement: &Statement) -> HashSet<TableReference> {
     let mut names = HashSet::new();
     let _ = visit_relations(statement, |name| {
-        names.extend(table_reference(name));
+        if !matches!(statement, Statement::Change(it) if std::ptr::eq(&it.table, name)) {
+            names.extend(table_reference(name));
+        }
         ControlFlow::<()>::Continue(())
     });
     names

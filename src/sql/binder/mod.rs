@@ -5,8 +5,11 @@
 //! and their types. It reads no data. See `docs/internals/binder.md`.
 
 mod asof;
+pub mod change;
 mod columns;
 mod cte;
+pub mod declared;
+pub mod definition;
 mod expr;
 mod from;
 mod grouping;
@@ -49,8 +52,8 @@ use swath_common::notes::Difference;
 use swath_functions::bounds::Bounds;
 use swath_plan::outer_refs::outer_columns;
 
-pub use self::columns::has_columns;
-pub(crate) use self::columns::has_packed_operands;
+use self::change::{BoundChange, ChangedTable};
+pub(crate) use self::columns::{has_columns, has_packed_operands};
 pub use self::expr::inferred_types;
 use self::expr::inferred_types::{InferredColumns, Requests, TypeRequest};
 use self::expr::{AliasUses, OuterAggregate};
@@ -59,22 +62,12 @@ use self::plans::{one_row, project};
 use self::spelling::common_spellings;
 pub use self::statement::explain_plan;
 use super::statement::Statement;
-use super::types::assignment::TargetColumn;
 use crate::ast::visit::has;
 use crate::types::logical::LogicalTypes;
 
 /// The columns that a table has only because the statement mentions them, such as `filename`, by
 /// table name. `*` omits them.
-pub type VirtualColumns = HashMap<String, HiddenColumns>;
-
-/// The columns of a table that not every reference sees.
-#[derive(Debug, Clone)]
-pub struct HiddenColumns {
-    /// Those that wildcards omit.
-    pub virtual_columns: Vec<String>,
-    /// Whether only a qualified name sees the others, as for `excluded` in ON CONFLICT.
-    pub need_qualifier: bool,
-}
+pub type VirtualColumns = HashMap<String, Vec<String>>;
 
 /// A table that a statement names.
 pub struct FoundTable {
@@ -97,8 +90,8 @@ pub struct Environment<'a> {
     pub inferred: Option<&'a dyn InferredColumns>,
     /// The values requested by [`Binding::NeedsValues`], in the order of the requests.
     pub values: &'a [Vec<ScalarValue>],
-    /// The columns that the query is assigned to, if it is the VALUES list of an INSERT.
-    pub targets: &'a [TargetColumn],
+    /// Set if the statement changes the rows of a table.
+    pub target: Option<ChangedTable<'a>>,
     /// The value of `current_user`, if it is known.
     pub user: Option<&'a str>,
     /// The values of `current_catalog` and `current_schema`.
@@ -113,16 +106,33 @@ pub struct BoundPlan {
     pub logical_types: LogicalTypes,
 }
 
+/// A statement whose names and types are resolved.
+#[expect(clippy::large_enum_variant, reason = "a statement has only one")]
+pub enum BoundStatement {
+    Plan(BoundPlan),
+    Change(Box<BoundChange>),
+}
+
+impl BoundStatement {
+    /// The plan that runs first.
+    pub fn first_plan(&self) -> &LogicalPlan {
+        match self {
+            BoundStatement::Plan(bound) => &bound.plan,
+            BoundStatement::Change(change) => &change.queries[0].plan,
+        }
+    }
+}
+
 /// The outcome of binding.
 pub enum Binding {
-    Plan(BoundPlan),
+    Bound(BoundStatement),
     /// The statement is invalid unless these inferred columns get other types.
     NeedsTypes(Vec<TypeRequest>),
     /// The plan depends on the first column of this query, as the columns of a PIVOT do.
     NeedsValues(LogicalPlan),
 }
 
-/// Binds a desugared query, DESCRIBE or CREATE TABLE.
+/// Binds a desugared query, change, DESCRIBE or CREATE TABLE.
 pub fn bind(
     statement: &Statement,
     environment: Environment<'_>,
@@ -152,7 +162,7 @@ pub fn bind(
     let requests = binder.requests.list;
     match bound {
         _ if !requests.is_empty() => Ok(Binding::NeedsTypes(requests)),
-        Ok((plan, logical_types)) => Ok(Binding::Plan(BoundPlan { plan, logical_types })),
+        Ok(bound) => Ok(Binding::Bound(bound)),
         Err(Interrupt::NeedsValues(query)) => Ok(Binding::NeedsValues(*query)),
         Err(Interrupt::Invalid(error)) => Err(error),
     }

@@ -1,4 +1,4 @@
-//! Statements that contain queries or expressions: queries, DESCRIBE and CREATE TABLE.
+//! Statements that contain queries or expressions: queries, changes, DESCRIBE and CREATE TABLE.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use swath_common::error::Error;
 use super::identifiers::normalize;
 use super::plans::{plan_columns, project};
 use super::relation::Relation;
-use super::{Binder, Result};
+use super::{Binder, BoundPlan, BoundStatement, Result};
 use crate::ast::build;
 use crate::statement::Statement;
 use crate::statement::create::{CreateTable, IfExists};
@@ -24,27 +24,29 @@ use crate::types::assignment::{TargetColumn, check_width};
 use crate::types::logical::{LogicalType, LogicalTypes};
 
 /// Defaults become part of later statements, whose volatile calls must have other ids.
-const DEFAULT_IDS_START: usize = 1 << 30;
+pub(super) const DEFAULT_IDS_START: usize = 1 << 30;
 
 impl Binder<'_> {
-    pub(super) fn bind_statement(
-        &mut self,
-        statement: &Statement,
-    ) -> Result<(LogicalPlan, LogicalTypes)> {
-        match statement {
+    pub(super) fn bind_statement(&mut self, statement: &Statement) -> Result<BoundStatement> {
+        let (plan, logical_types) = match statement {
+            Statement::Change(change) => {
+                return Ok(BoundStatement::Change(Box::new(self.bind_change(change)?)));
+            }
+            Statement::Declared(declared) => (self.bind_declared(declared)?, Vec::new()),
             Statement::Query(query) => {
-                let rows = self.bind_query_for(query, self.environment.targets, None)?;
+                let rows = self.bind_query(query, None)?;
                 let types = rows.logical_types();
-                Ok((rows.into_result()?, types))
+                (rows.into_result()?, types)
             }
             Statement::CreateTable(table) => {
                 let rows =
                     table.query.as_ref().map(|query| self.bind_query(query, None)).transpose()?;
-                self.bind_create_table(table, rows)
+                self.bind_create_table(table, rows)?
             }
-            Statement::Describe(query) => Ok((self.bind_describe(query)?, Vec::new())),
-            _ => Err(Error::internal("the statement has nothing to bind").into()),
-        }
+            Statement::Describe(query) => (self.bind_describe(query)?, Vec::new()),
+            _ => return Err(Error::internal("the statement has nothing to bind").into()),
+        };
+        Ok(BoundStatement::Plan(BoundPlan { plan, logical_types }))
     }
 
     fn bind_describe(&mut self, query: &ast::Query) -> Result<LogicalPlan> {

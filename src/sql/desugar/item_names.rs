@@ -13,6 +13,7 @@ use crate::binder::has_columns;
 use crate::parser::markers::without_markers;
 use crate::parser::printed_name;
 use crate::statement::Statement;
+use crate::statement::change::ChangeKind;
 
 /// Names the items of the queries whose columns others can refer to: subqueries in FROM, common
 /// table expressions, and new tables and views.
@@ -51,6 +52,13 @@ pub(super) fn name_expanded(statement: &mut Statement) {
     let query = match statement {
         Statement::CreateTable(table) if table.is_select_into => table.query.as_mut(),
         Statement::Query(query) => Some(query),
+        Statement::Change(change) => {
+            if let Some(items) = change.returning.as_mut().filter(|it| it.iter().any(is_wildcard)) {
+                name_list(items, is_computed);
+            }
+            let ChangeKind::Insert(insert) = &mut change.kind else { return };
+            insert.source.as_mut()
+        }
         _ => None,
     };
     if let Some(query) = query
@@ -77,20 +85,19 @@ fn name_items(body: &mut ast::SetExpr, is_wanted: fn(&ast::Expr) -> bool) {
                 name_items(right, is_wanted);
             }
         }
-        ast::SetExpr::Select(select) => {
-            for item in &mut select.projection {
-                if let ast::SelectItem::UnnamedExpr(expr) = item
-                    && is_wanted(expr)
-                    && !has_columns(expr)
-                {
-                    *item = build::item(
-                        expr.clone(),
-                        build::name(without_markers(&printed_name(expr))),
-                    );
-                }
-            }
-        }
+        ast::SetExpr::Select(select) => name_list(&mut select.projection, is_wanted),
         _ => {}
+    }
+}
+
+fn name_list(items: &mut [ast::SelectItem], is_wanted: fn(&ast::Expr) -> bool) {
+    for item in items {
+        if let ast::SelectItem::UnnamedExpr(expr) = item
+            && is_wanted(expr)
+            && !has_columns(expr)
+        {
+            *item = build::item(expr.clone(), build::name(without_markers(&printed_name(expr))));
+        }
     }
 }
 

@@ -40,6 +40,7 @@ pub use self::literals::literal;
 pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS, ROW_COMPARISON};
 pub(crate) use self::series::series_function;
 use super::statement::Statement;
+use super::statement::change::ChangeKind;
 use crate::ast::call_sites::{assign_call_sites, is_nullary};
 use crate::ast::inspect::{self, text_in};
 use crate::ast::visit::{flow, has, result, walk_mut};
@@ -114,12 +115,23 @@ impl Functions<'_> {
 /// When an expression cannot be rewritten.
 pub fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<bool> {
     assign_call_sites(statement);
+    // The name of a series in a source does not depend on the clauses after it.
+    match statement.change_kind_mut() {
+        Some(ChangeKind::Insert(insert)) if insert.values().is_none() => {
+            series::name_series(&mut insert.source)
+        }
+        Some(ChangeKind::Merge(merge)) => series::name_series(&mut merge.source),
+        _ => {}
+    }
     series::name_series(statement);
     item_names::name_expanded(statement);
     expr::quantify_list_searches(statement);
     collation::rewrite_collations(statement)?;
     let size_max = EXPR_SIZE_BASE + EXPR_GROWTH_MAX * count_expressions(statement);
     let mut rewriter = Rewriter { functions: Functions(state), numbers_rows: false, size_max };
+    if let Some(ChangeKind::Filtered(change)) = statement.change_kind_mut() {
+        rewriter.rewrite_filter(&change.others, &mut change.selection);
+    }
     result(walk_mut(statement, &mut rewriter))?;
     Ok(rewriter.numbers_rows)
 }
@@ -157,12 +169,10 @@ impl ast::VisitorMut for Rewriter<'_> {
     }
 
     fn pre_visit_select(&mut self, select: &mut ast::Select) -> ControlFlow<Error> {
-        self.numbers_rows |= select.from.iter().any(has_positional_join)
-            || sample_of_tables::find(select).is_some_and(|sample| sample.seed.is_some());
+        self.numbers_rows |=
+            sample_of_tables::find(select).is_some_and(|sample| sample.seed.is_some());
         series::rewrite_unnested_series(select);
-        if let Some(condition) = &mut select.selection {
-            row_values::rewrite_in_as_exists(condition, self.functions);
-        }
+        self.rewrite_filter(&select.from, &mut select.selection);
         flow(named_windows::inline_named_windows(select, &mut None))
     }
 
@@ -196,6 +206,12 @@ impl ast::VisitorMut for Rewriter<'_> {
 }
 
 impl Rewriter<'_> {
+    /// The FROM and WHERE clauses of a SELECT, an UPDATE or a DELETE.
+    fn rewrite_filter(&mut self, from: &[ast::TableWithJoins], condition: &mut Option<ast::Expr>) {
+        self.numbers_rows |= from.iter().any(has_positional_join);
+        condition.iter_mut().for_each(|it| row_values::rewrite_in_as_exists(it, self.functions));
+    }
+
     fn rewrite_expr(&self, expr: &mut ast::Expr) -> Result<()> {
         literals::rewrite_exponent(expr)?;
         expr::check_clauses(expr, self.functions)?;

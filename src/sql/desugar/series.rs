@@ -5,7 +5,8 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectNamePart, Select,
-    SelectItem, TableAliasColumnDef, TableFactor, TimezoneInfo, TypedString, VisitorMut,
+    SelectItem, TableAliasColumnDef, TableFactor, TimezoneInfo, TypedString, Visit, VisitMut,
+    VisitorMut,
 };
 use swath_functions::datetime::units::is_far;
 use swath_functions::json::entries;
@@ -15,7 +16,6 @@ use crate::ast::build::{self, alias};
 use crate::ast::inspect::{expr_of, is_called, is_subquery, only_arg};
 use crate::ast::visit::{has_outside_subqueries, walk_mut};
 use crate::binder::identifiers::mentioned;
-use crate::statement::Statement;
 
 /// DataFusion's name for the column of a series.
 const VALUE: &str = "value";
@@ -34,7 +34,7 @@ pub(crate) fn series_function(table: &TableFactor) -> Option<String> {
 /// Names the column of each series after its function, or after its table as in
 /// `generate_series(1, 3) AS i`, unless the statement refers to `value`. A series whose bounds are
 /// not constant becomes a list that is unnested.
-pub(super) fn name_series(statement: &mut Statement) {
+pub(super) fn name_series(statement: &mut (impl Visit + VisitMut)) {
     struct Series {
         used: HashSet<String>,
         is_named: bool,
@@ -74,7 +74,7 @@ pub(super) fn name_series(statement: &mut Statement) {
             ControlFlow::Continue(())
         }
     }
-    let used = mentioned(statement);
+    let used = mentioned(&*statement);
     // With `json_each` in the statement, `value` means its column.
     let is_named = !used.contains(VALUE) || used.contains(entries::ENTRY);
     let _ = walk_mut(statement, &mut Series { used, is_named });

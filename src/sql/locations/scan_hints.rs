@@ -13,6 +13,7 @@ use crate::ast::inspect::{has_wildcard, is_called, passes_columns_on};
 use crate::ast::visit::{has, visit_relations, walk, walk_mut};
 use crate::binder::identifiers::{constraint_of, written_name};
 use crate::statement::Statement;
+use crate::statement::change::ChangeKind;
 
 /// A higher limit reads so many files that finding the first ones saves little.
 const LIMIT_MAX: usize = 100_000;
@@ -21,6 +22,8 @@ const LIMIT_MAX: usize = 100_000;
 pub fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
     let mut finder = Finder(ScanHints::default());
     let _ = walk(statement, &mut finder);
+    finder.0.has_filter |=
+        matches!(statement, Statement::Change(it) if matches!(it.kind, ChangeKind::Filtered(_)));
     // A table or a file that is made from the first rows gets the columns of all files.
     let is_query = match whole {
         Statement::Explain(explain) => explain.statement.as_query().is_some(),
@@ -145,6 +148,9 @@ pub struct NamedJoinKeys {
 impl NamedJoinKeys {
     pub fn find(statement: &mut Statement) -> Self {
         let mut keys = NamedJoinKeys::default();
+        if let Some(ChangeKind::Filtered(change)) = statement.change_kind_mut() {
+            change.others.iter_mut().for_each(|table| keys.add(table));
+        }
         let _ = walk_mut(statement, &mut keys);
         keys
     }

@@ -569,7 +569,7 @@ fn text_of(expr: &Expr) -> Option<String> {
 }
 
 /// The name that a location gets without an alias: `data/sales.csv` is `sales`.
-fn stem(location: &str) -> String {
+pub(crate) fn stem(location: &str) -> String {
     let names: Vec<&str> =
         location.split(['/', MAIN_SEPARATOR]).filter(|part| !part.is_empty()).collect();
     let plain = names

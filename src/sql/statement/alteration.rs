@@ -65,15 +65,14 @@ impl Alteration {
         lists.fold(first, |rows, items| build::select_from(items, build::derived(rows, None)))
     }
 
+    /// The caller skips the columns that IF EXISTS and IF NOT EXISTS rule out.
     pub fn apply(&mut self, operation: &AlterOperation, notes: &Notes) -> Result<()> {
         use AlterOperation::{
             AddColumn, AddConstraint, AddUnique, AlterColumn, DropColumn, DropConstraint,
             DropPrimaryKey, RenameColumn, SetComment,
         };
         match operation {
-            AddColumn { column, if_not_exists: true } if self.has_column(&column.name) => {}
             AddColumn { column, .. } => self.add_column(column, notes)?,
-            DropColumn { name, if_exists: true } if !self.has_column(name) => {}
             DropColumn { name, .. } => {
                 let dropped = ExcludeSelectItem::Multiple(vec![self.drop_column(name)?]);
                 self.select_all(|all| all.opt_exclude = Some(dropped));

@@ -1,19 +1,11 @@
-//! The statements that change the rows of a table, and the queries that find those rows.
-//!
-//! The DML of DataFusion 55 is not used, because it passes the target table only the filters that
-//! remain after optimization. If none remains because no row can match, it deletes every row.
-
-use std::convert::Infallible;
+//! The syntax of the statements that change the rows of a table.
 
 use datafusion::sql::sqlparser::ast::{
-    Distinct, Expr, Ident, ObjectName, Query, SelectItem, SetExpr, TableFactor, TableWithJoins,
-    Values,
+    Expr, Ident, ObjectName, Query, SelectItem, SetExpr, TableWithJoins, Values,
 };
 
 use super::merge::Merge;
 use super::on_conflict::OnConflict;
-use crate::ast::build;
-use crate::ast::visit::change_outside_subqueries;
 
 /// INSERT, UPDATE, DELETE, MERGE or TRUNCATE.
 #[derive(Debug, Clone, PartialEq)]
@@ -134,71 +126,11 @@ impl Change {
         }
     }
 
-    /// The table with its alias.
-    pub fn target(&self) -> TableFactor {
-        build::table(self.table.clone(), None, self.alias.clone().map(build::alias))
-    }
-
-    /// The query for the result of the statement, if it has RETURNING. `action` replaces
-    /// `merge_action`.
-    pub fn returning_query(&self, rows: TableFactor, action: &Expr) -> Option<Query> {
-        const MERGE_ACTION: &str = "merge_action";
-        let is_action = |expr: &Expr| matches!(expr, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(MERGE_ACTION));
-        let mut items = self.returning.clone()?;
-        for item in items.iter_mut().filter(|_| self.verb() == Verb::Merge) {
-            if matches!(item, SelectItem::UnnamedExpr(expr) if is_action(expr)) {
-                *item = build::item(action.clone(), Ident::new(MERGE_ACTION));
-            }
-            let Ok(()) = change_outside_subqueries::<Infallible>(item, |expr| {
-                if is_action(expr) {
-                    expr.clone_from(action);
-                }
-                Ok(())
-            });
+    pub fn as_insert(&self) -> Option<&Insert> {
+        match &self.kind {
+            ChangeKind::Insert(insert) => Some(insert),
+            _ => None,
         }
-        Some(build::select_from(items, rows))
-    }
-
-    /// The query for `items` in the rows of `target` that an UPDATE or a DELETE affects.
-    pub fn select_affected(&self, target: TableFactor, items: Vec<SelectItem>) -> Query {
-        let mut select = build::select(items, [target]);
-        if let ChangeKind::Filtered(FilteredChange { others, selection, .. }) = &self.kind {
-            // A DELETE can match a row many times, and needs nothing but its ID.
-            let is_distinct = select.projection.len() == 1 && !others.is_empty();
-            select.distinct = is_distinct.then_some(Distinct::Distinct);
-            select.from.extend_from_slice(others);
-            select.selection.clone_from(selection);
-        }
-        let with = self.with.as_ref().and_then(|query| query.with.clone());
-        Query { with, ..build::select_query(select) }
-    }
-
-    /// A query for the columns that an INSERT of VALUES or an UPDATE assigns, and the rows of
-    /// values for them.
-    pub fn assigned_values(&self) -> Option<(Query, Vec<Vec<&Expr>>)> {
-        let (columns, rows): (Vec<Expr>, _) = match &self.kind {
-            ChangeKind::Insert(insert) => {
-                let names = match &insert.columns {
-                    InsertColumns::Listed(names) => &names[..],
-                    _ => &[],
-                };
-                let rows = insert.values()?.rows.iter().map(|row| row.iter().collect());
-                (names.iter().map(|it| Expr::Identifier(build::name(it))).collect(), rows.collect())
-            }
-            ChangeKind::Filtered(change) if change.clause.action == Action::Update => {
-                let pairs = change.clause.assignments.iter().filter_map(|assignment| {
-                    Some((build::column_reference(&assignment.column), assignment.value.as_ref()?))
-                });
-                let (columns, row) = pairs.unzip();
-                (columns, vec![row])
-            }
-            _ => return None,
-        };
-        let query = match columns.is_empty() {
-            true => build::select_all(self.target()),
-            false => build::select_columns(columns, self.target()),
-        };
-        Some((query, rows))
     }
 }
 
@@ -210,32 +142,4 @@ impl Insert {
             _ => None,
         }
     }
-}
-
-impl FilteredChange {
-    pub fn deletes_all_rows(&self) -> bool {
-        self.is_delete_without_where() && self.others.is_empty()
-    }
-
-    pub fn is_delete_without_where(&self) -> bool {
-        self.clause.action == Action::Delete && self.selection.is_none()
-    }
-}
-
-/// A select list whose columns have names that no expression can refer to by accident.
-pub fn value_items(values: Vec<Expr>) -> Vec<SelectItem> {
-    let name = |(idx, value)| build::item(value, Ident::new(format!("__swath_value{idx}")));
-    values.into_iter().enumerate().map(name).collect()
-}
-
-/// The pairs of a target and its source by position, where the source has the name of another
-/// target.
-pub fn find_misplaced<'a>(
-    targets: &'a [&'a String],
-    sources: &'a [String],
-) -> impl Iterator<Item = (&'a String, &'a String)> {
-    targets.iter().copied().zip(sources).filter(move |(target, source)| {
-        !target.eq_ignore_ascii_case(source)
-            && targets.iter().any(|it| it.eq_ignore_ascii_case(source))
-    })
 }

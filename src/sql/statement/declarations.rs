@@ -3,21 +3,21 @@
 
 use datafusion::arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::ast::{
-    ColumnDef, ColumnOption, ColumnOptionDef, DataType as SqlType, Expr, Ident, IndexColumn,
-    NullsDistinctOption, TableConstraint,
+    ColumnDef, ColumnOption, ColumnOptionDef, Expr, Ident, IndexColumn, NullsDistinctOption,
+    TableConstraint,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::units::quote_literal;
 
 use super::Statement;
-use super::create::{CreateTable, IfExists};
+use super::create::CreateTable;
 use super::table_names::quote_name;
-use crate::ast::build;
 use crate::ast::inspect::{as_identifier, is_subquery};
 use crate::ast::visit::has;
 use crate::binder::identifiers::{is_same_name, normalize};
 use crate::parser::{parse, with_stack};
+use crate::types::logical::LogicalTypes;
 
 /// Stands for the type of a column in [`Declarations::to_text`].
 const ANY_TYPE: &str = "ANY";
@@ -51,6 +51,14 @@ pub struct UniqueKey {
     pub name: Option<String>,
     pub columns: Vec<usize>,
     pub is_primary: bool,
+}
+
+/// The defaults, the generated columns or the CHECK constraints of a table.
+#[derive(Debug, Clone, PartialEq)]
+pub struct DeclaredValues {
+    pub(crate) values: Vec<(String, Expr)>,
+    /// The columns that they can refer to, besides the earlier values. Defaults refer to neither.
+    pub(crate) row: Option<(Schema, LogicalTypes)>,
 }
 
 impl Declarations {
@@ -109,19 +117,6 @@ impl Declarations {
             *column = positions[*column];
         }
         Ok(declared)
-    }
-
-    /// A CREATE TABLE whose plan has the bound defaults. The planner does not know all stored
-    /// types, and does not need them for that.
-    pub fn table_of_defaults(&self, schema: &Schema) -> Option<Statement> {
-        let columns = self.columns.iter().zip(schema.fields()).filter_map(|(column, field)| {
-            let option = ColumnOption::Default(column.default.clone()?);
-            let options = vec![ColumnOptionDef { name: None, option }];
-            Some(ColumnDef { name: build::name(field.name()), data_type: SqlType::Text, options })
-        });
-        let table = CreateTable::new(build::name("defaults").into(), IfExists::Fail, None);
-        let table = CreateTable { columns: columns.collect(), ..table };
-        (!table.columns.is_empty()).then(|| Statement::CreateTable(Box::new(table)))
     }
 
     pub fn from_sql(table: &CreateTable, notes: &Notes) -> Result<Self> {

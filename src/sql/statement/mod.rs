@@ -5,7 +5,6 @@
 
 pub mod alter;
 pub mod alteration;
-pub mod assigned_fields;
 pub mod attach;
 pub mod change;
 pub mod copy;
@@ -33,9 +32,10 @@ use swath_common::error::Error;
 
 use self::alter::{AlterTable, Comment, CreateIndex, Rename};
 use self::attach::Attachment;
-use self::change::Change;
+use self::change::{Change, ChangeKind};
 use self::copy::{CopyInto, CopyTo};
 use self::create::{CreateMacro, CreateSequence, CreateTable, CreateType, CreateView};
+use self::declarations::DeclaredValues;
 use self::delegated::{Delegated, DelegatedKind};
 use self::explain::Explain;
 use self::maintain::Maintenance;
@@ -91,6 +91,8 @@ pub enum Statement {
     /// It succeeds with this note.
     NoEffect(String),
     Delegated(Delegated),
+    /// Part of the stored definition of a table. It is bound, but never parsed or run.
+    Declared(Box<DeclaredValues>),
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -137,6 +139,13 @@ impl Statement {
     pub fn as_query(&self) -> Option<&Query> {
         match self {
             Statement::Query(query) => Some(query),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn change_kind_mut(&mut self) -> Option<&mut ChangeKind> {
+        match self {
+            Statement::Change(change) => Some(&mut change.kind),
             _ => None,
         }
     }

@@ -52,8 +52,13 @@ pub fn parse_checks(
     checks.collect()
 }
 
+/// The condition of a constraint, as the log stores it.
+pub fn format_check(check: &Check, schema: &Schema) -> Result<String> {
+    Ok(to_portable(&check.condition, schema)?.to_string())
+}
+
 /// A condition with its names quoted as all tools understand them.
-pub fn to_portable(condition: &Expr, schema: &Schema) -> Result<Expr> {
+fn to_portable(condition: &Expr, schema: &Schema) -> Result<Expr> {
     let mut condition = condition.clone();
     match classify(&mut condition, schema)? {
         Kind::Boolean | Kind::Predicate => Ok(condition),

@@ -10,6 +10,7 @@ use super::alter::{AlterOperation, AlterTable, ColumnChange, Comment, CreateInde
 use super::change::{Assignment, Change, ChangeKind, Clause, FilteredChange, Insert};
 use super::copy::{CopyInto, CopyTo};
 use super::create::{CreateMacro, CreateTable, CreateType, CreateView, MacroForm, MacroParameter};
+use super::declarations::DeclaredValues;
 use super::maintain::{Command, MaintainedTable, Maintenance};
 use super::merge::{Merge, MergeClause, MergeCondition};
 use super::on_conflict::{OnConflict, Resolution};
@@ -102,6 +103,7 @@ traverse! { visitor;
             Statement::Analyze(query) => part(query, visitor)?,
             Statement::Maintenance(maintenance) => part(maintenance, visitor)?,
             Statement::Delegated(delegated) => part(delegated, visitor)?,
+            Statement::Declared(declared) => part(declared, visitor)?,
             Statement::CreateExternalTable(_)
             | Statement::CreateSequence(_)
             | Statement::CreateSchema { name: _, if_not_exists: _ }
@@ -123,6 +125,11 @@ traverse! { visitor;
     }
     super::delegated::Delegated: super::delegated::Delegated { kind: _, statement } => {
         part(statement, visitor)?;
+    }
+    DeclaredValues: DeclaredValues { values, .. } => {
+        for (_, value) in values {
+            part(value, visitor)?;
+        }
     }
     Prepared: Prepared { statement, types: _, text_len: _ } => {
         part(statement, visitor)?;
@@ -150,10 +157,10 @@ traverse! { visitor;
                 part(clauses, visitor)?;
             }
         }
-        part(returning, visitor)?;
         if let Some(with) = with {
             visitor.post_visit_query(with)?;
         }
+        part(returning, visitor)?;
     }
     Clause: Clause { rows: _, condition, action: _, assignments } => {
         part(condition, visitor)?;

@@ -164,7 +164,7 @@ fn provider(scan: &TableScan) -> Option<&Arc<dyn TableProvider>> {
 }
 
 fn as_spool(scan: &TableScan) -> Option<&Spool> {
-    provider(scan)?.downcast_ref::<Spool>()
+    provider(scan)?.downcast_ref::<Spool>().filter(|spool| !spool.is_pending())
 }
 
 fn as_delta(scan: &TableScan) -> Option<&DeltaTable> {

@@ -16,17 +16,16 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{Note, NoteTag};
 use swath_common::row_edits::{ColumnEdits, RowEdits, split_row_id};
 use swath_exec::spool::Spool;
-use swath_sql::statement::change::{Action, Change, ChangeKind, Verb};
+use swath_sql::binder::change::{BoundChange, Layout};
+use swath_sql::statement::change::Verb;
 
-use super::BoundChange;
-use super::collect::{Changes, Layout};
-use super::on_conflict::InsertedKeys;
+use super::collect::Changes;
+use super::inserted_keys::InsertedKeys;
+use super::result::{ReturnedRows, inserted_count, row_count};
 use crate::planner::{Planned, Planner};
 use crate::runtime::batches::Batches;
 use crate::runtime::shared::blocking;
-use crate::statements::changed_table::{ReturnedRows, inserted_count, row_count};
-use crate::statements::isolation::record_empty_change;
-use crate::table::change::{ChangeWriter, lossy_move_error};
+use crate::table::change::{ChangeTarget, ChangeWriter, lossy_move_error};
 use crate::table::unique::OldRows;
 use crate::table::validator::{Validator, check_not_null, conform};
 
@@ -44,46 +43,29 @@ struct Applier {
     previous: Option<RecordBatch>,
     /// A note that values were rounded when they were read. A moved row would keep them so.
     rounding: Option<Note>,
-    updates_keys: bool,
     returned: Option<ReturnedRows>,
     count: u64,
 }
 
-pub(super) async fn truncate(
-    planner: &Planner<'_>,
-    statement: &Change,
-    mut writer: Box<dyn ChangeWriter>,
-) -> Result<Planned> {
-    let (count, staged) = blocking(move || Ok((writer.truncate()?, writer.stage()?))).await?;
-    staged.commit().await?;
-    if count == 0 {
-        record_empty_change(planner, statement);
-    }
-    row_count(count)
-}
-
 pub(super) async fn apply(
     planner: &Planner<'_>,
-    change: BoundChange<'_>,
+    mut change: BoundChange,
     changes: Changes,
-    writer: Box<dyn ChangeWriter>,
-) -> Result<Planned> {
-    let BoundChange { statement, request, table, rows, .. } = change;
+    ChangeTarget { definition: table, rows, writer }: ChangeTarget,
+) -> Result<(Planned, u64)> {
     let edits = sort_edits(planner, &changes).await?;
-    let inserts = stream_spool(changes.inserts.to_table(&table.nullable_schema()));
-    let mut key_columns = table.declared.keys.iter().flat_map(|key| &key.columns);
+    let inserts = stream_spool(changes.inserts.to_table(&changes.insert_schema));
     let context = planner.executor.runtime.task_context();
     let mut applier = Box::new(Applier {
-        verb: statement.verb(),
-        updates_keys: key_columns.any(|column| changes.layout.updated.contains(column)),
-        layout: changes.layout,
-        validator: Validator::compile(planner, &table).await?,
-        inserted_keys: InsertedKeys::new(changes.distinct_keys, &table.schema, &context)?,
+        verb: change.verb,
+        returned: ReturnedRows::take(planner, &mut change, &table),
+        layout: change.layout,
+        validator: changes.validator,
+        inserted_keys: InsertedKeys::new(change.distinct_keys, &table.schema, &context)?,
         schema: Arc::clone(&table.schema),
         writer,
         previous: None,
         rounding: planner.executor.notes.tagged(&NoteTag::LossyRead).into_iter().next(),
-        returned: ReturnedRows::new(planner, statement, &table),
         count: 0,
     });
     applier = applier.consume(edits, Applier::edit).await?;
@@ -91,15 +73,13 @@ pub(super) async fn apply(
     let Applier { writer, validator, returned, count, verb, .. } = *applier;
     validator.keys.run(planner, OldRows::All(rows)).await?;
     let result = match returned {
-        Some(rows) => rows.evaluate(planner, statement, &table, request).await?,
+        Some(rows) => rows.evaluate(planner).await?,
         None if verb == Verb::Insert => inserted_count(count, table.kind)?,
         None => row_count(count)?,
     };
     if count > 0 {
-        let lacks_where =
-            matches!(&statement.kind, ChangeKind::Filtered(it) if it.is_delete_without_where());
         let stage = move || {
-            if lacks_where {
+            if change.is_delete_without_where {
                 writer.check_delete_without_where(count)?;
             }
             writer.stage()
@@ -109,10 +89,8 @@ pub(super) async fn apply(
         if verb != Verb::Merge && !table.declared.keys.is_empty() {
             planner.executor.storage.record_keyed_change();
         }
-    } else {
-        record_empty_change(planner, statement);
     }
-    Ok(result)
+    Ok((result, count))
 }
 
 fn stream_spool(rows: Spool) -> Batches {
@@ -121,7 +99,7 @@ fn stream_spool(rows: Spool) -> Batches {
 
 /// The edits in the order of their row IDs.
 async fn sort_edits(planner: &Planner<'_>, changes: &Changes) -> Result<Batches> {
-    let (schema, width) = (&changes.layout.schema, changes.layout.schema.fields().len());
+    let (schema, width) = (&changes.edit_schema, changes.edit_schema.fields().len());
     let edits = changes.edits.to_table(schema);
     if changes.are_sorted {
         return Ok(stream_spool(edits));
@@ -172,8 +150,7 @@ impl Applier {
         let rows_of = |is_wanted: Vec<bool>| {
             BooleanBuffer::collect_bool(len, |row| is_wanted[clauses[row] as usize])
         };
-        let is_update =
-            rows_of(layout.clauses.iter().map(|it| it.action == Action::Update).collect());
+        let is_update = rows_of(layout.is_update.clone());
         let mut moves = BooleanBuffer::new_unset(len);
         for (old, column) in batch.columns()[layout.carried.len()..].iter().zip(&layout.moving) {
             moves = &moves | &(distinct(old, batch.column(*column))?.values() & &is_update);
@@ -197,7 +174,7 @@ impl Applier {
         }
         if self.validator.keys.has_keys() {
             let loses_key =
-                if self.updates_keys { BooleanBuffer::new_set(len) } else { !&is_update };
+                if self.layout.updates_keys { BooleanBuffer::new_set(len) } else { !&is_update };
             self.validator
                 .keys
                 .remove_rows(filter(batch.column(batch.num_columns() - 1), &loses_key.into())?)?;
@@ -226,7 +203,7 @@ impl Applier {
         };
         let (updated, moved) = (select(is_update.clone())?, select(moves)?);
         self.validator.check(&updated)?;
-        if self.updates_keys {
+        if self.layout.updates_keys {
             self.validator.keys.add_rows(&updated)?;
         }
         let action = |row| if is_update.value(row) { "UPDATE" } else { "DELETE" };
@@ -270,6 +247,6 @@ impl Applier {
     }
 }
 
-fn row_ids(edits: &RecordBatch) -> &[u64] {
+pub(super) fn row_ids(edits: &RecordBatch) -> &[u64] {
     edits.column(edits.num_columns() - 1).as_primitive::<UInt64Type>().values()
 }

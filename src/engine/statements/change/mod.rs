@@ -1,4 +1,4 @@
-//! UPDATE, DELETE, MERGE, TRUNCATE and INSERT ... ON CONFLICT, on every kind of table.
+//! Runs a bound INSERT, UPDATE, DELETE, MERGE or TRUNCATE, on every kind of table.
 //!
 //! ```text
 //! collect   queries find the rows of each clause, and spool their IDs and new values
@@ -9,96 +9,53 @@
 //! because of the data comes after the commit.
 
 mod apply;
-mod assigned_column;
-mod collect;
-mod merge;
-mod on_conflict;
+pub(super) mod collect;
+pub(super) mod insert;
+mod inserted_keys;
+pub(super) mod result;
 
 use std::sync::Arc;
 
-use datafusion::catalog::TableProvider;
+use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::Result;
-use swath_dataset::row_ids::add_filename;
-use swath_sql::ast::TableFactor;
-use swath_sql::statement::change::{Change, ChangeKind, value_items};
-use swath_sql::statement::merge::Side;
+use swath_sql::binder::change::{BoundChange, Role};
 
-use self::collect::Changes;
-use super::changed_table::{register, target_side};
+use self::collect::Collector;
+use super::find_table::table_has_rows;
 use super::inherited_record::Inheritance;
-use crate::planner::{Planned, Planner, Request};
-use crate::runtime::read_set::ReadSet;
-use crate::runtime::remote::Remote;
+use crate::planner::{Planned, Planner};
+use crate::runtime::shared::blocking;
+use crate::table::Table;
 use crate::table::change::ChangeTarget;
-use crate::table::definition::Definition;
-use crate::table::find_table;
 
-/// A statement and one version of its table.
-#[derive(Clone)]
-struct BoundChange<'a> {
-    statement: &'a Change,
-    request: Request<'a>,
-    table: Definition,
-    /// The rows of the table, with their IDs.
-    rows: Arc<dyn TableProvider>,
-    /// The names by which the statement refers to the table and its columns.
-    side: Side,
-}
+/// A change, with the plan of its first query.
+pub(super) type PlannedChange = (BoundChange, Arc<dyn ExecutionPlan>);
 
-pub(super) async fn run_change(
+/// Also returns the number of changed rows.
+pub(super) async fn run_edits(
     planner: &mut Planner<'_>,
-    statement: &Change,
-    request: Request<'_>,
-) -> Result<Planned> {
-    // Row IDs and spools exist only in this process.
-    planner.executor.remote = Remote::default();
-    planner.inherited.read_set = Some(ReadSet::default());
-    let table = find_table(planner, &statement.table).await?;
-    let ChangeTarget { definition: table, rows, mut writer } =
-        table.change(planner, statement.verb()).await?;
-    if matches!(&statement.kind, ChangeKind::Filtered(it) if it.restarts_identity) {
-        super::identity::check_no_identity(planner.catalog, &table.declared)?;
+    (table, mut target): (&dyn Table, ChangeTarget),
+    (change, first): PlannedChange,
+) -> Result<(Planned, u64)> {
+    if change.queries[0].role == Role::Truncate {
+        let mut writer = target.writer;
+        let (count, staged) = blocking(move || Ok((writer.truncate()?, writer.stage()?))).await?;
+        staged.commit().await?;
+        return Ok((result::row_count(count)?, count));
     }
-    let side = target_side(planner, statement, &table);
-    let change = BoundChange { statement, request, table, rows, side };
-    Inheritance::watch(planner);
-    let changes = match &statement.kind {
-        ChangeKind::Filtered(filtered) if filtered.deletes_all_rows() && !change.returns_rows() => {
-            return apply::truncate(planner, statement, writer).await;
-        }
-        ChangeKind::Filtered(filtered) => {
-            let mut changes = Changes::new(planner, &change, vec![filtered.clause.clone()])?;
-            // Beside other tables, the name may be that of one of their columns.
-            let rows = match filtered.others.is_empty() {
-                true => add_filename(&change.rows),
-                false => Arc::clone(&change.rows),
-            };
-            let target = register(planner, rows, &change.side, &change.table.logical_types());
-            let query = |values| statement.select_affected(target, value_items(values));
-            changes.collect(planner, &change, filtered.clause.rows, query, None).await?;
-            changes
-        }
-        ChangeKind::Merge(merge) => Box::pin(merge::collect_merge(planner, &change, merge)).await?,
-        ChangeKind::Insert(insert) => {
-            Box::pin(on_conflict::collect_insert(planner, &change, insert)).await?
-        }
-    };
+    let mut collector = Collector::new(planner, &change, &target.definition).await?;
+    collector.run(planner, change.queries[0].role, first).await?;
+    for query in &change.queries[1..] {
+        let plan = planner.plan_over(query, collector.spool_for(query.role)).await?;
+        collector.run(planner, query.role, plan).await?;
+    }
+    let changes = collector.finish();
     if let Some(inputs) = Inheritance::take(planner, None)
-        && changes.inserts.to_table(&change.table.nullable_schema()).batch_lens().any(|len| len > 0)
+        && changes.inserts.batch_count() > 0
     {
-        let (table, base) = ((Some(&statement.table), change.table.kind), writer.load_record()?);
-        let load = inputs.into_load(planner, table, Some(base)).await?;
-        load.map_or(Ok(()), |load| writer.set_load(load))?;
+        let existing = (Some(table_has_rows(planner, table)), target.definition.kind);
+        let load = inputs.into_load(planner, existing, Some(target.writer.load_record()?)).await?;
+        load.map_or(Ok(()), |load| target.writer.set_load(load))?;
     }
-    Box::pin(apply::apply(&planner.with_independent_types(), change, changes, writer)).await
-}
-
-impl BoundChange<'_> {
-    fn returns_rows(&self) -> bool {
-        self.statement.returning.is_some()
-    }
-
-    fn register_target(&self, planner: &mut Planner<'_>) -> TableFactor {
-        register(planner, Arc::clone(&self.rows), &self.side, &self.table.logical_types())
-    }
+    Box::pin(apply::apply(planner, change, changes, target)).await
 }

@@ -26,7 +26,7 @@ use crate::planner::Planner;
 use crate::planner::load_columns::Widening;
 use crate::planner::load_source::{LoadSource, Selection};
 use crate::runtime::shared::blocking;
-use crate::table::{find_table, has_rows, names_files};
+use crate::statements::find_table::{find_table, has_rows, names_files};
 use crate::write::load::{path_of, read_record_at};
 
 /// The most files that a message names.

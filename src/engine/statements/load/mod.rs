@@ -21,6 +21,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::provider::FILENAME;
 use swath_sql::ast::{ObjectName, Query};
+use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::{mentioned, table_references, view_key};
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::locations::view_location::only_table;
@@ -31,8 +32,8 @@ use self::loader::{LoadTarget, Loader};
 use self::options::{LoadOptions, OnChanged};
 use self::replace::{reads_target_error, replace_rows};
 use self::source::find_source;
+use super::change::insert::append;
 use super::copy::PlannedWrite;
-use super::insert::{append, assign};
 use super::outcome::shown_table;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
@@ -42,9 +43,7 @@ use crate::planner::load_outputs::fill_defaults;
 use crate::planner::load_source::Selection;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::shared::blocking;
-use crate::table::create::plan_new_rows;
-use crate::table::definition::Definition;
-use crate::table::{find_table, names_files};
+use crate::statements::find_table::{find_table, names_files};
 use crate::write::Target;
 use crate::write::load::LoadedColumns;
 use crate::write::writer::counted;
@@ -196,14 +195,14 @@ async fn plan_assigned(
             let (names, selection) =
                 (bound.column_names(&query.plan), source.selection.lock().clone());
             let assigned = match_columns(planner, &selection, &names, definition)?;
-            let rows = assign(planner, query, definition, &assigned, Conversion::Parse)?;
+            let rows = planner.assign(query, definition, &assigned, Conversion::Parse)?;
             let rows = match source.restrict_scans(rows)? {
                 LogicalPlan::Projection(rows) => {
                     fill_defaults(planner, rows, &stored, &definition.columns)?
                 }
                 rows => rows,
             };
-            Ok((plan_new_rows(planner, &rows, definition.kind, bound.keeps_order).await?, assigned))
+            Ok((planner.runnable(&rows, planner.keeps_new_order(definition.kind)).await?, assigned))
         });
         planned.await
     };

@@ -12,14 +12,13 @@ use datafusion::catalog::TableProvider;
 use futures::StreamExt;
 use swath_common::error::{ErrorCode, Result};
 use swath_output::commit::IfExists;
+use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::locations::sources::Source;
 
 use super::directory::define_directory;
-use super::open_whole;
-use crate::planner::Planner;
 use crate::table::NewRows;
-use crate::table::definition::Definition;
+use crate::table::context::{Context, with_defaults};
 use crate::table::unique::OldRows;
 use crate::table::validator::{Validator, conform};
 use crate::write::type_guard::widen_without_strings;
@@ -31,14 +30,14 @@ type Convert = Box<dyn Fn(&RecordBatch) -> Result<RecordBatch>>;
 
 /// The existing table, if it has declarations and the write adds to it. Its defaults are bound.
 pub(crate) async fn open_existing(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     target: &Target,
 ) -> Result<Option<Definition>> {
     let Some(text) = target.declarations().filter(|_| target.if_exists().keeps_existing_files())
     else {
         return Ok(None);
     };
-    let Some(rows) = scan_target(planner, target).await? else { return Ok(None) };
+    let Some(rows) = scan_target(context, target).await? else { return Ok(None) };
     #[cfg(feature = "delta")]
     if let Some(write) = target.as_delta() {
         let definition = super::delta::define(
@@ -47,29 +46,29 @@ pub(crate) async fn open_existing(
             &super::delta::layout_of(&write.table)?,
             &rows.schema(),
         )?;
-        return definition.bind_defaults(planner).await.map(Some);
+        return with_defaults(context, definition).await.map(Some);
     }
     let types = swath_dataset::logical_types::logical_types_of_files(rows.as_ref());
     let definition =
         define_directory(&target.shown(), target.path(), Some(text), &rows.schema(), &types)?;
-    definition.bind_defaults(planner).await.map(Some)
+    with_defaults(context, definition).await.map(Some)
 }
 
 /// Stages a write whose rows have the columns `schema`, unless they violate a constraint.
 pub(crate) async fn stage_checked(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     mut target: Target,
     existing: Option<&Definition>,
     schema: SchemaRef,
     rows: NewRows<'_>,
 ) -> Result<StagedWrite> {
     let Some((definition, convert)) = define_written(&target, existing, &schema)? else {
-        return target.stage(planner, schema, rows).await;
+        return context.write(target, schema, rows).await;
     };
-    let mut validator = Validator::compile(planner, &definition).await?;
+    let mut validator = Validator::compile(context, &definition).await?;
     let mut old = OldRows::None;
     if validator.keys.has_keys() && target.if_exists().keeps_existing_files() {
-        if planner.inherited.deferred_keys.is_none() || target.if_exists() != IfExists::Append {
+        if context.inherited().deferred_keys.is_none() || target.if_exists() != IfExists::Append {
             target.depend_on_rows()?;
         }
         let kept = if target.if_exists() == IfExists::Append {
@@ -77,7 +76,7 @@ pub(crate) async fn stage_checked(
         } else {
             OldRows::OtherPartitions
         };
-        old = scan_target(planner, &target).await?.map_or(OldRows::None, kept);
+        old = scan_target(context, &target).await?.map_or(OldRows::None, kept);
     }
     let rows = rows.map(|batch| {
         let batch = batch?;
@@ -86,17 +85,19 @@ pub(crate) async fn stage_checked(
         }
         Ok(batch)
     });
-    let staged = target.stage(planner, schema, rows).await?;
-    validator.keys.run(planner, old).await?;
+    let staged = context.write(target, schema, rows.boxed_local()).await?;
+    validator.keys.run(context, old).await?;
     Ok(staged)
 }
 
 /// `None` if the target has no files.
 async fn scan_target(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     target: &Target,
 ) -> Result<Option<Arc<dyn TableProvider>>> {
-    match open_whole(&planner.quiet(), &Source::at(target.path().to_string_lossy().into_owned()))
+    match context
+        .without_notes()
+        .open_whole(&Source::at(target.path().to_string_lossy().into_owned()))
         .await
     {
         Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => Ok(None),

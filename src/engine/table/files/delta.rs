@@ -21,7 +21,7 @@ use swath_dataset::row_ids::add_row_ids;
 use swath_output::commit::CreateFile;
 use swath_output::delta::{DeltaChange, storable_schema};
 use swath_output::{PartitionedWriter, WrittenFile};
-use swath_sql::statement::alter::AlterOperation;
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::spark_conditions::parse_checks;
 use swath_storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
@@ -29,13 +29,13 @@ use swath_storage::load_record::Load;
 
 use super::writer::{FileTable, FileWriter, Removed};
 use super::{
-    FileAppender, IsReopened, Location, cannot_modify, open_whole, parse_declarations, watch_reads,
+    FileAppender, IsReopened, Location, cannot_modify, parse_declarations, watch_reads,
     write_options,
 };
-use crate::planner::Planner;
 use crate::runtime::shared::blocking;
+use crate::table::alter::BindAlter;
 use crate::table::change::{ChangeTarget, ChangeWriter};
-use crate::table::definition::{Definition, TableKind};
+use crate::table::context::{Context, with_defaults};
 use crate::table::{AppendTarget, Staged, Table};
 use crate::write::Target;
 
@@ -43,14 +43,14 @@ pub(super) struct DeltaLocation(pub(super) Location);
 
 impl DeltaLocation {
     /// Opens the latest version for reading and for writing.
-    pub(super) async fn open(&self, planner: &Planner<'_>) -> Result<(TableReader, DeltaTable)> {
+    pub(super) async fn open(&self, context: &dyn Context) -> Result<(TableReader, DeltaTable)> {
         self.0.check_changeable()?;
-        let reader = open_whole(planner, &self.0.source).await?.as_delta_table().cloned();
+        let reader = context.open_whole(&self.0.source).await?.as_delta_table().cloned();
         let reader = reader
             .ok_or_else(|| cannot_modify(&self.0.shown, "it is not read as a Delta table"))?;
         let (location, version) =
             (self.0.path.to_string_lossy().into_owned(), reader.version().number());
-        let storage = planner.executor.storage.clone();
+        let storage = context.executor().storage.clone();
         let load = move || {
             let mut table = storage.open_delta_table(&location)?;
             table.rewind_to(version).map(|()| table)
@@ -99,30 +99,30 @@ pub(super) fn layout_of(table: &DeltaTable) -> Result<Layout> {
 
 #[async_trait(?Send)]
 impl Table for DeltaLocation {
-    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
+    async fn scan(&self, context: &dyn Context) -> Result<Arc<dyn TableProvider>> {
         let mut source = self.0.source.clone();
         source.options.as_of = None;
-        Ok(open_whole(&planner.quiet(), &source).await?.into_provider())
+        Ok(context.without_notes().open_whole(&source).await?.into_provider())
     }
 
-    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
-        let storage = &planner.executor.storage;
+    async fn append(&self, context: &dyn Context) -> Result<AppendTarget> {
+        let storage = &context.executor().storage;
         let table = storage.open_delta_table(&self.0.path.to_string_lossy())?;
         table.check_writable(&Operation::Append)?;
         let layout = layout_of(&table)?;
         let schema =
-            schema_in_time_zone(&storable_schema(&layout.logical)?, &planner.catalog.time_zone());
+            schema_in_time_zone(&storable_schema(&layout.logical)?, &context.catalog().time_zone());
         let definition = define_with_checks(&self.0.shown, &table, &layout, &schema)?;
         FileAppender::open(
-            planner,
+            context,
             definition,
             Target::for_delta_insert(self.0.path.clone(), table, storage),
         )
         .await
     }
 
-    async fn change(&self, planner: &Planner<'_>, verb: Verb) -> Result<ChangeTarget> {
-        let (reader, table) = self.open(planner).await?;
+    async fn change(&self, context: &dyn Context, verb: Verb) -> Result<ChangeTarget> {
+        let (reader, table) = self.open(context).await?;
         let definition =
             define_with_checks(&self.0.shown, &table, &layout_of(&table)?, &reader.schema())?;
         let operation = match verb {
@@ -132,26 +132,26 @@ impl Table for DeltaLocation {
             Verb::Update => "UPDATE",
         };
         let rows = add_row_ids(Arc::new(reader.clone()))?;
-        let is_reopened = watch_reads(planner, self.0.path.clone(), &definition);
+        let is_reopened = watch_reads(context, self.0.path.clone(), &definition);
         let writer =
-            open_writer(planner, (reader, table), operation, &definition.schema, is_reopened)?;
-        Ok(ChangeTarget { definition: definition.bind_defaults(planner).await?, rows, writer })
+            open_writer(context, (reader, table), operation, &definition.schema, is_reopened)?;
+        Ok(ChangeTarget { definition: with_defaults(context, definition).await?, rows, writer })
     }
 
-    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
-        super::delta_alter::alter(planner, self, operations).await
+    async fn alter(&self, context: &dyn Context, bind: BindAlter<'_>) -> Result<Staged> {
+        super::delta_alter::alter(context, self, bind).await
     }
 }
 
 /// `operation` is for the history of the table. New rows have the columns `schema`.
 pub(super) fn open_writer(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     (reader, table): (TableReader, DeltaTable),
     operation: &'static str,
     schema: &Schema,
     is_reopened: IsReopened,
 ) -> Result<Box<dyn ChangeWriter>> {
-    let (executor, options) = (&planner.executor, write_options(planner));
+    let (executor, options) = (context.executor(), write_options(context));
     let change = DeltaChange::new(
         table,
         operation,

@@ -3,21 +3,21 @@
 use datafusion::arrow::array::RecordBatch;
 use swath_common::error::{Error, Result};
 use swath_output::delta::storable_schema;
+use swath_sql::binder::definition::Definition;
 
 use super::delta_alter::declare;
-use crate::planner::Planner;
 use crate::runtime::shared::blocking;
-use crate::table::definition::Definition;
+use crate::table::context::{Context, with_defaults};
 use crate::table::validator::Validator;
 use crate::write::{Target, partition_positions};
 
 /// Returns the result of the statement. A replaced table loses its constraints and defaults.
 pub(crate) async fn create_empty(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     mut target: Target,
     definition: Definition,
 ) -> Result<RecordBatch> {
-    let mut definition = definition.bind_defaults(planner).await?;
+    let mut definition = with_defaults(context, definition).await?;
     let schema = definition.nullable_schema();
     let names: Vec<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
     let keys = partition_positions(target.partition_keys(), &names)?;
@@ -26,7 +26,7 @@ pub(crate) async fn create_empty(
     declare(&mut log, &mut definition, &write.table, false)?;
     write.table = log.into_rewritten()?;
     // A condition that does not bind would fail every later write.
-    Validator::compile(planner, &definition).await?;
-    let staged = target.stage(planner, schema, futures::stream::empty()).await?;
+    Validator::compile(context, &definition).await?;
+    let staged = context.write(target, schema, Box::pin(futures::stream::empty())).await?;
     blocking(move || staged.commit()).await
 }

@@ -11,18 +11,18 @@ use swath_dataset::Dataset;
 use swath_dataset::row_ids::with_row_ids;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_output::commit::declarations_directory;
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::locations::sources::Source;
-use swath_sql::statement::alter::AlterOperation;
 use swath_sql::statement::change::Verb;
 use swath_sql::types::logical::{LogicalType, LogicalTypes};
 use swath_storage::table_format::check_outside_table;
 
 use super::directory_writer::ChangedDirectory;
 use super::writer::FileWriter;
-use super::{FileAppender, Location, open_whole, parse_declarations};
-use crate::planner::Planner;
+use super::{FileAppender, Location, parse_declarations};
+use crate::table::alter::BindAlter;
 use crate::table::change::ChangeTarget;
-use crate::table::definition::{Definition, TableKind};
+use crate::table::context::{Context, with_defaults};
 use crate::table::{AppendTarget, Staged, Table};
 use crate::write::Target;
 
@@ -59,16 +59,17 @@ pub(super) fn mark_undeclared_types(table: &mut Definition, dataset: &Dataset) {
 
 #[async_trait(?Send)]
 impl Table for Directory {
-    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
-        Ok(open_whole(&planner.quiet(), &self.0.source).await?.into_provider())
+    async fn scan(&self, context: &dyn Context) -> Result<Arc<dyn TableProvider>> {
+        Ok(context.without_notes().open_whole(&self.0.source).await?.into_provider())
     }
 
-    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
-        let (Location { shown, source, path, .. }, storage) = (&self.0, &planner.executor.storage);
+    async fn append(&self, context: &dyn Context) -> Result<AppendTarget> {
+        let (Location { shown, source, path, .. }, storage) =
+            (&self.0, &context.executor().storage);
         // Before the directory is opened: the log of a table may not be readable as data.
         check_outside_table(path, &storage.objects, &storage.sandbox)?;
-        let inferred = planner.open_dataset(source).await?;
-        let dataset = open_as_written(planner, source, &inferred).await?;
+        let inferred = context.open_appended(source).await?;
+        let dataset = open_as_written(context, source, &inferred).await?;
         let target = Target::from_dataset(path.clone(), &dataset, Arc::clone(&inferred), storage)?;
 
         let mut fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
@@ -95,25 +96,25 @@ impl Table for Directory {
         };
         definition.decimal_comma_columns =
             inferred.columns.iter().enumerate().filter(has_commas).map(|(idx, _)| idx).collect();
-        FileAppender::open(planner, definition, target).await
+        FileAppender::open(context, definition, target).await
     }
 
-    async fn change(&self, planner: &Planner<'_>, verb: Verb) -> Result<ChangeTarget> {
-        let (directory, definition) = ChangedDirectory::open(planner, &self.0, Some(verb)).await?;
+    async fn change(&self, context: &dyn Context, verb: Verb) -> Result<ChangeTarget> {
+        let (directory, definition) = ChangedDirectory::open(context, &self.0, Some(verb)).await?;
         let rows = with_row_ids(&directory.dataset)?;
-        let writer = Box::new(FileWriter::new(directory, &planner.executor));
-        Ok(ChangeTarget { definition: definition.bind_defaults(planner).await?, rows, writer })
+        let writer = Box::new(FileWriter::new(directory, context.executor()));
+        Ok(ChangeTarget { definition: with_defaults(context, definition).await?, rows, writer })
     }
 
-    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
-        super::directory_alter::alter(planner, &self.0, operations).await
+    async fn alter(&self, context: &dyn Context, bind: BindAlter<'_>) -> Result<Staged> {
+        super::directory_alter::alter(context, &self.0, bind).await
     }
 }
 
 /// Opens a directory with its converted columns as VARCHAR. Writers cannot produce notations such
 /// as `$1,200`, so strings are added as they are given.
 async fn open_as_written(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     source: &Source,
     dataset: &Arc<Dataset>,
 ) -> Result<Arc<Dataset>> {
@@ -128,5 +129,5 @@ async fn open_as_written(
         .options
         .types
         .extend(converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View)));
-    planner.open_dataset(&source).await
+    context.open_appended(&source).await
 }

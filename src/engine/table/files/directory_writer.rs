@@ -26,6 +26,7 @@ use swath_output::partition::names;
 use swath_output::{
     ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds, mark_logical_types,
 };
+use swath_sql::binder::definition::Definition;
 use swath_sql::locations::sources::Source;
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::table_names::quote_name;
@@ -41,24 +42,23 @@ use super::directory_checks::{
 };
 use super::writer::{FileTable, Removed};
 use super::{
-    IsReopened, Location, cannot_modify, open_whole, unsupported_location, watch_reads,
-    write_options,
+    IsReopened, Location, cannot_modify, unsupported_location, watch_reads, write_options,
 };
-use crate::planner::Planner;
 use crate::runtime::shared::blocking;
 use crate::table::change::lossy_move_error;
-use crate::table::definition::Definition;
+use crate::table::context::Context;
 use crate::table::validator::cast_exactly;
 use crate::write::padded_keys::list_padded_keys;
 
 impl ChangedDirectory {
     /// Waits for other changes of a directory, and opens it. ALTER TABLE has no `verb`.
     pub(super) async fn open(
-        planner: &Planner<'_>,
+        context: &dyn Context,
         location: &Location,
         verb: Option<Verb>,
     ) -> Result<(Self, Definition)> {
-        let (Location { shown, source, path, .. }, storage) = (location, &planner.executor.storage);
+        let (Location { shown, source, path, .. }, storage) =
+            (location, &context.executor().storage);
         location.check_changeable()?;
         check_outside_table(path, &storage.objects, &storage.sandbox).map_err(|error| {
             error.hint("to change a part of a table, name the table and choose its rows with WHERE")
@@ -69,29 +69,31 @@ impl ChangedDirectory {
                 // Reports a misspelled path as a query does.
                 listing::list(&source.locations, storage)?;
             }
-            return Err(unsupported_location(planner, &source.locations[0], shown));
+            return Err(unsupported_location(context, &source.locations[0], shown));
         }
         let top = canonicalize(path).map_err(|error| Error::cannot_write(path, &error))?;
         check_outside_declared(path, &storage.sandbox)?;
         // A transaction takes its turn when it commits.
-        let takes_turn = storage.transaction.is_none();
+        let takes_turn = storage.transaction.is_none() && !context.inherited().is_dry_run;
         if takes_turn && !RowChangeLock::exists(&top) {
             // A directory that is refused must not get a lock file.
-            open_checked(&planner.quiet(), source, path, shown).await?;
+            open_checked(context.without_notes().as_ref(), source, path, shown).await?;
         }
         let (sandbox, commit_point) =
-            (storage.sandbox.clone(), planner.executor.cancellation.commit_point.clone());
+            (storage.sandbox.clone(), context.executor().cancellation.commit_point.clone());
         let take = move || {
             check_no_table_below(&top, &sandbox)?;
             check_no_catalog_below(&top, &top, &sandbox)?;
             takes_turn.then(|| RowChangeLock::acquire(&top, &sandbox, &commit_point)).transpose()
         };
         let turn = blocking(take).await?;
-        recover_target(path, &storage.commit_access())?;
+        if !context.inherited().is_dry_run {
+            recover_target(path, &storage.commit_access())?;
+        }
         let failed = |error| Error::cannot_write(path, &error).transient();
         let version = DirectoryVersion::read(path).map_err(failed)?;
         let text = storage.directory_changes().read_declarations(path).map_err(failed)?;
-        let mut dataset = open_checked(planner, source, path, shown).await?;
+        let mut dataset = open_checked(context, source, path, shown).await?;
         let marked = mark_logical_types(&dataset.schema, &dataset.recorded_logical_types());
         let fields = marked.fields()[..dataset.columns.len()].to_vec();
         let mut untyped = fields.iter().filter(|field| field.data_type().is_null()).peekable();
@@ -102,17 +104,17 @@ impl ChangedDirectory {
                 .options
                 .types
                 .extend(untyped.map(|it| (it.name().to_lowercase(), DataType::Utf8View)));
-            dataset = open_checked(planner, &source, path, shown).await?;
+            dataset = open_checked(context, &source, path, shown).await?;
         }
-        let types = planner.catalog.default_schema().logical_types.get(&with_row_ids(&dataset)?);
+        let types = context.catalog().default_schema().logical_types.get(&with_row_ids(&dataset)?);
         let mut definition =
             define_directory(shown, path, text.as_deref(), &dataset.schema, &types)?;
         mark_undeclared_types(&mut definition, &dataset);
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
-        let mut new = plan_new_files(planner, &dataset, path, fields);
+        let mut new = plan_new_files(context, &dataset, path, fields);
         new.options.declarations = Some(DeclarationsChange::unchanged(text));
-        let is_reopened = watch_reads(planner, path.clone(), &definition);
+        let is_reopened = watch_reads(context, path.clone(), &definition);
         let (path, shown) = (path.clone(), shown.clone());
         Ok((
             ChangedDirectory {
@@ -134,27 +136,27 @@ impl ChangedDirectory {
     /// Prepares for ALTER TABLE. Rows get the columns `fields`, besides the partition keys.
     pub(super) fn redefine(
         &mut self,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         fields: Vec<FieldRef>,
         declarations: Option<String>,
     ) {
         let before = self.new.options.declarations.take().and_then(|change| change.before);
-        self.new = plan_new_files(planner, &self.dataset, &self.path, fields);
+        self.new = plan_new_files(context, &self.dataset, &self.path, fields);
         self.new.options.declarations = Some(DeclarationsChange { before, after: declarations });
         self.is_reopened = Box::new(|| true);
     }
 }
 
 async fn open_checked(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     source: &Source,
     path: &Path,
     shown: &str,
 ) -> Result<Arc<Dataset>> {
-    let opened = open_whole(planner, source).await?;
+    let opened = context.open_whole(source).await?;
     let dataset = opened.as_dataset().map(|table| table.dataset()).filter(|it| is_parquet(it));
     let dataset =
-        dataset.ok_or_else(|| unsupported_location(planner, &source.locations[0], shown))?;
+        dataset.ok_or_else(|| unsupported_location(context, &source.locations[0], shown))?;
     match find_obstacle(dataset, path) {
         Some(reason) => Err(cannot_modify(shown, &reason)),
         None => Ok(Arc::clone(dataset)),
@@ -163,12 +165,12 @@ async fn open_checked(
 
 /// New files have the columns `fields`, and the partition keys that are not in `path` itself.
 fn plan_new_files(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     dataset: &Dataset,
     path: &Path,
     mut fields: Vec<FieldRef>,
 ) -> NewFiles {
-    let (mut file, mut options) = write_options(planner);
+    let (mut file, mut options) = write_options(context);
     let exact = stored_fields(dataset).filter(|field| has_nanoseconds(field.data_type()));
     let exact: HashSet<String> = exact.map(|field| field.name().to_lowercase()).collect();
     let columns = dataset.columns.iter().filter(|it| exact.contains(&it.name.to_lowercase()));

@@ -26,17 +26,13 @@ use futures::{StreamExt, TryStreamExt};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteTag;
 use swath_common::units::quote_literal;
-use swath_dataset::file_selection::FileSelection;
-use swath_dataset::listing;
+use swath_dataset::listing::{self, StorageContext};
 use swath_exec::external_sort::BlockingSortFactory;
 use swath_output::commit::IfExists;
 use swath_output::{FileOptions, PartitionedWriteOptions};
-use swath_sql::ast::{ObjectName, build};
-use swath_sql::binder::identifiers::view_key;
-use swath_sql::locations::sources::{Purpose, Source};
-use swath_sql::locations::view_location::only_table;
+use swath_sql::binder::definition::Definition;
+use swath_sql::locations::sources::Source;
 use swath_sql::statement::declarations::Declarations;
-use swath_sql::statement::table_names::as_location;
 use swath_sql::types::logical::LogicalTypes;
 use swath_storage::load_record::Load;
 use swath_storage::object_store::{self, Objects};
@@ -44,19 +40,16 @@ use swath_storage::table_format::TableFormat;
 
 use super::change::ChangeWriter;
 use super::create::NewTable;
-use super::definition::Definition;
 use super::validator::conform;
-use super::{AppendTarget, Appender, NewRows, Staged, Table, not_a_table};
-use crate::planner::Planner;
-use crate::planner::open::OpenTable;
+use super::{AppendTarget, Appender, NewRows, Staged, Table};
 use crate::runtime::batches::relabel;
 use crate::runtime::shared::blocking;
+use crate::table::context::{Context, with_defaults};
 use crate::write::{Target, rewrite_options};
 
 /// A location, or a view that is nothing but one.
 #[derive(Clone)]
 struct Location {
-    name: ObjectName,
     /// The name of the view, or the location in quotes.
     shown: String,
     source: Source,
@@ -64,28 +57,20 @@ struct Location {
     path: PathBuf,
 }
 
-pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box<dyn Table>> {
-    let sources = planner.resolver().bind(&mut build::select_table(name.clone()).into())?;
-    let mut source = match &sources[..] {
-        [one] if one.purpose == Purpose::Read && is_whole_table(planner, name) => one.clone(),
-        _ => {
-            let hint =
-                "to change the files that a view reads, name them: INSERT INTO 'directory' ...";
-            return Err(not_a_table(&name.to_string()).hint(hint));
-        }
-    };
+/// The table that a source reads. `name` is that of a view, or the location as it is written.
+pub(crate) fn find_files(
+    storage: &StorageContext,
+    mut source: Source,
+    (name, is_view): (String, bool),
+) -> Result<Box<dyn Table>> {
     (source.options.filename, source.options.file_row_number) = (false, false);
     let [location] = &source.locations[..] else {
-        return Err(cannot_modify(&name.to_string(), "it is a list of locations"));
+        return Err(cannot_modify(&name, "it is a list of locations"));
     };
-    let shown = match as_location(name) {
-        Some(_) => quote_literal(&object_store::shown(location)),
-        None => name.to_string(),
-    };
+    let shown = if is_view { name } else { quote_literal(&object_store::shown(location)) };
     if source.options.path_keys.is_some() {
         return Err(cannot_modify(&shown, "its partition keys come from `path_keys`"));
     }
-    let storage = &planner.executor.storage;
     #[cfg(feature = "iceberg")]
     if source.options.table_format == Some(TableFormat::Iceberg)
         || storage.attachments.find_table(location)?.is_some()
@@ -97,7 +82,7 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
         false => listing::resolve(location, storage)?,
     });
     storage.sandbox.check_target(&path)?;
-    let location = Location { name: name.clone(), shown, source, path };
+    let location = Location { shown, source, path };
     let (path, formats) = (location.path.to_string_lossy(), TableFormat::READABLE);
     match TableFormat::find_at(&path, formats, &storage.objects, &storage.sandbox)? {
         #[cfg(feature = "delta")]
@@ -134,20 +119,20 @@ struct FileAppender {
 
 impl FileAppender {
     async fn open(
-        planner: &Planner<'_>,
+        context: &dyn Context,
         definition: Definition,
         mut target: Target,
     ) -> Result<AppendTarget> {
-        if !definition.declared.keys.is_empty() && planner.inherited.deferred_keys.is_none() {
+        if !definition.declared.keys.is_empty() && context.inherited().deferred_keys.is_none() {
             target.depend_on_rows()?;
         }
         let writer = Box::new(FileAppender { target, types: definition.logical_types() });
-        Ok(AppendTarget { definition: definition.bind_defaults(planner).await?, writer })
+        Ok(AppendTarget { definition: with_defaults(context, definition).await?, writer })
     }
 
     async fn stage_rows(
         self,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         schema: SchemaRef,
         rows: NewRows<'_>,
         load: Option<Load>,
@@ -156,9 +141,9 @@ impl FileAppender {
         if let Some(load) = load {
             target.set_load(load);
         }
-        let schema = target.mark_json(&planner.executor.runtime, &schema, &types);
+        let schema = target.mark_json(&context.executor().runtime, &schema, &types);
         let rows = rows.map(|batch| relabel(&batch?, &schema));
-        let staged = target.stage(planner, Arc::clone(&schema), rows).await?;
+        let staged = context.write(target, Arc::clone(&schema), rows.boxed_local()).await?;
         Ok(Staged::new(move || staged.commit().map(drop)))
     }
 }
@@ -171,12 +156,12 @@ impl Appender for FileAppender {
 
     async fn stage(
         self: Box<Self>,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         schema: SchemaRef,
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
-        self.stage_rows(planner, schema, rows, load).await
+        self.stage_rows(context, schema, rows, load).await
     }
 }
 
@@ -200,7 +185,7 @@ fn parse_declarations(
 
 /// Writes a table again with other columns.
 async fn rewrite(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     table: &NewTable,
     mut writer: Box<dyn ChangeWriter>,
 ) -> Result<Staged> {
@@ -213,8 +198,8 @@ async fn rewrite(
         }
         blocking(move || writer.stage()).await
     };
-    let staged = table.write(planner, write).await?;
-    match planner.executor.notes.tagged(&NoteTag::LossyRead).first() {
+    let staged = table.write(context, write).await?;
+    match context.executor().notes.tagged(&NoteTag::LossyRead).first() {
         Some(note) => Err(cannot_modify(&table.definition.name, &note.message)),
         None => Ok(staged),
     }
@@ -228,41 +213,22 @@ pub(crate) fn check_not_generated(declared: &Declarations) -> Result<()> {
         .hint("compute the column in a view"))
 }
 
-/// Whether a name is not a view, or one with all rows and columns of what it reads.
-fn is_whole_table(planner: &Planner<'_>, name: &ObjectName) -> bool {
-    let Some(view) = planner.resolver().view_definition(&view_key(name)) else { return true };
-    let Some((inner, args)) = only_table(&view.query) else { return false };
-    let is_location = args.is_some() || as_location(inner).is_some();
-    !view.is_materialized
-        && (is_location || view_key(inner) != view_key(name) && is_whole_table(planner, inner))
-}
-
-/// Opens all files of a source, from a new listing.
-pub(super) async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable> {
-    let mut planner = planner.clone();
-    planner.executor.files = FileSelection::default();
-    planner.executor.files.select_all();
-    planner.inherited.read_set = None;
-    let table = planner.open_table(source).await?;
-    table.as_dataset().map_or(Ok(()), |table| table.dataset().check_no_conflicts())?;
-    Ok(table)
-}
-
 /// Called once the queries of a statement have run: whether one has opened the target again. It may
 /// then have seen appended rows that the scan with row IDs lacks, so any commit is a conflict.
 type IsReopened = Box<dyn Fn() -> bool + Send>;
 
 /// Appended rows may also have the keys of new ones.
-fn watch_reads(planner: &Planner<'_>, path: PathBuf, table: &Definition) -> IsReopened {
-    let has_keys = !table.declared.keys.is_empty() && planner.inherited.deferred_keys.is_none();
-    let (reads, storage) = (planner.inherited.read_set.clone(), planner.executor.storage.clone());
+fn watch_reads(context: &dyn Context, path: PathBuf, table: &Definition) -> IsReopened {
+    let has_keys = !table.declared.keys.is_empty() && context.inherited().deferred_keys.is_none();
+    let (reads, storage) =
+        (context.inherited().read_set.clone(), context.executor().storage.clone());
     Box::new(move || {
         has_keys || reads.as_ref().is_some_and(|reads| reads.includes(&path, &storage))
     })
 }
 
-fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions) {
-    let runtime = &planner.executor.runtime;
+fn write_options(context: &dyn Context) -> (FileOptions, PartitionedWriteOptions) {
+    let runtime = &context.executor().runtime;
     let memory_bytes = runtime.row_group_len_max_bytes();
     let file = FileOptions {
         row_group_len_bytes: Some(memory_bytes),
@@ -271,8 +237,8 @@ fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions
     };
     let options = PartitionedWriteOptions {
         sandbox: runtime.storage().sandbox.clone(),
-        commit_point: planner.executor.cancellation.commit_point.clone(),
-        transaction: planner.executor.storage.pending_writes(),
+        commit_point: context.executor().cancellation.commit_point.clone(),
+        transaction: context.executor().storage.pending_writes(),
         if_exists: IfExists::Append,
         spill: Some(Arc::new(BlockingSortFactory(runtime.task_context()))),
         memory_bytes,
@@ -288,8 +254,8 @@ fn cannot_modify(table: &str, reason: &str) -> Error {
         .hint(conversion_hint(table))
 }
 
-fn unsupported_location(planner: &Planner<'_>, location: &str, table: &str) -> Error {
-    let options = rewrite_options(&planner.executor.runtime, location);
+fn unsupported_location(context: &dyn Context, location: &str, table: &str) -> Error {
+    let options = rewrite_options(&context.executor().runtime, location);
     Error::location_as_target(&object_store::shown(location), &options)
         .hint("only Delta tables and local directories of Parquet files can be modified")
         .hint(conversion_hint(table))

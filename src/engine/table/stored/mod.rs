@@ -18,9 +18,7 @@ use swath_common::error::Result;
 use swath_common::platform::files::sync_file;
 use swath_common::time_zone::schema_in_time_zone;
 use swath_output::{FileOptions, OutputFormat};
-use swath_sql::ast::{ObjectName, build};
-use swath_sql::binder::identifiers::table_reference;
-use swath_sql::statement::alter::AlterOperation;
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::create::IfExists;
 use swath_storage::catalog::{Change, Kind, StagedFile, with_data_files};
@@ -28,15 +26,15 @@ use swath_storage::load_record::Load;
 
 use super::change::ChangeTarget;
 use super::create::NewTable;
-use super::definition::{Definition, TableKind};
 use super::validator::conform;
 use super::{AppendTarget, Appender, NewRows, Staged, Table};
 use crate::catalog::ddl::{redeclare_stored, stored_name, table_text};
 use crate::catalog::definitions::Object;
 use crate::catalog::stored::Catalog;
 use crate::catalog::table::{StoredTable, stored_schema, with_load_record};
-use crate::planner::Planner;
 use crate::runtime::executor::Executor;
+use crate::table::alter::BindAlter;
+use crate::table::context::{Context, with_defaults};
 
 /// An INSERT merges the last files of a table into its own if there are this many small ones.
 const MERGED_FILES_MIN: usize = 8;
@@ -46,17 +44,18 @@ const MERGED_LEN_MAX_BYTES: u64 = 8 << 20;
 const PART_LEN_MAX_BYTES: usize = 6144;
 
 #[derive(Clone)]
-pub(super) struct CatalogTable {
-    pub(super) name: ObjectName,
-    pub(super) table: Arc<StoredTable>,
+pub(crate) struct CatalogTable {
+    pub(crate) name: TableReference,
+    pub(crate) shown: String,
+    pub(crate) table: Arc<StoredTable>,
 }
 
 impl CatalogTable {
-    fn definition(&self, planner: &Planner<'_>) -> Result<Definition> {
-        let (table, zone) = (&self.table, &planner.catalog.open_snapshot()?.time_zone);
+    fn definition(&self, context: &dyn Context) -> Result<Definition> {
+        let (table, zone) = (&self.table, &context.catalog().open_snapshot()?.time_zone);
         let schema = schema_in_time_zone(table.schema()?.as_ref(), zone);
         Ok(Definition::new(
-            self.name.to_string(),
+            self.shown.clone(),
             TableKind::Catalog,
             &schema,
             &table.logical_types(),
@@ -64,31 +63,18 @@ impl CatalogTable {
         ))
     }
 
-    async fn stage_alteration(
-        &self,
-        planner: &Planner<'_>,
-        operations: &[AlterOperation],
-    ) -> Result<Staged> {
-        let (definition, name) = (self.definition(planner)?, table_reference(&self.name)?);
-        let alteration = definition.alter(planner, operations)?;
-        let new = definition
-            .plan_altered(planner, (&self.name, self.scan(planner).await?), &alteration)
-            .await?;
-        if alteration.changes_columns() {
-            return create_stored(
-                planner,
-                &name,
-                new,
-                IfExists::Replace,
-                &self.table.load_record(),
-            )
-            .await;
+    async fn stage_alteration(&self, context: &dyn Context, bind: BindAlter<'_>) -> Result<Staged> {
+        let (name, rows) = (self.name.clone(), self.scan(context).await?);
+        let bound = bind(self.definition(context)?, rows, false).await?;
+        let (new, loaded) = (bound.table, self.table.load_record());
+        if bound.changes_columns {
+            return create_stored(context, &name, new, IfExists::Replace, &loaded).await;
         }
-        if alteration.adds_constraint {
-            new.validate(planner).await?;
+        if bound.adds_constraint {
+            new.validate(context).await?;
         }
         let (catalog, executor) =
-            (Arc::clone(&planner.catalog.open_snapshot()?.catalog), planner.executor.clone());
+            (Arc::clone(&context.catalog().open_snapshot()?.catalog), context.executor().clone());
         let table = Arc::clone(&self.table);
         Ok(Staged::new(move || {
             redeclare_stored(&catalog, &executor, &table, &name, &new.definition.declared)
@@ -97,15 +83,16 @@ impl CatalogTable {
 
     async fn stage_rows(
         self,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
-        let (catalog, table) = (Arc::clone(&planner.catalog.open_snapshot()?.catalog), self.table);
+        let (catalog, table) =
+            (Arc::clone(&context.catalog().open_snapshot()?.catalog), self.table);
         let (kept, small) = table.files.split_at(kept_file_count(&catalog, &table.files));
-        let rows = stream::iter(read_data_files(planner, &table, small).await?).map(Ok).chain(rows);
+        let rows = stream::iter(read_data_files(context, &table, small).await?).map(Ok).chain(rows);
         let staged = write_data_file(
-            &planner.executor,
+            context.executor(),
             &catalog,
             &table.name,
             &table.schema()?,
@@ -121,7 +108,7 @@ impl CatalogTable {
             &with_load_record(&table.definition, loaded.iter().flatten()),
             &files,
         ));
-        let executor = planner.executor.clone();
+        let executor = context.executor().clone();
         Ok(Staged::new(move || {
             catalog.commit(staged, &executor, |now| {
                 Ok(vec![Change { file: now.unchanged(&table)?, text }])
@@ -132,26 +119,26 @@ impl CatalogTable {
 
 #[async_trait(?Send)]
 impl Table for CatalogTable {
-    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
-        planner
-            .catalog
+    async fn scan(&self, context: &dyn Context) -> Result<Arc<dyn TableProvider>> {
+        context
+            .catalog()
             .open_snapshot()?
             .catalog
-            .scan(&self.definition(planner)?.schema, &self.table.files)
+            .scan(&self.definition(context)?.schema, &self.table.files)
     }
 
-    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
-        let definition = self.definition(planner)?.bind_defaults(planner).await?;
+    async fn append(&self, context: &dyn Context) -> Result<AppendTarget> {
+        let definition = with_defaults(context, self.definition(context)?).await?;
         Ok(AppendTarget { definition, writer: Box::new(self.clone()) })
     }
 
-    async fn change(&self, planner: &Planner<'_>, _: Verb) -> Result<ChangeTarget> {
-        let definition = self.definition(planner)?.bind_defaults(planner).await?;
-        writer::open_stored(planner, Arc::clone(&self.table), definition).await
+    async fn change(&self, context: &dyn Context, _: Verb) -> Result<ChangeTarget> {
+        let definition = with_defaults(context, self.definition(context)?).await?;
+        writer::open_stored(context, Arc::clone(&self.table), definition).await
     }
 
-    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
-        self.stage_alteration(planner, operations).await
+    async fn alter(&self, context: &dyn Context, bind: BindAlter<'_>) -> Result<Staged> {
+        self.stage_alteration(context, bind).await
     }
 }
 
@@ -163,39 +150,43 @@ impl Appender for CatalogTable {
 
     async fn stage(
         self: Box<Self>,
-        planner: &Planner<'_>,
+        context: &dyn Context,
         _: SchemaRef,
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
-        self.stage_rows(planner, rows, load).await
+        self.stage_rows(context, rows, load).await
     }
 }
 
-/// Merges the small files at the end of a table, as an INSERT does. Requires the lock of the table.
-pub(crate) async fn merge_small_files(planner: &mut Planner<'_>, key: &str) -> Result<()> {
-    planner.executor.catalog_lease = planner.catalog.refresh_catalog()?.map(Arc::new);
-    let snapshot = planner.catalog.open_snapshot()?;
+/// Merges the small files at the end of a table, as an INSERT does. Requires the lock of the table,
+/// and a refreshed catalog.
+pub(crate) async fn merge_small_files(context: &dyn Context, key: &str) -> Result<()> {
+    let snapshot = context.catalog().open_snapshot()?;
     let object = snapshot.definitions.relations.get(key).map(|entry| &entry.object);
     let Some(Ok(Object::Table(table))) = object else { return Ok(()) };
     if kept_file_count(&snapshot.catalog, &table.files) == table.files.len() {
         return Ok(());
     }
-    let appender = CatalogTable { name: build::object_name(key), table: Arc::clone(table) };
+    let appender = CatalogTable {
+        name: TableReference::bare(key),
+        shown: key.into(),
+        table: Arc::clone(table),
+    };
     let no_rows = stream::empty().boxed_local();
-    Box::new(appender).stage(planner, table.schema()?, no_rows, None).await?.commit().await
+    Box::new(appender).stage(context, table.schema()?, no_rows, None).await?.commit().await
 }
 
 /// Stages a new table with these parts of a load record.
 pub(crate) async fn create_stored(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     name: &TableReference,
     table: NewTable,
     if_exists: IfExists,
     load_record: &HashSet<String>,
 ) -> Result<Staged> {
     let (catalog, executor) =
-        (Arc::clone(&planner.catalog.open_snapshot()?.catalog), planner.executor.clone());
+        (Arc::clone(&context.catalog().open_snapshot()?.catalog), context.executor().clone());
     let (reference, Definition { schema, declared, .. }) = (stored_name(name)?, &table.definition);
     let (name, schema) = (reference.to_string(), stored_schema(schema, declared)?);
     let definition = table_text(
@@ -206,7 +197,7 @@ pub(crate) async fn create_stored(
         &catalog.store,
     )?;
     let staged = table
-        .write(planner, async |rows| {
+        .write(context, async |rows| {
             write_data_file(&executor, &catalog, &name, &schema, rows).await
         })
         .await?;
@@ -220,17 +211,16 @@ pub(crate) async fn create_stored(
 }
 
 async fn read_data_files(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     table: &StoredTable,
     files: &[String],
 ) -> Result<Vec<RecordBatch>> {
     if files.is_empty() {
         return Ok(Vec::new());
     }
-    let snapshot = planner.catalog.open_snapshot()?;
+    let snapshot = context.catalog().open_snapshot()?;
     let schema = schema_in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
-    let plan = planner.plan_full_scan(snapshot.catalog.scan(&schema, files)?).await?;
-    Ok(planner.executor.collect(plan).await?.concat())
+    context.read_all(snapshot.catalog.scan(&schema, files)?).await
 }
 
 /// Writes a data file, unless there are no rows.

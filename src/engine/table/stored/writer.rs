@@ -15,17 +15,17 @@ use swath_dataset::row_ids::with_row_ids;
 use swath_exec::spool::Spool;
 use swath_output::patch::{PatchOptions, Patcher};
 use swath_output::{OutputFormat, RowWriter};
+use swath_sql::binder::definition::Definition;
 use swath_storage::catalog::{Change, StagedFile, with_data_files};
 use swath_storage::load_record::Load;
 
 use super::{PART_LEN_MAX_BYTES, data_file_options, kept_file_count, read_data_files};
 use crate::catalog::stored::Catalog;
 use crate::catalog::table::{StoredTable, with_load_record};
-use crate::planner::Planner;
 use crate::runtime::executor::Executor;
 use crate::table::Staged;
 use crate::table::change::{ChangeTarget, ChangeWriter};
-use crate::table::definition::Definition;
+use crate::table::context::Context;
 use crate::table::memory_writer::EditedBatches;
 use crate::table::validator::conform;
 
@@ -48,12 +48,12 @@ struct StoredWriter {
 }
 
 pub(super) async fn open_stored(
-    planner: &Planner<'_>,
+    context: &dyn Context,
     table: Arc<StoredTable>,
     definition: Definition,
 ) -> Result<ChangeTarget> {
     let schema = Arc::clone(&definition.schema);
-    let catalog = Arc::clone(&planner.catalog.open_snapshot()?.catalog);
+    let catalog = Arc::clone(&context.catalog().open_snapshot()?.catalog);
     let dataset = catalog.open_dataset(&schema, &table.files)?;
     let rows = match table.files.is_empty() {
         true => Arc::new(Spool::from_batches(&schema, &[])),
@@ -62,13 +62,13 @@ pub(super) async fn open_stored(
     let (kept, small) = table.files.split_at(kept_file_count(&catalog, &table.files));
     let mut small_files = EditedBatches::default();
     for file in small.chunks(1) {
-        small_files.push(concat_batches(&schema, &read_data_files(planner, &table, file).await?)?);
+        small_files.push(concat_batches(&schema, &read_data_files(context, &table, file).await?)?);
     }
     let writer = Box::new(StoredWriter {
         files: kept.to_vec(),
         catalog,
         table,
-        executor: planner.executor.clone(),
+        executor: context.executor().clone(),
         dataset,
         small_files,
         patcher: Patcher::new(),

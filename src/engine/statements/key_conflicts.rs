@@ -5,24 +5,24 @@
 
 use futures::TryStreamExt;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::locations::sources::Source;
 
-use super::definition::{Definition, TableKind};
-use super::files::open_whole;
-use super::unique::{KeyCheck, OldRows};
 use crate::catalog::pending::MergedTable;
 use crate::catalog::stored::Catalog;
 use crate::planner::Planner;
 use crate::runtime::added_keys::AddedKeys;
+use crate::table::context::Context;
+use crate::table::unique::{KeyCheck, OldRows};
 
 /// Fails if another writer has committed one of the keys to a directory or a Delta table.
-pub(crate) async fn check_added(planner: &Planner<'_>, added: &AddedKeys) -> Result<()> {
+pub(super) async fn check_added(planner: &Planner<'_>, added: &AddedKeys) -> Result<()> {
     for (kept, keys) in &added.0 {
         let Some(storage) = kept.open(&planner.executor.storage)? else { continue };
         let mut reader = planner.detached();
         reader.executor.storage = storage;
         reader.executor.cancellation = planner.executor.cancellation.clone();
-        let rows = match open_whole(&reader, &Source::at(kept.location.clone())).await {
+        let rows = match reader.open_whole(&Source::at(kept.location.clone())).await {
             Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => {
                 continue;
             }
@@ -35,7 +35,7 @@ pub(crate) async fn check_added(planner: &Planner<'_>, added: &AddedKeys) -> Res
 }
 
 /// Fails if a row that the transaction has written to a stored table has the key of another row.
-pub(crate) async fn check_merged(
+pub(super) async fn check_merged(
     planner: &Planner<'_>,
     catalog: &Catalog,
     merged: MergedTable,

@@ -3,42 +3,46 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
-use datafusion::logical_expr::{DdlStatement, Expr, LogicalPlan};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::error::{Error, Result, nearest};
-use swath_sql::binder::identifiers::is_same_name;
-use swath_sql::statement::declarations::Declarations;
-use swath_sql::types::assignment::TargetColumn;
-use swath_sql::types::logical::{LogicalType, LogicalTypes};
+use swath_plan::builders::projected;
 
-use crate::planner::Planner;
+use super::identifiers::is_same_name;
+use crate::statement::declarations::Declarations;
+use crate::types::assignment::TargetColumn;
+use crate::types::logical::{LogicalType, LogicalTypes};
+
+/// The column for `merge_action`.
+pub(super) const ACTION: &str = "__swath_action";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TableKind {
+pub enum TableKind {
     Memory,
     Catalog,
     Files,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Definition {
+pub struct Definition {
     /// As messages show it.
-    pub(crate) name: String,
-    pub(crate) kind: TableKind,
+    pub name: String,
+    pub kind: TableKind,
     /// The columns as queries see them. Those that are NOT NULL are not nullable.
-    pub(crate) schema: SchemaRef,
+    pub schema: SchemaRef,
     /// The same columns, as the targets of assignments.
-    pub(crate) columns: Vec<TargetColumn>,
-    pub(crate) declared: Declarations,
+    pub columns: Vec<TargetColumn>,
+    pub declared: Declarations,
     /// A row in which one of these columns changes is deleted and inserted again.
-    pub(crate) partition_columns: Vec<usize>,
+    pub partition_columns: Vec<usize>,
     /// The columns whose CSV files have decimal commas.
-    pub(crate) decimal_comma_columns: Vec<usize>,
+    pub decimal_comma_columns: Vec<usize>,
 }
 
 impl Definition {
     /// A definition whose defaults are not bound yet.
-    pub(crate) fn new(
+    pub fn new(
         name: String,
         kind: TableKind,
         schema: &Schema,
@@ -65,46 +69,69 @@ impl Definition {
         }
     }
 
-    pub(crate) async fn bind_defaults(mut self, planner: &Planner<'_>) -> Result<Self> {
-        let Some(statement) = self.declared.table_of_defaults(&self.schema) else {
-            return Ok(self);
-        };
-        let plan = planner.with_inferred_types().bind_part(statement).await?;
-        let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else {
-            return Err(Error::internal("expected CREATE TABLE"));
-        };
-        self.set_defaults(create.column_defaults)?;
-        Ok(self)
-    }
-
     /// Sets the defaults of the columns with these names.
-    pub(crate) fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) -> Result<()> {
+    pub fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) -> Result<()> {
         let mut defaults: HashMap<String, Expr> = defaults.into_iter().collect();
         self.columns
             .iter_mut()
             .try_for_each(|column| column.set_default(defaults.remove(column.field.name())))
     }
 
-    pub(crate) fn logical_types(&self) -> LogicalTypes {
+    pub fn logical_types(&self) -> LogicalTypes {
         self.columns.iter().map(|column| column.logical_type.clone()).collect()
     }
 
     /// The schema of new rows before they are checked.
-    pub(crate) fn nullable_schema(&self) -> SchemaRef {
+    pub fn nullable_schema(&self) -> SchemaRef {
         Arc::new(Declarations::default().with_nullability(&self.schema))
     }
 
-    pub(crate) fn generated_columns(&self) -> Vec<usize> {
+    /// The schema of the rows that RETURNING reads, each with its action.
+    pub fn returned_schema(&self) -> SchemaRef {
+        let mut fields = self.schema.fields().to_vec();
+        fields.push(Arc::new(Field::new(ACTION, DataType::Utf8View, false)));
+        Arc::new(Schema::new(fields))
+    }
+
+    /// Converts the columns of `rows` to the columns `assigned`, and adds the defaults of the
+    /// others. The assignments of the columns `unreported` of `rows` warn about rounded values.
+    pub fn assign_rows(
+        &self,
+        (rows, types): (LogicalPlan, &LogicalTypes),
+        assigned: &[usize],
+        unreported: &[usize],
+        is_exact: bool,
+        state: &SessionState,
+    ) -> Result<LogicalPlan> {
+        let schema = rows.schema();
+        let values = self.columns.iter().cloned().enumerate().map(|(idx, mut column)| {
+            let Some(given) = assigned.iter().position(|it| *it == idx) else {
+                let default = column.default.clone().unwrap_or_default();
+                return column.assign(default, None, schema, state);
+            };
+            let value = Expr::from(schema.qualified_field(given));
+            let given_type = types.get(given).and_then(Option::as_ref);
+            column.reports_rounding |= unreported.contains(&given);
+            match is_exact {
+                true => column.assign_exactly(value, given_type, schema, state),
+                false => column.assign(value, given_type, schema, state),
+            }
+        });
+        let values = values.collect::<Result<_>>()?;
+        Ok(projected(rows, values)?)
+    }
+
+    pub fn generated_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|idx| self.declared.is_generated(*idx)).collect()
     }
 
     /// The columns that are not generated.
-    pub(crate) fn assignable_columns(&self) -> Vec<usize> {
+    pub fn assignable_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|idx| !self.declared.is_generated(*idx)).collect()
     }
 
     /// The column with exactly this name, or else one that differs in case.
-    pub(crate) fn find_column(&self, name: &str) -> Result<usize> {
+    pub fn find_column(&self, name: &str) -> Result<usize> {
         let names = || self.schema.fields().iter().map(|field| field.name().as_str());
         let found = names().position(|candidate| candidate == name);
         found.or_else(|| names().position(|candidate| is_same_name(candidate, name))).ok_or_else(
@@ -118,7 +145,7 @@ impl Definition {
     }
 
     /// The columns that a statement assigns by these names.
-    pub(crate) fn find_assigned(&self, names: &[String]) -> Result<Vec<usize>> {
+    pub fn find_assigned(&self, names: &[String]) -> Result<Vec<usize>> {
         let mut positions = Vec::with_capacity(names.len());
         for name in names {
             let position = self.find_column(name)?;
