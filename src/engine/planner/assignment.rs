@@ -3,7 +3,7 @@
 //! The statement handlers describe this, and `column_use` derives from it how text files are read.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::logical_expr::{DdlStatement, LogicalPlan};
+use datafusion::logical_expr::LogicalPlan;
 use swath_common::values::rounding::may_round;
 use swath_formats::parquet::viewed;
 use swath_functions::cast::rounding_check::may_round_part;
@@ -43,13 +43,6 @@ pub(crate) struct AssignedQuery {
     pub(crate) targets: Vec<Option<Target>>,
 }
 
-/// What a statement does with the rows of a plan.
-#[derive(Debug, Default)]
-pub(crate) struct Writes {
-    /// The plan itself, or queries that contain it.
-    pub(crate) queries: Vec<AssignedQuery>,
-}
-
 impl AssignedQuery {
     /// The columns with values of text files or paths that their cast may round, unknown to the
     /// reader. Their assignment must report that.
@@ -70,22 +63,5 @@ impl AssignedQuery {
             found.extend(is_unreported.then_some(idx));
         }
         found
-    }
-
-    /// The query of a CREATE TABLE that declares its columns. The binder has put a
-    /// projection on it that converts each of its columns.
-    pub(crate) fn from_statement(plan: &LogicalPlan) -> Option<Self> {
-        let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else { return None };
-        let LogicalPlan::Projection(projection) = create.input.as_ref() else { return None };
-        let given = projection.input.schema();
-        let mut targets = vec![None; given.fields().len()];
-        for (value, field) in projection.expr.iter().zip(projection.schema.fields()) {
-            for idx in
-                value.column_refs().into_iter().filter_map(|it| given.maybe_index_of_column(it))
-            {
-                targets[idx] = Some(Target::new(field.data_type(), Conversion::Cast));
-            }
-        }
-        Some(AssignedQuery { plan: projection.input.as_ref().clone(), targets })
     }
 }

@@ -20,7 +20,7 @@ use swath_sql::locations::copy_from::CopiedColumns;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::change::Verb;
 
-use super::assignment::{AssignedQuery, Conversion, Target, Writes};
+use super::assignment::{AssignedQuery, Conversion, Target};
 use super::column_use::decimal_comma_error;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planner, Request};
@@ -96,8 +96,8 @@ impl Planner<'_> {
         let clauses = change.queries.iter().filter(|query| query.has_clauses());
         let queries =
             clauses.map(|it| assigned_query(&it.plan, &it.targets, table, Conversion::Cast));
-        let writes = Writes { queries: queries.collect() };
-        let mut unreported = writes.queries.iter().map(AssignedQuery::find_unreported_rounding);
+        let writes = Vec::from_iter(queries);
+        let mut unreported = writes.iter().map(AssignedQuery::find_unreported_rounding);
         for query in change.queries.iter_mut().chain(&mut change.returning) {
             let plan = std::mem::take(&mut query.plan);
             let rows = BoundPlan { plan, logical_types: query.logical_types.clone() };
@@ -106,7 +106,7 @@ impl Planner<'_> {
                     let assigned = Vec::from_iter(query.targets.iter().flatten().copied());
                     self.assign(rows, table, &assigned, Conversion::Cast)?
                 }
-                Role::Returning => self.review(rows, &Writes::default())?.0,
+                Role::Returning => self.review(rows, &[])?.0,
                 _ => self.review(rows, &writes)?.0,
             };
             if query.has_clauses() {
@@ -136,8 +136,7 @@ impl Planner<'_> {
         conversion: Conversion,
     ) -> Planning<LogicalPlan> {
         let targets = Vec::from_iter(assigned.iter().copied().map(Some));
-        let queries = vec![assigned_query(&query.plan, &targets, table, conversion)];
-        let writes = Writes { queries };
+        let writes = [assigned_query(&query.plan, &targets, table, conversion)];
         let (rows, types) = self.review(query, &writes)?;
         for (field, column) in rows.schema().fields().iter().zip(assigned) {
             // 1.125 would read back as 1125.
@@ -147,7 +146,7 @@ impl Planner<'_> {
                 return Err(decimal_comma_error(table.schema.field(*column).name()).into());
             }
         }
-        let unreported = writes.queries[0].find_unreported_rounding();
+        let unreported = writes[0].find_unreported_rounding();
         let (rows, state) = (tie_break::break_ties(rows, self.ties)?, self.executor.borrow_state());
         let is_exact = conversion == Conversion::Parse;
         Ok(table.assign_rows((rows, &types), assigned, &unreported, is_exact, &state)?)

@@ -25,7 +25,7 @@ use swath_sql::types::type_names;
 use swath_sql::{desugar, unsupported};
 
 use super::Planner;
-use super::assignment::Writes;
+use super::assignment::AssignedQuery;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
 use super::unseen_columns::needs_all_files;
@@ -44,7 +44,7 @@ impl Planner<'_> {
         statement: &SqlStatement,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
         let bound = self.bind_plan(statement).await?;
-        self.review(bound, &Writes::default())
+        self.review(bound, &[])
     }
 
     /// The plan in which casts of fields to strings read their text. `None` if it has no such cast.
@@ -64,11 +64,12 @@ impl Planner<'_> {
         }
     }
 
-    /// Checks a bound plan, and asks for the types that its uses of columns call for.
+    /// Checks a bound plan, and asks for the types that its uses of columns call for. `writes` are
+    /// the plan itself, or queries that contain it, with the columns that they are assigned to.
     pub(crate) fn review(
         &self,
         bound: BoundPlan,
-        writes: &Writes,
+        writes: &[AssignedQuery],
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
         let BoundPlan { plan, logical_types: types } = bound;
         self.executor.timer.check()?;

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use datafusion::logical_expr::{DdlStatement, Expr, LogicalPlan, Projection};
 use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_common::units::quote_literal;
-use swath_functions::cast::rounding_check;
 use swath_optimizer::logical::tie_break;
 use swath_sql::ast::build;
 use swath_sql::binder::definition::{Definition, TableKind};
@@ -16,6 +14,7 @@ use swath_sql::statement::copy::CopyTo;
 use swath_sql::statement::create::{CreateTable, IfExists, is_generated};
 use swath_sql::statement::declarations::Declarations;
 use swath_sql::statement::table_names::as_location;
+use swath_sql::types::assignment::check_width;
 use swath_storage::catalog::Kind;
 
 use super::copy::PlannedWrite;
@@ -25,7 +24,7 @@ use crate::catalog::ddl::{creates, stored_name};
 use crate::catalog::memory_tables::TableDetails;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
-use crate::planner::assignment::AssignedQuery;
+use crate::planner::assignment::Conversion;
 use crate::planner::materialized_view::discard_view_store;
 use crate::planner::{Planned, Planner, Request};
 use crate::table::context::with_defaults;
@@ -161,66 +160,36 @@ async fn plan_table(
         return Err(Error::unsupported("CREATE TABLE with a generated column and a query")
             .hint("create the table, and then use INSERT"));
     }
+    let mut planned = CreateTable { constraints: Vec::new(), ..table.clone() };
+    planned.columns.iter_mut().for_each(|column| column.options.clear());
+    let inserted = planned.query.take_if(|_| !table.columns.is_empty());
+    let has_rows = planned.query.is_some();
     // The types of generated columns are those of their expressions.
-    let mut planned = match has_generated {
-        true => CreateTable::new(
-            table.name.clone(),
-            table.if_exists,
-            Some(Box::new(table.select_no_rows())),
-        ),
-        false => table.clone(),
+    planned.query = planned.query.or_else(|| has_generated.then(|| table.select_no_rows().into()));
+    let (planned, in_order) =
+        (SqlStatement::CreateTable(planned.into()), planner.keeps_new_order(kind));
+    let new = planner.plan_with(&planned, request, async |planner, bound| {
+        let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+        let query = tie_break::break_ties(plan.inputs()[0].clone(), planner.ties)?;
+        let rows = if has_rows { Some(planner.runnable(&query, in_order).await?) } else { None };
+        let schema = rows.as_ref().map_or(Arc::clone(query.schema().inner()), |it| it.schema());
+        Ok(NewTable::new(name.clone(), kind, (&schema, &types), declared.clone(), rows))
+    });
+    let NewTable { definition, rows } = new.await?;
+    let definition = with_defaults(planner, definition).await?;
+    let Some(query) = inserted.map(SqlStatement::Query) else {
+        return Ok(NewTable { definition, rows });
     };
-    planned.remove_constraints();
-    let mut new = planner
-        .plan_with(
-            &SqlStatement::CreateTable(Box::new(planned)),
-            request,
-            async |planner, bound| {
-                let (plan, types) = planner.logical_with_types(&bound.statement).await?;
-                let assigned =
-                    AssignedQuery::from_statement(&plan).filter(|_| !table.columns.is_empty());
-                let unreported =
-                    assigned.map(|it| it.find_unreported_rounding()).unwrap_or_default();
-                let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else {
-                    return Err(Error::internal("expected CREATE TABLE").into());
-                };
-                let (mut schema, mut rows) = (Arc::clone(create.input.schema().inner()), None);
-                if table.query.is_some() {
-                    let query = report_rounding(Arc::unwrap_or_clone(create.input), &unreported)?;
-                    let query = tie_break::break_ties(query, planner.ties)?;
-                    schema = rows
-                        .insert(planner.runnable(&query, planner.keeps_new_order(kind)).await?)
-                        .schema();
-                }
-                let mut new =
-                    NewTable::new(name.clone(), kind, (&schema, &types), declared.clone(), rows);
-                new.definition.set_defaults(create.column_defaults)?;
-                Ok(new)
-            },
-        )
-        .await?;
-    if has_generated {
-        new.definition = with_defaults(planner, new.definition).await?;
-    }
-    Ok(new)
-}
-
-/// Checks some `columns` below the projection that casts a query to the declared types.
-fn report_rounding(rows: LogicalPlan, columns: &[usize]) -> Result<LogicalPlan> {
-    let mut casts = match rows {
-        LogicalPlan::Projection(casts) if !columns.is_empty() => casts,
-        rows => return Ok(rows),
-    };
-    let given = casts.input.schema();
-    let mut values: Vec<Expr> = given.columns().into_iter().map(Expr::Column).collect();
-    for &idx in columns {
-        let (table, field) = given.qualified_field(idx);
-        values[idx] =
-            rounding_check::call(values[idx].clone(), field.data_type(), casts.schema.field(idx))?
-                .alias_qualified(table.cloned(), field.name());
-    }
-    casts.input = Arc::new(LogicalPlan::Projection(Projection::try_new(values, casts.input)?));
-    Ok(LogicalPlan::Projection(casts))
+    planner.has_target = true;
+    let rows = planner.plan_with(&query, request, async |planner, bound| {
+        let (rows, all) =
+            (planner.bind_plan(&bound.statement).await?, definition.assignable_columns());
+        check_width(rows.plan.schema().fields().len(), all.len())?;
+        let rows = planner.assign(rows, &definition, &all, Conversion::Cast)?;
+        planner.runnable(&rows, in_order).await
+    });
+    let rows = Some(rows.await?);
+    Ok(NewTable { definition, rows })
 }
 
 async fn create_files(

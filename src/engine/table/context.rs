@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::logical_expr::LogicalPlan;
 use swath_common::error::Result;
 use swath_dataset::Dataset;
 use swath_sql::binder::declared::Declared;
@@ -55,9 +55,10 @@ pub(crate) async fn with_defaults(
     mut table: Definition,
 ) -> Result<Definition> {
     if let Some(plan) = context.declared(&table, Declared::Defaults).await? {
-        let names = plan.schema().fields().iter().map(|field| field.name().clone());
-        table
-            .set_defaults(names.zip(plan.expressions().into_iter().map(Expr::unalias)).collect())?;
+        for (field, value) in plan.schema().fields().iter().zip(plan.expressions()) {
+            let column = table.find_column(field.name())?;
+            table.columns[column].set_default(Some(value.unalias()))?;
+        }
     }
     Ok(table)
 }

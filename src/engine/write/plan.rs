@@ -18,7 +18,7 @@ use super::append_check::check_appended_numbers;
 use super::logical_types::assign_logical_types;
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
-use crate::planner::assignment::{self, AssignedQuery, Conversion, Writes};
+use crate::planner::assignment::{self, AssignedQuery, Conversion};
 use crate::planner::load_outputs::fill_defaults;
 use crate::planner::rebind::Planning;
 use crate::planner::{Bound, Planned, Planner};
@@ -33,7 +33,7 @@ impl Target {
     ) -> Planning<(Arc<dyn ExecutionPlan>, SchemaRef)> {
         let query = planner.bind_plan(&bound.statement).await?;
         let mut names = bound.column_names(&query.plan);
-        let mut writes = Writes::default();
+        let mut writes = Vec::new();
         let load = self.load.as_ref().zip(planner.load.as_ref());
         if load.is_some() {
             let named = |name: &String| {
@@ -41,7 +41,7 @@ impl Target {
                     planner.expected_columns.iter().find(|it| it.name().eq_ignore_ascii_case(name));
                 found.map(|it| assignment::Target::new(it.data_type(), Conversion::Parse))
             };
-            writes.queries.push(AssignedQuery {
+            writes.push(AssignedQuery {
                 plan: query.plan.clone(),
                 targets: names.iter().map(named).collect(),
             });

@@ -12,7 +12,6 @@ use super::change::{Side, scan};
 use super::columns::has_columns;
 use super::definition::Definition;
 use super::plans::{one_row, project};
-use super::statement::DEFAULT_IDS_START;
 use super::{Binder, Result};
 use crate::ast::inspect::is_subquery;
 use crate::ast::visit::has;
@@ -23,6 +22,9 @@ use crate::statement::declarations::DeclaredValues;
 use crate::types::assignment::TargetColumn;
 use crate::types::logical::LogicalType;
 use crate::types::type_names::parse_sql_type;
+
+/// Defaults become part of later statements, whose volatile calls must have other ids.
+const DEFAULT_IDS_START: usize = 1 << 30;
 
 /// Each kind is bound as a projection with one column for each of its expressions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,5 @@
 //! The columns and constraints of a table, in one form for all kinds of table.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
@@ -67,14 +66,6 @@ impl Definition {
             partition_columns,
             decimal_comma_columns,
         }
-    }
-
-    /// Sets the defaults of the columns with these names.
-    pub fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) -> Result<()> {
-        let mut defaults: HashMap<String, Expr> = defaults.into_iter().collect();
-        self.columns
-            .iter_mut()
-            .try_for_each(|column| column.set_default(defaults.remove(column.field.name())))
     }
 
     pub fn logical_types(&self) -> LogicalTypes {

@@ -2,29 +2,25 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::{Field, Schema};
 use datafusion::common::DFSchema;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{
-    DdlStatement, DescribeTable, LogicalPlan, PlanType, ToStringifiedPlan,
+    CreateMemoryTable, DdlStatement, DescribeTable, EmptyRelation, LogicalPlan, PlanType,
+    ToStringifiedPlan,
 };
 use datafusion::sql::parser::{ExplainStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast;
-use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use swath_common::error::Error;
 
-use super::identifiers::normalize;
-use super::plans::{plan_columns, project};
-use super::relation::Relation;
+use super::identifiers::{normalize, table_reference};
 use super::{Binder, BoundPlan, BoundStatement, Result};
 use crate::ast::build;
 use crate::statement::Statement;
-use crate::statement::create::{CreateTable, IfExists};
+use crate::statement::create::CreateTable;
 use crate::statement::explain::Explain;
-use crate::types::assignment::{TargetColumn, check_width};
 use crate::types::logical::{LogicalType, LogicalTypes};
-
-/// Defaults become part of later statements, whose volatile calls must have other ids.
-pub(super) const DEFAULT_IDS_START: usize = 1 << 30;
+use crate::types::type_names::plan_type;
 
 impl Binder<'_> {
     pub(super) fn bind_statement(&mut self, statement: &Statement) -> Result<BoundStatement> {
@@ -38,11 +34,7 @@ impl Binder<'_> {
                 let types = rows.logical_types();
                 (rows.into_result()?, types)
             }
-            Statement::CreateTable(table) => {
-                let rows =
-                    table.query.as_ref().map(|query| self.bind_query(query, None)).transpose()?;
-                self.bind_create_table(table, rows)?
-            }
+            Statement::CreateTable(table) => self.bind_create_table(table)?,
             Statement::Describe(query) => (self.bind_describe(query)?, Vec::new()),
             _ => return Err(Error::internal("the statement has nothing to bind").into()),
         };
@@ -55,67 +47,32 @@ impl Binder<'_> {
         Ok(LogicalPlan::DescribeTable(DescribeTable { schema, output_schema }))
     }
 
-    fn bind_create_table(
-        &mut self,
-        table: &CreateTable,
-        rows: Option<Relation>,
-    ) -> Result<(LogicalPlan, LogicalTypes)> {
-        let types = match &rows {
-            Some(rows) if table.columns.is_empty() => rows.logical_types(),
-            _ => table
-                .columns
-                .iter()
-                .map(|column| LogicalType::from_sql(&column.data_type))
-                .collect(),
-        };
-        let mut definition = CreateTableBuilder::new(table.name.clone())
-            .or_replace(table.if_exists == IfExists::Replace)
-            .if_not_exists(table.if_exists == IfExists::Keep)
-            .columns(table.columns.clone())
-            .build();
-        let mut defaults = Vec::new();
-        self.last_id += DEFAULT_IDS_START;
-        for column in &mut definition.columns {
-            for option in std::mem::take(&mut column.options) {
-                match &option.option {
-                    ast::ColumnOption::Default(value) => {
-                        defaults.push((normalize(&column.name), self.bind_constant(value, None)?))
-                    }
-                    _ => column.options.push(option),
-                }
+    /// The table has the columns of its query, or else those of its list and no rows.
+    fn bind_create_table(&mut self, table: &CreateTable) -> Result<(LogicalPlan, LogicalTypes)> {
+        let (types, rows) = if let Some(query) = &table.query {
+            let rows = self.bind_query(query, None)?;
+            (rows.logical_types(), rows.into_result()?)
+        } else {
+            let (mut types, mut fields) = (Vec::new(), Vec::new());
+            for ast::ColumnDef { name, data_type, .. } in &table.columns {
+                types.push(LogicalType::from_sql(data_type));
+                let data_type = plan_type(data_type.clone(), self.state)?;
+                fields.push(Field::new(normalize(name), data_type, true));
             }
-        }
-        let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(mut create)) =
-            plan_options(self.state, DfStatement::Statement(Box::new(definition.into())))?
-        else {
-            return Err(Error::internal("expected CREATE TABLE").into());
+            let schema = Arc::new(DFSchema::try_from(Schema::new(fields))?);
+            (types, LogicalPlan::EmptyRelation(EmptyRelation { produce_one_row: false, schema }))
         };
-        create.column_defaults = defaults;
-        let given_types = rows.as_ref().map(Relation::logical_types).unwrap_or_default();
-        if let Some(rows) = rows.map(Relation::into_result).transpose()? {
-            let declared = create.input.schema().fields();
-            create.input = Arc::new(if declared.is_empty() {
-                rows
-            } else {
-                check_width(rows.schema().fields().len(), declared.len())?;
-                let exprs = plan_columns(&rows).into_iter().zip(declared.iter());
-                let exprs = exprs
-                    .zip(types.iter().zip(&given_types))
-                    .map(|((value, field), (logical_type, given))| {
-                        let column = TargetColumn::declared(field, logical_type.clone());
-                        Ok(column.assign(value, given.as_ref(), rows.schema(), self.state)?)
-                    })
-                    .collect::<Result<_>>()?;
-                project(rows, exprs)?
-            });
-        }
+        let create = CreateMemoryTable {
+            name: table_reference(&table.name)?,
+            constraints: Default::default(),
+            input: Arc::new(rows),
+            if_not_exists: false,
+            or_replace: false,
+            column_defaults: Vec::new(),
+            temporary: false,
+        };
         Ok((LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)), types))
     }
-}
-
-/// Lets DataFusion interpret the options of a statement whose queries have been removed.
-fn plan_options(state: &SessionState, statement: DfStatement) -> Result<LogicalPlan, Error> {
-    Ok(pollster::block_on(state.statement_to_plan(statement))?)
 }
 
 /// The plan of an EXPLAIN in one of DataFusion's formats.
@@ -127,8 +84,9 @@ pub fn explain_plan(
     let nothing = ast::Statement::Query(Box::new(build::select_value(build::null())));
     let (statement, options) =
         (Box::new(DfStatement::Statement(Box::new(nothing))), explain.options.clone());
-    let mut explained =
-        plan_options(state, DfStatement::Explain(ExplainStatement { statement, options }))?;
+    // DataFusion interprets the options.
+    let empty = DfStatement::Explain(ExplainStatement { statement, options });
+    let mut explained = pollster::block_on(state.statement_to_plan(empty))?;
     match &mut explained {
         LogicalPlan::Analyze(analyze) => analyze.input = Arc::new(plan),
         LogicalPlan::Explain(explain) => {

@@ -92,18 +92,6 @@ impl CreateTable {
         rows.selection = Some(build::boolean(false));
         build::select_from(items, build::derived(build::select_query(rows), None))
     }
-
-    /// Removes what only `Declarations` records. DataFusion would reject it, or pass it to its
-    /// optimizer.
-    pub fn remove_constraints(&mut self) {
-        use ColumnOption::{Check, ForeignKey, PrimaryKey, Unique};
-        self.constraints.clear();
-        for column in &mut self.columns {
-            column.options.retain(|it| {
-                !matches!(it.option, PrimaryKey(_) | Unique(_) | ForeignKey(_) | Check(_))
-            });
-        }
-    }
 }
 
 pub fn is_generated(column: &ColumnDef) -> bool {

@@ -32,7 +32,7 @@ use swath_sql::statement::Statement as SqlStatement;
 use self::overrides::Override;
 pub(crate) use self::overrides::{TypeChange, TypeOverrides};
 use super::Planner;
-use super::assignment::{AssignedQuery, Writes};
+use super::assignment::AssignedQuery;
 use super::lineage::{Basis, Origin, Partner, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
@@ -183,9 +183,7 @@ impl Inputs {
         }
         let may_type_fields =
             sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
-                && (planner.has_target
-                    || declares_columns(statement)
-                    || may_compare_columns(statement));
+                && (planner.has_target || may_compare_columns(statement));
         let has_notes = planner.executor.notes.has_column_notes();
         (!columns.is_empty() || may_type_fields || has_notes).then(|| {
             Arc::new(Inputs {
@@ -205,7 +203,7 @@ impl Inputs {
     pub(super) fn review(
         &self,
         mut plan: LogicalPlan,
-        writes: &Writes,
+        writes: &[AssignedQuery],
         planner: &Planner<'_>,
     ) -> Planning<LogicalPlan> {
         // DESCRIBE is about all columns, and its plan does not contain the query.
@@ -213,8 +211,7 @@ impl Inputs {
             return Ok(plan);
         }
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
-        let mut usage = Usage::analyze(Some(&plan), &writes.queries, &traced);
-        let has_own_target = declares_columns(&self.statement);
+        let mut usage = Usage::analyze(Some(&plan), writes, &traced);
         let is_boolean = |it: &Partner| it.data_type == DataType::Boolean && !it.is_traced;
         let mut changes = Vec::new();
         for column in &self.columns {
@@ -227,16 +224,12 @@ impl Inputs {
             }
         }
         if changes.is_empty() && self.may_type_fields {
-            let declared = has_own_target.then(|| AssignedQuery::from_statement(&plan)).flatten();
-            let queries =
-                if declared.is_some() { declared.as_slice() } else { writes.queries.as_slice() };
-            changes = self.type_fields(&plan, queries);
+            changes = self.type_fields(&plan, writes);
         }
         if !changes.is_empty() {
             return Err(Unplanned::Needs(Need::Types(changes)));
         }
-        if !has_own_target && let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(new)) = &mut plan
-        {
+        if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(new)) = &mut plan {
             // Later statements may use a column as a string, and could not get it as written.
             let copied = Vec::from_iter(self.columns.iter().filter(|it| it.is_only_copied(&usage)));
             new.input = Arc::new(cast_to_text(&new.input, |idx, _| {
@@ -246,7 +239,7 @@ impl Inputs {
                 usage.used.remove(&column.origin);
                 true
             })?);
-        } else if let ([query], Some(_)) = (&writes.queries[..], &planner.load) {
+        } else if let ([query], Some(_)) = (writes, &planner.load) {
             // The writer of a load converts its columns after the plan has run.
             plan = cast_to_text(&plan, |idx, value| {
                 query.targets[idx].as_ref().is_some_and(|it| it.data_type.is_string())
@@ -290,10 +283,6 @@ pub(crate) fn has_options(options: &ReadOptions) -> bool {
         || options.format.excel != ExcelOptions::default()
         || !options.types.is_empty()
         || !options.types_in_order.is_empty()
-}
-
-fn declares_columns(statement: &SqlStatement) -> bool {
-    matches!(statement, SqlStatement::CreateTable(table) if !table.columns.is_empty())
 }
 
 fn inference_of(
