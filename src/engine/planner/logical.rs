@@ -198,12 +198,11 @@ pub(crate) fn is_query(plan: &LogicalPlan) -> bool {
     )
 }
 
-/// Desugars a statement. Returns whether its result depends on the order of rows in files.
 pub(super) fn desugar_statement(
     parsed: &mut SqlStatement,
     is_described: bool,
     state: &SessionState,
-) -> Result<bool> {
+) -> Result<()> {
     if is_described || matches!(parsed, SqlStatement::Describe(_)) {
         desugar::name_described(parsed);
     }

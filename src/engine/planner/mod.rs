@@ -86,8 +86,6 @@ pub(super) struct Bound<'a> {
     pub(super) statement: SqlStatement,
     /// The column names as the user wrote them, if the statement is a query.
     pub(super) headers: Option<Vec<Option<String>>>,
-    /// Whether the result depends on the order of the rows in their files.
-    pub(super) keeps_order: bool,
     pub(super) tables: Registered<'a>,
 }
 
@@ -271,8 +269,8 @@ impl<'a> Planner<'a> {
         self.inputs.virtual_columns.extend(tables.virtual_columns());
         self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);
         let state = self.catalog.context().state_ref();
-        let keeps_order = desugar_statement(&mut statement, is_summary, &state.read())?;
-        Ok(Bound { statement, headers, keeps_order, tables })
+        desugar_statement(&mut statement, is_summary, &state.read())?;
+        Ok(Bound { statement, headers, tables })
     }
 
     /// Registers a table under a new name that no list shows, until the attempt ends.

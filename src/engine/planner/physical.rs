@@ -31,13 +31,9 @@ use crate::runtime::borrowed_state::truncate_start_time;
 
 impl Planner<'_> {
     /// Plans a desugared query over the open tables.
-    pub(crate) async fn plan_query(
-        &self,
-        query: &SqlStatement,
-        keeps_order: bool,
-    ) -> Planning<Planned> {
+    pub(crate) async fn plan_query(&self, query: &SqlStatement) -> Planning<Planned> {
         let logical = tie_break::break_ties(self.logical(query).await?, self.ties)?;
-        Ok(Planned::from_plan(self.runnable(&logical, keeps_order).await?, None))
+        Ok(Planned::from_plan(self.runnable(&logical, false).await?, None))
     }
 
     /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks
@@ -52,7 +48,7 @@ impl Planner<'_> {
     pub(crate) async fn runnable(
         &self,
         logical: &LogicalPlan,
-        keeps_order: bool,
+        is_single_task: bool,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         if self.may_rewrite_inputs()
             && constant_rows::reads_nothing(logical)
@@ -63,7 +59,7 @@ impl Planner<'_> {
             let schema = rows.schema();
             return Ok(MemorySourceConfig::try_new_exec(&[vec![rows]], schema, None)?);
         }
-        match keeps_order || self.runs_as_single_task(logical) {
+        match is_single_task || self.runs_as_single_task(logical) {
             true => self.plan_in_order(logical).await,
             false => self.physical(self.catalog.context().state(), logical).await,
         }

@@ -22,23 +22,25 @@ pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> b
         any_node(plan, |node| any_expr(node, |expr| Ok(is_it(expr)))).unwrap_or(false)
     };
     let len_bytes = match streamed_bytes(plan, false, false) {
-        Some(len @ 1..) if has(is_expensive) && !has(may_lose_order) => {
+        Some(len @ 1..) if has(is_expensive) && !has(is_subquery) => {
             len.saturating_mul(EXPENSIVE_FACTOR)
         }
         Some(len) => len,
-        None if has(follows_input_order) => total_bytes(plan, scanned_bytes),
+        None if has(follows_input_order) => total_bytes(plan),
         None => return false,
     };
-    // A sequence or a seed gives its values to generated rows in order, however many there are.
-    len_bytes < len_max_bytes as u64
-        || has(Expr::is_volatile_node) && total_bytes(plan, stored_bytes) < len_max_bytes as u64
+    len_bytes < len_max_bytes as u64 || has(draws_in_order)
 }
 
-/// Whether several tasks would give other values to the rows, or reorder them in a join.
-fn may_lose_order(expr: &Expr) -> bool {
+/// A subquery may run as a join, which several tasks would reorder.
+fn is_subquery(expr: &Expr) -> bool {
     use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
-    expr.is_volatile_node()
-        || matches!(expr, ScalarSubquery(_) | InSubquery(_) | Exists(_) | SetComparison(_))
+    matches!(expr, ScalarSubquery(_) | InSubquery(_) | Exists(_) | SetComparison(_))
+}
+
+/// A sequence, and a sample with a seed, must give each row the same number in every run.
+fn draws_in_order(expr: &Expr) -> bool {
+    matches!(expr, Expr::ScalarFunction(call) if matches!(call.name(), "nextval" | "seeded_random"))
 }
 
 fn is_expensive(expr: &Expr) -> bool {
@@ -71,11 +73,11 @@ fn streamed_bytes(plan: &LogicalPlan, is_head: bool, is_filtered: bool) -> Optio
     }
 }
 
-fn total_bytes(plan: &LogicalPlan, measure: fn(&TableScan) -> u64) -> u64 {
+fn total_bytes(plan: &LogicalPlan) -> u64 {
     let mut total = 0_u64;
     let seen = any_node(plan, |node| {
         if let LogicalPlan::TableScan(scan) = node {
-            total = total.saturating_add(measure(scan));
+            total = total.saturating_add(scanned_bytes(scan));
         }
         Ok(false)
     });

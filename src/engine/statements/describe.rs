@@ -151,7 +151,7 @@ async fn plan_schema(
         rows = planner
             .plan_with(query, request, async |planner, bound| {
                 let (logical, types) = planner.logical_with_types(&bound.statement).await?;
-                let physical = planner.runnable(&logical, bound.keeps_order).await?;
+                let physical = planner.runnable(&logical, false).await?;
                 Ok(Some(Planned { types, ..Planned::from_plan(physical, bound.headers.clone()) }))
             })
             .await?;

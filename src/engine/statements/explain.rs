@@ -53,9 +53,7 @@ pub(super) async fn plan_explain(
                 tie_break::break_ties(planner.logical(&bound.statement).await?, planner.ties)?;
             let mut state = planner.catalog.context().state();
             if explain.is_drawn_by_datafusion() {
-                return planner
-                    .runnable(&explain_plan(logical, explain, &state)?, bound.keeps_order)
-                    .await;
+                return planner.runnable(&explain_plan(logical, explain, &state)?, false).await;
             }
             if tie_break::needs_single_task(&logical, planner.ties) {
                 state = with_partitions(state, 1);

@@ -43,7 +43,7 @@ pub(super) async fn plan_query(
                 command if !is_query(&command) => return Ok(Action::Execute(Box::new(command))),
                 query => tie_break::break_ties(query, planner.ties)?,
             };
-            let physical = planner.runnable(&query, bound.keeps_order).await?;
+            let physical = planner.runnable(&query, false).await?;
             let mut planned = Planned::from_plan(physical, bound.headers.clone());
             // Checked here too, because the expected schema may be that of all files.
             if let Mode::Expect(schema) = &request.statement.mode

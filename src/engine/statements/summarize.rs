@@ -42,5 +42,5 @@ async fn plan_summary_query(planner: &Planner<'_>, bound: &Bound<'_>) -> Plannin
     }
     let statement =
         SqlStatement::from(summarize::build_query(query, plan.schema().as_arrow(), is_exact));
-    planner.plan_query(&statement, bound.keeps_order).await
+    planner.plan_query(&statement).await
 }

@@ -103,7 +103,7 @@ pub(super) async fn check_query(planner: &mut Planner<'_>, query: Query) -> Resu
                 table.scan(&state, Some(&Vec::new()), &[], None).await?;
             } else {
                 let query = tie_break::break_ties(query, planner.ties)?;
-                planner.runnable(&query, bound.keeps_order).await?;
+                planner.runnable(&query, false).await?;
             }
             Ok(())
         })

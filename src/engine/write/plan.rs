@@ -81,7 +81,7 @@ impl Target {
             logical = load.put_in_order(logical, &mut names)?;
             types = names.iter().map(|name| by_name.remove(name).flatten()).collect();
         }
-        let physical = planner.runnable(&logical, bound.keeps_order).await?;
+        let physical = planner.runnable(&logical, false).await?;
         let planned =
             Planned::from_plan(Arc::clone(&physical), Some(names.into_iter().map(Some).collect()));
         Ok((physical, self.mark_json(&planner.executor.runtime, &planned.schema, &types)))

@@ -42,10 +42,9 @@ pub(crate) use self::series::series_function;
 use super::statement::Statement;
 use super::statement::change::ChangeKind;
 use crate::ast::call_sites::{assign_call_sites, is_nullary};
-use crate::ast::inspect::{self, text_in};
+use crate::ast::inspect;
 use crate::ast::visit::{flow, has, result, walk_mut};
 use crate::binder::has_packed_operands;
-use crate::parser::markers::{POSITIONAL, sample_of_tables};
 
 /// `swath_by_type(value, 'list', a, b)` stands for `a` if the value is a list, and otherwise for
 /// `b`. It leaves an overload of a rewrite or a built-in macro to the binder. The other kinds of
@@ -108,12 +107,11 @@ impl Functions<'_> {
     }
 }
 
-/// Rewrites a statement whose macros are expanded. Returns whether its result depends on the order
-/// of the rows in their files.
+/// Rewrites a statement whose macros are expanded.
 ///
 /// # Errors
 /// When an expression cannot be rewritten.
-pub fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<bool> {
+pub fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<()> {
     assign_call_sites(statement);
     // The name of a series in a source does not depend on the clauses after it.
     match statement.change_kind_mut() {
@@ -128,12 +126,11 @@ pub fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<bool> 
     expr::quantify_list_searches(statement);
     collation::rewrite_collations(statement)?;
     let size_max = EXPR_SIZE_BASE + EXPR_GROWTH_MAX * count_expressions(statement);
-    let mut rewriter = Rewriter { functions: Functions(state), numbers_rows: false, size_max };
+    let mut rewriter = Rewriter { functions: Functions(state), size_max };
     if let Some(ChangeKind::Filtered(change)) = statement.change_kind_mut() {
-        rewriter.rewrite_filter(&change.others, &mut change.selection);
+        rewriter.rewrite_filter(&mut change.selection);
     }
-    result(walk_mut(statement, &mut rewriter))?;
-    Ok(rewriter.numbers_rows)
+    result(walk_mut(statement, &mut rewriter))
 }
 
 /// Whether copies of an expression agree, if the same SELECT evaluates them for the same row.
@@ -150,8 +147,6 @@ pub(crate) fn rewrite_unpacked(expr: &mut ast::Expr, state: &SessionState) {
 
 struct Rewriter<'a> {
     functions: Functions<'a>,
-    /// Whether there is a POSITIONAL JOIN or a sample with a seed.
-    numbers_rows: bool,
     /// The most nodes that a rewritten expression may have.
     size_max: usize,
 }
@@ -169,27 +164,9 @@ impl ast::VisitorMut for Rewriter<'_> {
     }
 
     fn pre_visit_select(&mut self, select: &mut ast::Select) -> ControlFlow<Error> {
-        self.numbers_rows |=
-            sample_of_tables::find(select).is_some_and(|sample| sample.seed.is_some());
         series::rewrite_unnested_series(select);
-        self.rewrite_filter(&select.from, &mut select.selection);
+        self.rewrite_filter(&mut select.selection);
         flow(named_windows::inline_named_windows(select, &mut None))
-    }
-
-    fn pre_visit_table_factor(&mut self, table: &mut ast::TableFactor) -> ControlFlow<Error> {
-        use ast::TableSampleKind::{AfterTableAlias, BeforeTableAlias};
-        self.numbers_rows |= match table {
-            ast::TableFactor::Table { sample: Some(sample), .. }
-            | ast::TableFactor::Derived { sample: Some(sample), .. } => {
-                let (BeforeTableAlias(sample) | AfterTableAlias(sample)) = sample;
-                sample.seed.is_some()
-            }
-            ast::TableFactor::NestedJoin { table_with_joins, .. } => {
-                has_positional_join(table_with_joins)
-            }
-            _ => false,
-        };
-        ControlFlow::Continue(())
     }
 
     fn pre_visit_expr(&mut self, expr: &mut ast::Expr) -> ControlFlow<Error> {
@@ -206,9 +183,8 @@ impl ast::VisitorMut for Rewriter<'_> {
 }
 
 impl Rewriter<'_> {
-    /// The FROM and WHERE clauses of a SELECT, an UPDATE or a DELETE.
-    fn rewrite_filter(&mut self, from: &[ast::TableWithJoins], condition: &mut Option<ast::Expr>) {
-        self.numbers_rows |= from.iter().any(has_positional_join);
+    /// The WHERE clause of a SELECT, an UPDATE or a DELETE.
+    fn rewrite_filter(&self, condition: &mut Option<ast::Expr>) {
         condition.iter_mut().for_each(|it| row_values::rewrite_in_as_exists(it, self.functions));
     }
 
@@ -232,15 +208,6 @@ impl Rewriter<'_> {
         }
         Ok(())
     }
-}
-
-fn has_positional_join(table: &ast::TableWithJoins) -> bool {
-    table.joins.iter().any(|join| match &join.join_operator {
-        ast::JoinOperator::AsOf { match_condition, .. } => {
-            text_in(match_condition) == Some(POSITIONAL)
-        }
-        _ => false,
-    })
 }
 
 fn count_expressions(node: &impl ast::Visit) -> usize {

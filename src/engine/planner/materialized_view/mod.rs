@@ -293,7 +293,7 @@ async fn plan_view_query(
     let (query, logical_types) = planner.logical_with_types(statement).await?;
     let query = tie_break::break_ties(query, planner.ties)?;
     // This comes first, because it settles which files are read.
-    let plan = planner.runnable(&query, bound.keeps_order).await?;
+    let plan = planner.runnable(&query, false).await?;
     let planned = Planned::from_plan(Arc::clone(&plan), bound.headers.clone());
     let volatility = find_volatility(planner.catalog, statement, &query)?;
     let key = match volatility {
