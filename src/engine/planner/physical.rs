@@ -124,7 +124,7 @@ impl Planner<'_> {
         for SharedCte { table, plan, columns, .. } in ctes {
             let plan = self.prune_partitions(&state, plan, &mut shared).await?;
             shared.add_cte(&table, &plan, &state);
-            let plan = self.plan_part(task_count, plan, &mut shared.count).await?;
+            let plan = self.plan_subplan(task_count, plan, &mut shared.count).await?;
             shared.count += 1;
             table.set_plan(shared.count, plan, &columns)?;
         }
@@ -133,7 +133,7 @@ impl Planner<'_> {
     }
 
     /// Plans a part of an optimized plan that runs separately, without the cache of a view.
-    pub(super) async fn plan_part(
+    pub(super) async fn plan_subplan(
         &self,
         task_count: usize,
         optimized: LogicalPlan,
