@@ -167,8 +167,7 @@ impl SessionCatalog {
         let written = written_name(name);
         let mut keys =
             [String::new()].into_iter().chain(prefixes).map(|it| (it + &written).to_lowercase());
-        if let Some(key) = keys.find(|it| self.has_temporary_macro(it) || self.has_stored_macro(it))
-        {
+        if let Some(key) = keys.find(|it| self.has_macro(it)) {
             *name = build::name(key).into();
         }
     }

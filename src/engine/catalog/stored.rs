@@ -269,6 +269,10 @@ impl SessionCatalog {
         macros
     }
 
+    pub(crate) fn has_macro(&self, name: &str) -> bool {
+        self.has_temporary_macro(name) || self.has_stored_macro(name)
+    }
+
     /// Whether the catalog has a macro of this lower-case name, even if its definition is invalid.
     pub(crate) fn has_stored_macro(&self, name: &str) -> bool {
         self.snapshot().is_some_and(|now| now.definitions.files_of(name, true).next().is_some())

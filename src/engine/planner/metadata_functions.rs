@@ -1,6 +1,7 @@
 //! DuckDB's metadata functions, such as `duckdb_tables()`. Each call is replaced by a hidden table.
 //! The parentheses are optional, unless a table, view or CTE has the same name.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -34,29 +35,7 @@ use crate::catalog::session_catalog::SessionCatalog;
 use crate::runtime::session_runtime::SessionRuntime;
 
 const COLUMNS: &str = "duckdb_columns";
-const CONSTRAINTS: &str = "duckdb_constraints";
-const DATABASES: &str = "duckdb_databases";
-const FUNCTIONS: &str = "duckdb_functions";
-const INDEXES: &str = "duckdb_indexes";
-const SCHEMAS: &str = "duckdb_schemas";
-const SEQUENCES: &str = "duckdb_sequences";
-const SETTINGS: &str = "duckdb_settings";
-const TABLES: &str = "duckdb_tables";
-const TIME_ZONES: &str = "pg_timezone_names";
 const VIEWS: &str = "duckdb_views";
-const ALL: &[&str] = &[
-    COLUMNS,
-    CONSTRAINTS,
-    DATABASES,
-    FUNCTIONS,
-    INDEXES,
-    SCHEMAS,
-    SEQUENCES,
-    SETTINGS,
-    TABLES,
-    TIME_ZONES,
-    VIEWS,
-];
 
 type Columns = Vec<(&'static str, ArrayRef)>;
 
@@ -74,41 +53,40 @@ pub(super) async fn bind_metadata_functions(
     planner: &mut Planner<'_>,
     statement: &mut SqlStatement,
 ) -> Result<()> {
-    let mut used: Vec<&'static str> = Vec::new();
+    let mut used = BTreeSet::new();
     replace_tables(statement, &mut |table| {
         used.extend(find_function(planner.catalog, &table));
         None
     });
-    used.sort_unstable();
-    used.dedup();
-    // A function that the program has registered takes precedence.
-    used.retain(|function| planner.catalog.context().table_function(function).is_err());
     for function in used {
-        let columns = match function {
-            CONSTRAINTS => Box::pin(list_constraints(planner)).await?,
-            DATABASES => list_databases(planner.catalog, &planner.executor.runtime),
-            FUNCTIONS => list_functions(planner.catalog),
-            INDEXES => list_indexes(&all_declarations(planner.catalog).await),
-            SEQUENCES => list_sequences(planner.catalog),
-            SETTINGS => list_settings(planner.catalog, &planner.executor.runtime),
-            TIME_ZONES => list_time_zones(),
-            SCHEMAS => list_schemas(&planner.catalog.schema_names()),
-            _ => {
-                let relations = Box::pin(describe_relations(planner, function)).await;
-                match function {
-                    COLUMNS => list_columns(&relations),
-                    TABLES => list_relations(&relations, "table_name"),
-                    _ => list_relations(&relations, "view_name"),
-                }
-            }
-        };
+        let Some(columns) = Box::pin(call(planner, &function)).await? else { continue };
         let hidden = planner.add_hidden_table(Arc::new(memory_table(columns)?));
         replace_tables(statement, &mut |table| {
-            let is_it = find_function(planner.catalog, &table) == Some(function);
+            let is_it = find_function(planner.catalog, &table).as_ref() == Some(&function);
             is_it.then(|| Replacement::Table(hidden.clone()))
         });
     }
     Ok(())
+}
+
+async fn call(planner: &Planner<'_>, function: &str) -> Result<Option<Columns>> {
+    let (catalog, relations) = (planner.catalog, describe_relations(planner, function));
+    Ok(Some(match function {
+        // A function that the program has registered takes precedence.
+        _ if catalog.context().table_function(function).is_ok() => return Ok(None),
+        COLUMNS => list_columns(&relations.await),
+        "duckdb_constraints" => list_constraints(planner).await?,
+        "duckdb_databases" => list_databases(catalog, &planner.executor.runtime),
+        "duckdb_functions" => list_functions(catalog),
+        "duckdb_indexes" => list_indexes(&all_declarations(catalog).await),
+        "duckdb_schemas" => list_schemas(&catalog.schema_names()),
+        "duckdb_sequences" => list_sequences(catalog),
+        "duckdb_settings" => list_settings(catalog, &planner.executor.runtime),
+        "duckdb_tables" => list_relations(&relations.await, "table_name"),
+        VIEWS => list_relations(&relations.await, "view_name"),
+        "pg_timezone_names" => list_time_zones(),
+        _ => return Ok(None),
+    }))
 }
 
 fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns {
@@ -137,11 +115,10 @@ fn list_functions(catalog: &SessionCatalog) -> Columns {
         docs.into_iter().map(|doc| (doc.name, Some(doc.description))).collect();
     rows.extend(signatures(&catalog.macros()).map(|(name, _)| (name, None)));
     rows.sort();
-    let descriptions: StringArray = rows.iter().map(|(_, text)| text.as_deref()).collect();
     let internal = rows.iter().map(|(name, text)| text.is_some() && is_built_in(name));
     vec![
         ("function_name", strings(rows.iter().map(|(name, _)| name))),
-        ("description", Arc::new(descriptions) as ArrayRef),
+        ("description", optional_strings(rows.iter().map(|(_, text)| text.as_deref()))),
         ("internal", booleans(internal)),
     ]
 }
@@ -156,11 +133,8 @@ fn list_settings(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns 
             rows.push((name.to_string(), entry.value));
         }
     }
-    let values: StringArray = rows.iter().map(|(_, value)| value.as_deref()).collect();
-    vec![
-        ("name", strings(rows.iter().map(|(name, _)| name))),
-        ("value", Arc::new(values) as ArrayRef),
-    ]
+    let values = optional_strings(rows.iter().map(|(_, value)| value.as_deref()));
+    vec![("name", strings(rows.iter().map(|(name, _)| name))), ("value", values)]
 }
 
 async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relation> {
@@ -260,12 +234,7 @@ fn list_sequences(catalog: &SessionCatalog) -> Columns {
         ("schema_name", strings(rows.iter().map(|it| it.name.schema().unwrap_or(DEFAULT_SCHEMA)))),
         ("sequence_name", strings(rows.iter().map(|it| it.name.table()))),
         ("comment", no_comments(rows.len())),
-        (
-            "temporary",
-            booleans(
-                are_temporary.iter().map(|is_temporary| *is_temporary && catalog.has_catalog()),
-            ),
-        ),
+        ("temporary", booleans(are_temporary.iter().map(|it| *it && catalog.has_catalog()))),
         ("start_value", numbers(|it| Some(it.start))),
         ("min_value", numbers(|it| Some(it.min))),
         ("max_value", numbers(|it| Some(it.max))),
@@ -288,7 +257,6 @@ fn list_schemas(names: &[String]) -> Columns {
 fn list_relations(rows: &[Relation], name_column: &'static str) -> Columns {
     let counts: Int64Array =
         rows.iter().map(|row| row.fields.as_ref().map(|fields| fields.len() as i64)).collect();
-    let definitions: StringArray = rows.iter().map(|row| row.sql.as_deref()).collect();
     vec![
         ("database_name", strings(rows.iter().map(|_| DATABASE))),
         ("schema_name", strings(rows.iter().map(|row| &row.name.schema))),
@@ -297,7 +265,7 @@ fn list_relations(rows: &[Relation], name_column: &'static str) -> Columns {
         ("internal", booleans(rows.iter().map(|_| false))),
         ("temporary", booleans(rows.iter().map(|row| row.is_temporary))),
         ("column_count", Arc::new(counts) as ArrayRef),
-        ("sql", Arc::new(definitions) as ArrayRef),
+        ("sql", optional_strings(rows.iter().map(|row| row.sql.as_deref()))),
     ]
 }
 
@@ -371,13 +339,13 @@ fn memory_table(columns: Columns) -> Result<MemTable> {
     Ok(MemTable::try_new(batch.schema(), vec![vec![batch]])?)
 }
 
-/// The function that a table is. Its parentheses may be omitted if nothing else has its name.
-fn find_function(catalog: &SessionCatalog, table: &NamedTable<'_>) -> Option<&'static str> {
-    let key = view_key(table.name);
-    let function = ALL.iter().copied().find(|it| *it == key)?;
+/// The function that a table may be. Its parentheses are optional if nothing else has its name.
+fn find_function(catalog: &SessionCatalog, table: &NamedTable<'_>) -> Option<String> {
+    let function = Some(view_key(table.name))
+        .filter(|it| it.starts_with("duckdb_") || it.starts_with("pg_"))?;
     let is_call = match table.argument_count {
         Some(count) => count == 0,
-        None => !table.is_cte && catalog.relation_kind(function).is_none(),
+        None => !table.is_cte && catalog.relation_kind(&function).is_none(),
     };
     is_call.then_some(function)
 }

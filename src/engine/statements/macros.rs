@@ -68,8 +68,7 @@ pub(super) async fn create_type(
     let (mut create, mut source) = (create.clone(), request.statement.source.as_deref());
     let key = macros::type_key(&create.name);
     match create.if_exists {
-        _ if !planner.catalog.has_temporary_macro(&key)
-            && !planner.catalog.has_stored_macro(&key) => {}
+        _ if !planner.catalog.has_macro(&key) => {}
         IfExists::Replace => {}
         IfExists::Keep => return Ok(Planned::done()),
         IfExists::Fail => {
@@ -148,9 +147,7 @@ pub(super) fn reset_variable(planner: &Planner<'_>, name: &str) -> Result<Planne
 
 /// Whether a DROP names only macros or types, and no function of the program.
 pub(super) fn drops_macros(catalog: &SessionCatalog, drop: &DropObjects) -> bool {
-    drop.kind == ObjectKind::Type
-        || dropped_macros(drop)
-            .all(|name| catalog.has_temporary_macro(&name) || catalog.has_stored_macro(&name))
+    drop.kind == ObjectKind::Type || dropped_macros(drop).all(|name| catalog.has_macro(&name))
 }
 
 pub(super) fn drop_macros(
@@ -194,9 +191,8 @@ fn distinct_labels(answer: &Answer) -> Result<Vec<String>> {
         for row in 0..batch.num_rows() {
             let value = ScalarValue::try_from_array(batch.column(0), row)?;
             if let Some(label) = value.try_as_str().flatten()
-                && !seen.contains(label)
+                && seen.insert(label.to_string())
             {
-                seen.insert(label.to_string());
                 labels.push(label.to_string());
             }
         }

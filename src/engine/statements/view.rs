@@ -22,7 +22,7 @@ use swath_sql::statement::table_names::qualify_references;
 use swath_storage::catalog::Kind;
 
 use super::stored_definitions::store_view;
-use crate::catalog::ddl::rename_stored_view;
+use crate::catalog::ddl::{creates, rename_stored_view};
 use crate::catalog::session_catalog::{SessionCatalog, View, check_room_for_definition};
 use crate::planner::materialized_view::{discard_view_store, populate_view};
 use crate::planner::{Planned, Planner, Request};
@@ -61,12 +61,7 @@ pub(super) async fn create_view(
     }
     let exists = planner.catalog.has_temporary_view(&name)
         || is_stored && planner.catalog.stored_kind(&name) == Some(Kind::View);
-    if exists && if_exists == IfExists::Fail {
-        return Err(Error::sql(format!("view `{name}` already exists"))
-            .with_code(ErrorCode::DuplicateObject)
-            .hint(format!("use CREATE OR REPLACE VIEW {name} AS ...")));
-    }
-    let keeps_existing = exists && if_exists == IfExists::Keep;
+    let keeps_existing = !creates(if_exists, Kind::View, &name, exists.then_some(Kind::View))?;
     // The view must be valid when it is created.
     planner.resolver().with_variables(query.clone())?;
     if keeps_existing {

@@ -7,8 +7,8 @@
 //! ```
 
 use datafusion::sql::sqlparser::ast::{
-    Array, ColumnDef, DictionaryField, Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator,
-    Ident, ObjectName, SelectItem, Value,
+    ColumnDef, DictionaryField, Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident,
+    ObjectName, SelectItem, Value,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::options::{OptionDoc, OptionValue};
@@ -52,27 +52,16 @@ pub fn as_view(table: &ExternalTable) -> Result<CreateView> {
         match function {
             "read_csv" => SelectItem::UnnamedExpr(expr),
             // Other formats have their own types: the cast fails where a value does not fit.
-            _ => SelectItem::ExprWithAlias {
-                expr: build::cast(expr, column.data_type.clone()),
-                alias: column.name.clone(),
-            },
+            _ => build::item(build::cast(expr, column.data_type.clone()), column.name.clone()),
         }
     };
     let query = match table.columns.is_empty() {
         true => Box::new(build::select_all(source)),
-        false => {
-            Box::new(build::select_query(build::select(table.columns.iter().map(item), [source])))
-        }
+        false => Box::new(build::select_from(table.columns.iter().map(item), source)),
     };
-    let (name, if_exists, columns) = (table.name.clone(), table.if_exists, Vec::new());
-    let mut view = CreateView {
-        name,
-        if_exists,
-        is_temporary: table.is_temporary,
-        is_materialized: false,
-        columns,
-        query,
-    };
+    let ExternalTable { if_exists, is_temporary, .. } = *table;
+    let (name, is_materialized, columns) = (table.name.clone(), false, Vec::new());
+    let mut view = CreateView { name, if_exists, is_temporary, is_materialized, columns, query };
     build::make_printable(&mut view);
     Ok(view)
 }
@@ -124,9 +113,7 @@ fn literal(value: OptionValue) -> Expr {
         OptionValue::Text(text) => build::text(text),
         OptionValue::Number(number) => build::number(number),
         OptionValue::Flag(flag) => Expr::Value(Value::Boolean(flag).into()),
-        OptionValue::List(items) => {
-            Expr::Array(Array { elem: items.into_iter().map(build::text).collect(), named: false })
-        }
+        OptionValue::List(items) => build::array(items.into_iter().map(build::text)),
         OptionValue::Map(pairs) => {
             let fields = pairs.into_iter().map(|(name, value)| DictionaryField {
                 key: build::name(name),

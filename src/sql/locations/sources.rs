@@ -10,6 +10,7 @@
 
 use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path};
+use std::sync::LazyLock;
 
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr, Ident,
@@ -55,19 +56,10 @@ impl Source {
 }
 
 /// The table functions that hints and completion offer.
-pub const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
-    let mut names = [""; TABLE_FUNCTION_COUNT];
-    let (before, rest) = names.split_at_mut(BEFORE_READ_FUNCTIONS.len());
-    let (readers, after) = rest.split_at_mut(FORMATS.len());
-    before.copy_from_slice(&BEFORE_READ_FUNCTIONS);
-    after.copy_from_slice(&AFTER_READ_FUNCTIONS);
-    let mut idx = 0;
-    while idx < FORMATS.len() {
-        readers[idx] = FORMATS[idx].1;
-        idx += 1;
-    }
-    names
-};
+pub static TABLE_FUNCTIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let readers = FORMATS.iter().map(|format| format.1);
+    BEFORE_READ_FUNCTIONS.into_iter().chain(readers).chain(AFTER_READ_FUNCTIONS).collect()
+});
 const BEFORE_READ_FUNCTIONS: [&str; 14] = [
     "check",
     "delta_scan",
@@ -86,8 +78,6 @@ const BEFORE_READ_FUNCTIONS: [&str; 14] = [
 ];
 const AFTER_READ_FUNCTIONS: [&str; 5] =
     ["read_blob", "read_json_objects", "read_text", "rejects", "sniff"];
-const TABLE_FUNCTION_COUNT: usize =
-    BEFORE_READ_FUNCTIONS.len() + FORMATS.len() + AFTER_READ_FUNCTIONS.len();
 
 /// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -145,7 +135,7 @@ pub fn takes_locations(function: &str) -> bool {
 
 /// What binding needs to know.
 pub struct Context<'a> {
-    /// Whether a table or view of that name exists.
+    /// Whether a table or view of that name exists, in any case.
     pub table_exists: &'a dyn Fn(&str) -> bool,
     /// The query of a view, by lower-case name.
     pub view: &'a dyn Fn(&str) -> Result<Option<Query>>,
@@ -368,12 +358,7 @@ impl Binder<'_> {
     fn location_of(&self, name: &ObjectName) -> Result<Option<String>> {
         let parts: Vec<&Ident> = name.0.iter().filter_map(ObjectNamePart::as_ident).collect();
         if let [only] = parts[..] {
-            let known = || {
-                let lower = only.value.to_lowercase();
-                self.ctes.contains(only)
-                    || (self.context.table_exists)(&lower)
-                    || (self.context.table_exists)(&only.value)
-            };
+            let known = || self.ctes.contains(only) || (self.context.table_exists)(&only.value);
             return Ok(match only.quote_style {
                 Some('\'') => Some(only.value.clone()),
                 Some(_) if only.value.contains(['/', MAIN_SEPARATOR, '.', '*']) && !known() => {

@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
+use crate::ast::inspect::positional;
 use crate::ast::visit::walk_mut;
 use crate::binder::identifiers::name_parts;
 use crate::statement::merge::visible_name;
@@ -34,17 +35,10 @@ pub(super) fn split_args(given: &[FunctionArg]) -> Option<Args> {
             FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
                 named.push((name.value.to_lowercase(), value.clone()));
             }
-            other => args.push(value_of(other)?),
+            other => args.push(positional(other)?.clone()),
         }
     }
     Some((args, named))
-}
-
-fn value_of(arg: &FunctionArg) -> Option<Expr> {
-    match arg {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Some(value.clone()),
-        _ => None,
-    }
 }
 
 /// Rejects a named argument that matches no parameter of the macro.

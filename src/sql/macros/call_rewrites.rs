@@ -15,6 +15,7 @@ use swath_functions::window::general::Positional;
 use super::builtin::find_builtin;
 use crate::ast::build;
 use crate::ast::inspect::{text_in, unparenthesized};
+use crate::binder::identifiers::name_parts;
 
 /// Rewrites method chaining: `g.upper().lower()` becomes `lower(upper(g))`.
 pub(super) fn rewrite_method_chain(expr: &mut Expr) {
@@ -27,11 +28,8 @@ pub(super) fn rewrite_method_chain(expr: &mut Expr) {
     };
     match expr {
         Expr::Function(function) if function.name.0.len() > 1 => {
-            let parts: Option<Vec<Ident>> =
-                function.name.0.iter().map(|part| part.as_ident().cloned()).collect();
-            let Some((last, before)) = parts.as_deref().and_then(<[Ident]>::split_last) else {
-                return;
-            };
+            let parts = name_parts(&function.name);
+            let Some((last, before)) = parts.split_last() else { return };
             let root = match before {
                 [only] => Expr::Identifier(only.clone()),
                 many => Expr::CompoundIdentifier(many.to_vec()),

@@ -5,12 +5,11 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, BinaryOperator, CaseWhen, DataType as SqlType, Expr, Function, FunctionArg,
-    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition,
-    NullTreatment, ObjectName, TableFactor, ValueWithSpan, VisitorMut, WindowFrame,
-    WindowFrameBound, WindowFrameUnits, WindowType,
+    AccessExpr, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition, NullTreatment, ObjectName,
+    TableFactor, ValueWithSpan, VisitorMut, WindowFrame, WindowFrameBound, WindowFrameUnits,
+    WindowType,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_functions::registry::{Property, has_property};
@@ -30,7 +29,7 @@ use super::variables::variable_value;
 use super::{DefaultOrder, Macro, Macros, hygiene};
 use crate::ast::build;
 use crate::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
-use crate::ast::visit::{flow, has, result, visit_expressions, visit_expressions_mut, walk_mut};
+use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
 use crate::binder::has_columns;
 use crate::binder::identifiers::{name_parts, written_name};
 use crate::desugar::BY_TYPE;
@@ -228,7 +227,7 @@ impl Expander<'_> {
         }
         substitute_args(&mut body, &names, &args, &named);
         let given = args.iter().chain(named.iter().map(|(_, value)| value));
-        self.push_down_clauses(&mut body, function, &functions_in(given))?;
+        self.push_down_clauses(&mut body, function, &Vec::from_iter(given))?;
         let is_whole = matches!(body, Expr::Function(_) | Expr::Case { .. } | Expr::Cast { .. });
         *expr = if is_whole { body } else { Expr::Nested(Box::new(body)) };
         self.count(&name)
@@ -343,13 +342,8 @@ impl Expander<'_> {
     }
 
     /// Moves the OVER, FILTER, DISTINCT and ORDER BY clauses of a call to the aggregates in the
-    /// body of its macro. `given` holds the calls in the arguments, which must not get them.
-    fn push_down_clauses(
-        &self,
-        body: &mut Expr,
-        call: &Function,
-        given: &[Function],
-    ) -> Result<()> {
+    /// body of its macro. The calls in the `given` arguments must not get them.
+    fn push_down_clauses(&self, body: &mut Expr, call: &Function, given: &[&Expr]) -> Result<()> {
         let (distinct, order) = match &call.args {
             FunctionArguments::List(list) => (list.duplicate_treatment, list.clauses.clone()),
             _ => (None, Vec::new()),
@@ -360,7 +354,9 @@ impl Expander<'_> {
         let mut count = 0;
         let mut give = |part: &mut Expr| {
             let Expr::Function(inner) = part else { return };
-            if inner.over.is_some() || given.contains(inner) || !self.calls_aggregate(inner, 0) {
+            let is_inner = |it: &Expr| matches!(it, Expr::Function(call) if *call == *inner);
+            let is_given = || given.iter().any(|it| has(*it, is_inner));
+            if inner.over.is_some() || !self.calls_aggregate(inner, 0) || is_given() {
                 return;
             }
             count += 1;
@@ -369,19 +365,13 @@ impl Expander<'_> {
                 list.duplicate_treatment = list.duplicate_treatment.or(distinct);
             }
             inner.over.clone_from(&call.over);
-            if inner.over.is_some() && is_any_value(&call.name) {
+            if inner.over.is_some() && is_called(call, "any_value") {
                 // `first_value` accepts no FILTER as a window function.
                 (inner.filter, inner.null_treatment) = (None, Some(NullTreatment::IgnoreNulls));
             }
             if let Some(filter) = call.filter.clone() {
-                inner.filter = Some(match inner.filter.take() {
-                    Some(existing) => Box::new(Expr::BinaryOp {
-                        left: Box::new(Expr::Nested(existing)),
-                        op: BinaryOperator::And,
-                        right: Box::new(Expr::Nested(filter)),
-                    }),
-                    None => filter,
-                });
+                let all = inner.filter.take().into_iter().chain([filter]).map(|it| *it);
+                inner.filter = all.reduce(build::and).map(Box::new);
             }
             move_order_into_window(inner);
         };
@@ -530,31 +520,7 @@ fn move_order_into_window(function: &mut Function) {
     if let (Some(condition), [FunctionArg::Unnamed(FunctionArgExpr::Expr(value))]) =
         (function.filter.take(), &mut list.args[..])
     {
-        *value = Expr::Case {
-            case_token: AttachedToken::empty(),
-            end_token: AttachedToken::empty(),
-            operand: None,
-            conditions: vec![CaseWhen { condition: *condition, result: value.clone() }],
-            else_result: None,
-        };
+        *value = build::case([(*condition, value.clone())], None);
         function.null_treatment = Some(NullTreatment::IgnoreNulls);
     }
-}
-
-fn is_any_value(name: &ObjectName) -> bool {
-    name.to_string().eq_ignore_ascii_case("any_value")
-}
-
-/// The function calls in some expressions.
-fn functions_in<'a>(values: impl Iterator<Item = &'a Expr>) -> Vec<Function> {
-    let mut found = Vec::new();
-    for value in values {
-        let _: ControlFlow<()> = visit_expressions(value, |part| {
-            if let Expr::Function(function) = part {
-                found.push(function.clone());
-            }
-            ControlFlow::Continue(())
-        });
-    }
-    found
 }

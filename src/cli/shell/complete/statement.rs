@@ -172,10 +172,11 @@ impl Completion {
             tables.extend(ctes(at.text).into_iter().map(|(name, _)| name));
             let mut found = matching_names(&tables, at.word);
             // All but one take a path as their first argument.
-            let functions = TABLE_FUNCTIONS.map(|name| match name {
+            let functions = TABLE_FUNCTIONS.iter().copied().map(|name| match name {
                 "generate_series" => format!("{name}("),
                 _ => format!("{name}('"),
             });
+            let functions: Vec<String> = functions.collect();
             let mut registered = self.session.registered_table_functions();
             registered.iter_mut().for_each(|name| name.push('('));
             let functions = functions.iter().chain(&registered);

@@ -38,8 +38,7 @@ impl SessionCatalog {
         let Some((function, args)) = call else { return Ok(None) };
         // A function or macro of the user takes precedence.
         if self.context().udf(function).is_ok_and(|it| !it.inner().is::<SequenceFunction>())
-            || self.has_temporary_macro(function)
-            || self.has_stored_macro(function)
+            || self.has_macro(function)
         {
             return Ok(None);
         }
