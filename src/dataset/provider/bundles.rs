@@ -75,7 +75,8 @@ impl DatasetTable {
         let positions: Option<Vec<usize>> = files.iter().map(position).collect();
         let positions = positions.expect("a scan reads files of its dataset");
         let (dataset, file_counts) = (Arc::clone(&self.dataset), self.file_counts);
-        let table = DatasetTable { dataset, known: Default::default(), file_counts };
+        let schema = Arc::clone(&self.schema);
+        let table = DatasetTable { dataset, schema, known: Default::default(), file_counts };
         let member = Arc::new(move |idx: usize| {
             let file = &table.dataset.files[positions[idx]];
             let plan = table.plan_of(file).expect("a scan has no file whose inspection failed");
