@@ -12,6 +12,7 @@ pub mod field_text;
 pub mod input_order;
 pub mod inspect;
 pub mod outer_refs;
+pub mod printed_numbers;
 pub mod repeatable;
 pub mod total_order;
 pub mod using_key;

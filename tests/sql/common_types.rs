@@ -62,20 +62,44 @@ fn a_string_keeps_its_time_and_its_digits() {
     let session = open(
         "UTC",
         "DATE '2024-01-05' AS d, '2024-01-05 10:30' AS later, '2024-01-05 00:00' AS midnight, \
-         1.25 AS m, '1.2500000000000000001' AS more, '1.2500000000000000000' AS same, 9 AS n, \
-         '10' AS ten",
+         1.25 AS m, '1.2500000000000000001' AS more, '1.2500000000000000000' AS same",
     );
     for (typed, other, equal) in [("d", "later", "midnight"), ("m", "more", "same")] {
         check(&session, EQUALITIES, [typed, other], "false");
         check(&session, EQUALITIES, [equal, typed], "true");
         for sql in RESULTS.iter().map(|place| select(place, [other, typed])) {
-            let error = session.query(&sql).map(drop).expect_err(&sql);
-            assert!(error.to_string().contains("without"), "{sql}: {error}");
+            match session.query(&sql) {
+                Ok(answer) => assert_eq!(
+                    rows(&answer)[0][0],
+                    run(&session, &select("@", [other, ""])),
+                    "{sql}"
+                ),
+                Err(error) => assert!(error.to_string().contains("without"), "{sql}: {error}"),
+            }
         }
     }
-    for place in RESULTS {
-        check(&session, &[&format!("typeof({place})")], ["ten", "n"], "BIGINT");
+}
+
+#[test]
+fn numbers_that_sort_as_strings_have_a_warning() {
+    let session = open("UTC", "9 AS n, '10' AS s");
+    let warns = |value: &str, query: &str| {
+        let sql = format!("WITH u AS (SELECT {value} AS x FROM t) SELECT {query}");
+        session.query(&sql).expect(&sql).notes().iter().any(|note| note.kind == NoteKind::Cast)
+    };
+    for query in [
+        "max(x) FROM u",
+        "x FROM u ORDER BY 1",
+        "rank() OVER (ORDER BY x) FROM u",
+        "x < '5' FROM u",
+        "list(1 ORDER BY x) FROM u",
+    ] {
+        assert!(warns("nvl(n, s)", query) && warns("if(yes, s, 0)", query), "{query}");
+        for value in ["nvl(n, s::DOUBLE)", "nvl(n::VARCHAR, s)", "nvl(n, 'none')"] {
+            assert!(!warns(value, query), "{value}: {query}");
+        }
     }
+    assert!(!warns("nvl(n, s)", "x, x = '9', max(x::INT) FROM u GROUP BY x"));
 }
 
 #[test]
@@ -125,17 +149,13 @@ fn nanoseconds_are_kept_or_reported() {
     let session = open("UTC", &columns);
     check(&session, EQUALITIES, [literal, "ns"], "true");
     check(&session, &EQUALITIES[..9], [literal, "ts"], "true");
-    for (value, digits, warning_count) in [
-        ("coalesce(z, ts)", "123456000", 1),
-        ("coalesce(z, ts::TIMESTAMPTZ)", "123456789", 0),
-        ("coalesce(z, DATE '2024-01-01')", "123456789", 0),
-        ("coalesce(ns, ts)", "123456789", 0),
-        ("coalesce(ts::TIMESTAMPTZ, ts)", "123456000", 0),
-    ] {
-        let answer = session.query(&format!("SELECT nanosecond({value}) FROM t")).expect(value);
-        let warnings = answer.notes().iter().filter(|note| note.kind == NoteKind::Rounded);
-        assert_eq!(warnings.count(), warning_count, "{value}");
-        assert_eq!(rows(&answer).concat(), [digits], "{value}");
+    for other in ["ts::TIMESTAMPTZ", "DATE '2024-01-01'"] {
+        check(&session, RESULTS, ["z", other], "2024-01-01 10:00:00.123456789");
+    }
+    check(&session, &EQUALITIES[..8], ["z", "ts"], "false");
+    for sql in RESULTS.iter().map(|place| select(place, ["z", "ts"])) {
+        let error = session.query(&sql).map(drop).expect_err(&sql);
+        assert!(error.to_string().contains("has nanoseconds"), "{sql}: {error}");
     }
 }
 

@@ -22,7 +22,7 @@ use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::parquet::RangeIndex;
 
 use super::parquet_scan::{canonicalize_nan, row_number_field};
-use super::{DatasetTable, distribute_files, file_scan};
+use super::{DatasetTable, distribute_files, file_fields, file_scan};
 use crate::DatasetFile;
 
 /// The name of the row number where the table has no such column.
@@ -55,7 +55,8 @@ impl DatasetTable {
             .extend(hidden.iter().map(|name| Arc::new(Field::new(name, DataType::Int64, true))));
         let stored = columns
             .iter()
-            .map(|column| Field::new(stored_name(column), column.data_type.clone(), true));
+            .zip(file_fields(columns))
+            .map(|(column, field)| field.with_name(stored_name(column)));
         let schema = TableSchema::builder(Arc::new(Schema::new(stored.collect::<Vec<_>>())))
             .with_table_partition_cols(constants)
             .with_virtual_columns(vec![row_number_field(row_number)])

@@ -186,7 +186,7 @@ impl Column {
         self.notes(notes).report_conversion(&decision, data_type);
         let mut spec = ColumnSpec { guessed: false, ..self.spec_from(&decision, csv) };
         // A declared type accepts values without an offset anyway.
-        spec.conversion.assumes_utc = false;
+        spec.conversion.mixes_zones = false;
         spec
     }
 
@@ -260,7 +260,7 @@ impl Column {
         self.report_widening(&spec, &column_notes);
         self.report_conflict(&spec, &column_notes);
         // Set after the notes, which would otherwise report it twice.
-        spec.conversion.assumes_utc |= self.mixes_zones(&spec.data_type);
+        spec.conversion.mixes_zones |= self.mixes_zones(&spec.data_type);
         spec
     }
 
@@ -365,7 +365,7 @@ impl Column {
                 let option = notes.types_option(if is_zoned { "TIMESTAMPTZ" } else { "TIMESTAMP" });
                 format!("; it is compared as a string; to read it as a timestamp: {option}")
             }
-            _ if self.mixes_zones(chosen) && !spec.conversion.assumes_utc => {
+            _ if self.mixes_zones(chosen) && !spec.conversion.mixes_zones => {
                 "; values without a time zone are in the session time zone".to_string()
             }
             _ => String::new(),

@@ -55,7 +55,7 @@ impl ColumnNotes<'_> {
             );
             self.add(NoteKind::DateOrder, None, &message);
         }
-        if spec.conversion.assumes_utc {
+        if spec.conversion.mixes_zones {
             let message = "has values with and without a time zone; those without are in the session time zone";
             self.add(NoteKind::Widened, None, message);
         }

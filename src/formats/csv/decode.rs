@@ -204,7 +204,7 @@ impl ColumnSpec {
     /// The time zone of the values without an offset in a TIMESTAMPTZ column that accepts them.
     fn local_zone(&self) -> Option<&str> {
         let DataType::Timestamp(_, zone) = &self.data_type else { return None };
-        zone.as_deref().filter(|_| !self.guessed || self.conversion.assumes_utc)
+        zone.as_deref().filter(|_| !self.guessed || self.conversion.mixes_zones)
     }
 }
 
@@ -552,7 +552,7 @@ impl ColumnBuilder {
                         // A zone is never dropped, and only assumed if the user or a note specifies
                         // it.
                         (true, false) => false,
-                        (false, true) => !guessed || conversion.assumes_utc,
+                        (false, true) => !guessed || conversion.mixes_zones,
                         _ => true,
                     })
                     .and_then(|moment| match self.local_zone.filter(|_| !moment.zoned) {

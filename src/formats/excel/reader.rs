@@ -190,7 +190,7 @@ impl Decoder {
             null_words: spec.null_words.clone(),
             assigned_type: spec.assigned_type.clone(),
             conversion: Conversion {
-                assumes_utc: spec.conversion.assumes_utc,
+                mixes_zones: spec.conversion.mixes_zones,
                 truncates_nanos: spec.conversion.truncates_nanos,
                 ..Conversion::default()
             },

@@ -23,7 +23,7 @@ pub enum Context {
     /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A
     /// string is read as the other type.
     Arguments,
-    /// They are results of CASE. As for arguments, but the binder looks for a label among them.
+    /// They are results of CASE. Numbers, booleans and intervals become strings.
     Branches,
     /// They are a column of a set operation. The other type becomes a string.
     Rows,
@@ -114,6 +114,10 @@ pub fn common_digits(left: &DataType, right: &DataType) -> (i16, i8) {
 /// The common type of a string and another type.
 fn common_type_with_string(other: &DataType, context: Context) -> DataType {
     match (with_128_bits(other), context) {
+        (DataType::Boolean | DataType::Interval(_) | DataType::Duration(_), Context::Branches) => {
+            DataType::Utf8View
+        }
+        (number, Context::Branches) if number.is_numeric() => DataType::Utf8View,
         (scalar, Context::Rows) if !scalar.is_binary() => DataType::Utf8View,
         (DataType::Date32 | DataType::Date64, Context::Comparison) => {
             DataType::Timestamp(TimeUnit::Microsecond, None)
@@ -185,12 +189,6 @@ fn merge_by_position(named: &Fields, other: &Fields, context: Context) -> Option
 }
 
 fn common_field(named: &FieldRef, other: &FieldRef, context: Context) -> Option<FieldRef> {
-    // The binder cannot tell whether the strings in a list or a struct are labels.
-    let takes_labels = |it: &DataType| it.is_numeric() || *it == DataType::Boolean;
-    let context = match takes_labels(named.data_type()) || takes_labels(other.data_type()) {
-        true if context == Context::Branches => Context::Rows,
-        _ => context,
-    };
     let data_type = common_type(named.data_type(), other.data_type(), context)?;
     let is_nullable = named.is_nullable() || other.is_nullable();
     Some(Arc::new(named.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)))

@@ -1,5 +1,5 @@
 //! What the implicit casts to a common type do with a value that the type does not hold. A result
-//! must not lose a part of it unnoticed, and a comparison needs a value that compares like it.
+//! must not lose a part of it, and a comparison needs a value that compares like it.
 
 use std::sync::Arc;
 
@@ -8,15 +8,16 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::nullif;
-use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit, TimestampMicrosecondType};
+use datafusion::arrow::datatypes::{
+    DataType, Float64Type, TimeUnit, TimestampMicrosecondType, TimestampNanosecondType,
+};
 use datafusion::common::Result;
-use swath_common::error::{Error, ErrorCode};
-use swath_common::notes::{NoteKind, Notes};
+use swath_common::error::{Detail, Error, ErrorCode};
 use swath_common::sql_type::sql_type_name;
 
 use super::common_type::DOUBLE_DIGITS;
 use super::from_string::cast_array;
-use crate::datetime::units::{has_nanos, in_micros};
+use crate::datetime::units::in_micros;
 use crate::errors::quote_value;
 
 /// Fails if a valid string has a part that a date, time or timestamp type lacks.
@@ -49,19 +50,18 @@ pub(super) fn check_time_parts(strings: &StringViewArray, target: &DataType) -> 
         .into())
 }
 
-/// Adds a warning if a cast to `target` drops the nanoseconds of a timestamp.
-pub(super) fn report_lost_nanos(values: &ArrayRef, target: &DataType, notes: &Notes) {
-    let source = values.data_type();
-    if !has_nanos(source) || has_nanos(target) {
-        return;
+/// Fails if a timestamp in nanoseconds has digits that microseconds lack.
+pub(super) fn check_no_nanos(times: &ArrayRef) -> Result<()> {
+    if times.as_primitive::<TimestampNanosecondType>().iter().flatten().all(|it| it % 1_000 == 0) {
+        return Ok(());
     }
-    let restored = cast_array(values, &in_micros(source), false)
-        .and_then(|truncated| cast_array(&truncated, source, false));
-    if !restored.is_ok_and(|restored| restored.to_data() == values.to_data()) {
-        let message = "timestamps were truncated to microseconds, because the values beside them \
-                       may lie after the year 2262; to keep nanoseconds, cast those to TIMESTAMPTZ";
-        notes.add(NoteKind::Rounded, message);
-    }
+    let name = sql_type_name(times.data_type());
+    Err(Error::data("a timestamp has nanoseconds, but the values beside it may lie after 2262")
+        .with_code(ErrorCode::DatetimeOverflow)
+        .with_detail(Detail::FarTimestamp)
+        .hint(format!("to keep the nanoseconds, cast the other values to {name}"))
+        .hint("to keep all years, cast the timestamp to TIMESTAMPTZ(6) or TIMESTAMP")
+        .into())
 }
 
 /// Casts to timestamps in nanoseconds, with the first or last one for a value outside their range.

@@ -32,7 +32,6 @@ use swath_common::zone::{TABLES_END, has_time_outside};
 use super::decimal_text::cast_strings;
 use super::implicit::Mode;
 use super::{exact_values, number_text, timestamp_range};
-use crate::bounds::Bounds;
 use crate::datetime::{
     cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
     with_late_offsets,
@@ -114,7 +113,7 @@ impl ScalarUDFImpl for StringCast {
             (true, Notation::Sql) => "swath_try_cast",
             (false, Notation::Bytea) => "swath_bytea_cast",
             (true, Notation::Bytea) => "swath_try_bytea_cast",
-            (_, Notation::Implicit(Mode::Plain)) => "swath_exact_cast",
+            (_, Notation::Implicit(Mode::Plain | Mode::Printed)) => "swath_exact_cast",
             (_, Notation::Implicit(Mode::Lossless)) => "swath_lossless_cast",
             (_, Notation::Implicit(Mode::Compared)) => "swath_compared_cast",
         }
@@ -137,11 +136,6 @@ impl ScalarUDFImpl for StringCast {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
-        if self.caster.has_mode(Mode::Lossless)
-            && let Some(notes) = Bounds::from_options(&args.config_options).notes()
-        {
-            exact_values::report_lost_nanos(&values, args.return_type(), notes);
-        }
         self.caster.cast_any(&values, args.return_type()).map(ColumnarValue::Array)
     }
 
@@ -156,7 +150,9 @@ impl ScalarUDFImpl for StringCast {
         let ([column @ Expr::Column(_), ..], Some(value)) = (args, value.as_literal()) else {
             return Ok(PreimageResult::None);
         };
-        let Some((first, end)) = instants_cast_to(value, &info.get_data_type(column)?) else {
+        let (source, truncates) =
+            (info.get_data_type(column)?, !self.caster.has_mode(Mode::Lossless));
+        let Some((first, end)) = instants_cast_to(value, &source, truncates) else {
             return Ok(PreimageResult::None);
         };
         let interval = Box::new(Interval::try_new(first, end)?);
@@ -165,7 +161,11 @@ impl ScalarUDFImpl for StringCast {
 }
 
 /// The half-open range of the timestamps of type `source` that are cast to `value`.
-fn instants_cast_to(value: &ScalarValue, source: &DataType) -> Option<(ScalarValue, ScalarValue)> {
+fn instants_cast_to(
+    value: &ScalarValue,
+    source: &DataType,
+    truncates: bool,
+) -> Option<(ScalarValue, ScalarValue)> {
     if let ScalarValue::Date32(Some(day)) = value {
         let start = |day: i64| start_of_day(day, source);
         return start(i64::from(*day)).zip(start(i64::from(*day) + 1));
@@ -188,7 +188,7 @@ fn instants_cast_to(value: &ScalarValue, source: &DataType) -> Option<(ScalarVal
         let utc = DataType::Timestamp(*from, from_zone.as_ref().map(|_| UTC.into()));
         ScalarValue::from(ticks).cast_to(&utc).and_then(|time| time.cast_to(source)).ok()
     };
-    instant(first).zip(instant(first.checked_add(factor)?))
+    instant(first).zip(instant(first.checked_add(if truncates { factor } else { 1 })?))
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

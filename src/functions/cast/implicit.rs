@@ -16,11 +16,13 @@ use crate::datetime::units::{Extent, extent_of, has_nanos, is_fine_literal};
 pub enum Mode {
     /// A number in a string is not rounded.
     Plain,
-    /// A string keeps all parts of its time too, and dropped nanoseconds give a warning.
+    /// A string keeps all parts of its time too, and a timestamp its nanoseconds.
     Lossless,
     /// The result only has to compare like the value: with timestamps in nanoseconds, or with
     /// decimals as a DOUBLE.
     Compared,
+    /// A number becomes a string only because a column of strings is beside it.
+    Printed,
 }
 
 impl Mode {
@@ -30,30 +32,7 @@ impl Mode {
             Mode::Plain => "implicit",
             Mode::Lossless => "lossless",
             Mode::Compared => "compared",
-        }
-    }
-
-    /// The mode for casting one of several values to their common type. `has_float` tells whether
-    /// one of them is a REAL or a DOUBLE.
-    pub fn choose(
-        value: &Expr,
-        [given, common]: [&DataType; 2],
-        context: Context,
-        has_float: bool,
-    ) -> Mode {
-        let is_double = decoded(given).is_string() && *common == DataType::Float64;
-        let has_times = common.is_temporal() || common.is_nested();
-        match context {
-            Context::Comparison if is_double && !has_float => Mode::Compared,
-            _ if !has_times => Mode::Plain,
-            Context::Comparison if has_nanos(common) => match extent_of(value) < Extent::Unknown {
-                true => Mode::Plain,
-                false => Mode::Compared,
-            },
-            Context::Comparison if !has_nanos(given) => Mode::Plain,
-            // The common type was chosen for these.
-            _ if value.as_literal().is_some() || is_fine_literal(value) => Mode::Plain,
-            _ => Mode::Lossless,
+            Mode::Printed => "printed",
         }
     }
 
@@ -65,8 +44,54 @@ impl Mode {
     /// `None` if the expression is no implicit cast.
     pub fn from_cast(expr: &Expr) -> Option<Mode> {
         let Expr::Cast(cast) = expr else { return None };
-        let mut modes = [Mode::Plain, Mode::Lossless, Mode::Compared].into_iter();
+        let mut modes = [Mode::Plain, Mode::Lossless, Mode::Compared, Mode::Printed].into_iter();
         modes.find(|mode| cast.field.name() == mode.mark())
+    }
+}
+
+/// Chooses the modes of the casts of several values to their common type.
+#[derive(Debug, Clone, Copy)]
+pub struct Modes {
+    pub context: Context,
+    has_float: bool,
+    /// Whether numbers get [`Mode::Printed`]. Beside a label such as `'n/a'`, strings are intended.
+    pub prints_numbers: bool,
+}
+
+impl Modes {
+    pub fn new<'e>(
+        values: impl Iterator<Item = (&'e Expr, &'e DataType)>,
+        context: Context,
+    ) -> Self {
+        let [mut has_float, mut has_number, mut has_strings, mut has_label] = [false; 4];
+        for (value, data_type) in values {
+            has_float |= decoded(data_type).is_floating();
+            has_number |= decoded(data_type).is_numeric();
+            match value.as_literal().and_then(|literal| literal.try_as_str()?) {
+                Some(text) => has_label |= text.parse::<f64>().is_err(),
+                None => has_strings |= decoded(data_type).is_string(),
+            }
+        }
+        let prints_numbers =
+            context == Context::Branches && has_number && has_strings && !has_label;
+        Modes { context, has_float, prints_numbers }
+    }
+
+    pub fn choose(self, value: &Expr, given: &DataType, common: &DataType) -> Mode {
+        let is_double = decoded(given).is_string() && *common == DataType::Float64;
+        match self.context {
+            _ if self.prints_numbers && decoded(given).is_numeric() => Mode::Printed,
+            Context::Comparison if is_double && !self.has_float => Mode::Compared,
+            _ if !common.is_temporal() && !common.is_nested() => Mode::Plain,
+            Context::Comparison if has_nanos(common) => match extent_of(value) < Extent::Unknown {
+                true => Mode::Plain,
+                false => Mode::Compared,
+            },
+            Context::Comparison if !has_nanos(given) => Mode::Plain,
+            // The common type was chosen for these.
+            _ if value.as_literal().is_some() || is_fine_literal(value) => Mode::Plain,
+            _ => Mode::Lossless,
+        }
     }
 }
 

@@ -9,7 +9,6 @@ mod exact_values;
 pub mod from_string;
 pub mod implicit;
 pub mod json_uuid;
-pub mod labels;
 pub mod lossless;
 pub(crate) mod nested;
 pub mod nested_to_string;

@@ -42,6 +42,12 @@ impl Caster {
             (_, Timestamp(TimeUnit::Nanosecond, _)) if self.has_mode(Mode::Compared) => {
                 exact_values::clamp_to_nanos(values, target)
             }
+            (Timestamp(TimeUnit::Nanosecond, _), Timestamp(TimeUnit::Microsecond, _))
+                if self.has_mode(Mode::Lossless) =>
+            {
+                exact_values::check_no_nanos(values)?;
+                Caster::new(false).cast_any(values, target)
+            }
             (source, _) if source.is_string() => self.cast(values, target),
             (
                 List(from) | LargeList(from) | FixedSizeList(from, _),

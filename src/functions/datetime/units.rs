@@ -217,7 +217,7 @@ pub fn cast_time_arguments(
         }
         ("date_part", [Expr::Literal(part, _), text]) if times.type_of(text).is_string() => {
             let part = part.try_as_str().flatten().unwrap_or_default().to_lowercase();
-            if !part.starts_with("nano") {
+            if !part.starts_with("nano") && part != "epoch" || extent_of(text) == Extent::Far {
                 times.cast(text, TIMESTAMP);
             }
         }

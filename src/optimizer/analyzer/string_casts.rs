@@ -72,7 +72,7 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
         return Ok(Transformed::yes(clamp_operand(&plain, schema).unwrap_or(plain)));
     }
     let may_differ = match mode {
-        Mode::Plain => false,
+        Mode::Plain | Mode::Printed => false,
         Mode::Lossless => is_string(&given) && target.is_temporal(),
         Mode::Compared => is_string(&given) || given.is_nested() && has_nanos(target),
     };

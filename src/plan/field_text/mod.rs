@@ -14,7 +14,7 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, TableScan};
 use swath_common::nested_types::list_item;
-use swath_functions::cast::implicit;
+use swath_functions::cast::implicit::{self, Mode};
 use swath_functions::registry::{Property, has_property, written_name};
 
 pub use self::string_operands::{accepts_string, reads_as_string};
@@ -87,6 +87,8 @@ pub enum Source<'a> {
     /// With its position in the schema of the table.
     Column(&'a TableScan, usize),
     Literal(&'a ScalarValue),
+    /// A number that a CASE has turned into a string.
+    PrintedNumber,
     Computed,
 }
 
@@ -132,6 +134,9 @@ impl<'a> Search<'a> {
                 self.pending.push((subquery.subquery.as_ref(), 0));
             }
             Expr::Literal(value, _) => self.found.push(Source::Literal(value)),
+            _ if Mode::from_cast(expr) == Some(Mode::Printed) => {
+                self.found.push(Source::PrintedNumber)
+            }
             Expr::Cast(cast) if cast.expr.as_literal().is_some() => {
                 self.visit_expr(&cast.expr, inputs);
             }

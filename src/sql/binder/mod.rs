@@ -38,6 +38,7 @@ mod values;
 mod wide_unpivot;
 mod windows;
 
+use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -51,6 +52,7 @@ use swath_common::error::{Error, Place};
 use swath_common::notes::Difference;
 use swath_functions::bounds::Bounds;
 use swath_plan::outer_refs::outer_columns;
+use swath_plan::printed_numbers;
 
 use self::change::{BoundChange, ChangedTable};
 pub(crate) use self::columns::{has_columns, has_packed_operands};
@@ -153,6 +155,7 @@ pub fn bind(
         outer_aggregates: Vec::new(),
         outer_reference_count: 0,
         uses_column0: false,
+        prints_numbers: Cell::new(false),
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
         last_id: 0,
@@ -160,6 +163,9 @@ pub fn bind(
     environment.tables.values().flatten().for_each(|it| binder.requests.add_table(&*it.provider));
     let bound = binder.bind_statement(statement);
     let requests = binder.requests.list;
+    if let (Ok(bound), true) = (&bound, binder.prints_numbers.get() && requests.is_empty()) {
+        printed_numbers::report_order(bound.first_plan(), environment.state.config_options());
+    }
     match bound {
         _ if !requests.is_empty() => Ok(Binding::NeedsTypes(requests)),
         Ok(bound) => Ok(Binding::Bound(bound)),
@@ -215,6 +221,8 @@ struct Binder<'a> {
     outer_reference_count: usize,
     /// Whether `column0` is a synonym in this statement; see `expr/numbered_columns.rs`.
     uses_column0: bool,
+    /// Whether a CASE turns numbers into strings; see [`printed_numbers`].
+    prints_numbers: Cell<bool>,
     alias_uses: AliasUses,
     /// The id of each written call of a volatile function.
     call_sites: HashMap<Span, usize>,

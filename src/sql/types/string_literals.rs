@@ -11,21 +11,21 @@ use swath_functions::cast::number_text::as_decimal;
 
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
-/// Whether a literal is not meant as the other type, like `'n/a'` or `'007'`. In an expression, one
-/// with digits is rather a mistyped date.
-pub(crate) fn is_label(text: &str, other: &DataType, context: Context) -> bool {
-    if other.is_numeric() {
-        return number_type(text).is_none();
-    }
-    (context == Context::Rows || !text.contains(char::is_numeric))
-        && !text.to_lowercase().ends_with("infinity")
-        && cast_constant(&ScalarValue::from(text), other).is_none()
-}
-
-pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> DataType {
+/// `None` if the literal is a label among the branches, such as `'n/a'` or `'007'`, so that the
+/// other values become strings.
+pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Option<DataType> {
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
     let is_long = text.len() > usize::from(DOUBLE_DIGITS) || other.primitive_width() > Some(4);
-    match other {
+    let is_label = match context {
+        Context::Branches if other.is_numeric() => number_type(text).is_none(),
+        Context::Branches if text.contains(char::is_numeric) => false,
+        Context::Branches | Context::Rows if other.is_temporal() || *other == DataType::Boolean => {
+            !text.to_lowercase().ends_with("infinity") && parse(other).is_none()
+        }
+        _ => false,
+    };
+    Some(match other {
+        _ if is_label => return None,
         _ if other.is_integer() || other.is_decimal() => match exact_type(text, other) {
             DataType::Float64 if context == Context::Comparison || is_long => {
                 compared_type(text, other).unwrap_or(DataType::Float64)
@@ -42,7 +42,7 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Da
             TIMESTAMP
         }
         _ => common_type(other, &DataType::Utf8, Context::Arguments).unwrap_or(other.clone()),
-    }
+    })
 }
 
 /// A type that holds the number in a literal without rounding it: `other`, if that does.

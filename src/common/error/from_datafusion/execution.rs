@@ -155,5 +155,11 @@ fn nanosecond_overflow(text: &str) -> Option<Error> {
     let message =
         format!("{value} is out of range for TIMESTAMP_NS and TIMESTAMPTZ (years 1677 to 2262)");
     let error = Error::data(message).with_code(ErrorCode::DatetimeOverflow);
-    Some(error.hint("TIMESTAMP and TIMESTAMPTZ(6) have microseconds and reach the year 9999"))
+    let calls = "for such years, use time_bucket(width, x::TIMESTAMPTZ(6)), day + t::INTERVAL, a \
+                 series of dates, or SET TimeZone and x::TIMESTAMP instead of AT TIME ZONE";
+    Some(
+        error
+            .hint("TIMESTAMP and TIMESTAMPTZ(6) have microseconds and reach the year 9999")
+            .hint(calls),
+    )
 }

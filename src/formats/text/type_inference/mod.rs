@@ -451,7 +451,7 @@ impl Evidence {
         Decision {
             order,
             conversion: Conversion {
-                assumes_utc: reading.mixes_zones,
+                mixes_zones: reading.mixes_zones,
                 truncates_nanos: reading.truncates_nanos,
                 ..Conversion::default()
             },

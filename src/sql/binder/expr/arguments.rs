@@ -30,9 +30,7 @@ impl Binder<'_> {
         read_variants(name, &mut args, scope);
         if name == "nvl" && args.len() == 2 {
             // Unlike `coalesce`, it accepts a label beside numbers.
-            let has_text = args.iter().any(|arg| implicit_casts::string_literal(arg).is_some());
-            let context = if has_text { Context::Branches } else { Context::Arguments };
-            self.unify(&mut args, context, "`nvl`", scope)?;
+            self.unify(&mut args, Context::Branches, "`nvl`", scope)?;
             function = self.state.udf("coalesce")?;
         } else if name == "make_array" {
             self.unify(&mut args, Context::Arguments, "the list", scope)?;

@@ -15,8 +15,7 @@ use swath_common::time_zone::{UTC, is_utc, skips_midnight};
 use swath_functions::annotation;
 use swath_functions::cast::common_type::{Context, common_type};
 use swath_functions::cast::from_string::{bytea_call, cast_constant};
-use swath_functions::cast::implicit::{self, Mode};
-use swath_functions::cast::labels::has_label;
+use swath_functions::cast::implicit::{self, Modes};
 use swath_functions::cast::table::{TypeClass, decoded};
 use swath_functions::datetime::units::choose_unit;
 use swath_functions::json::variant;
@@ -32,7 +31,7 @@ use crate::types::implicit_casts::{
 use crate::types::json_conversion::{SqlType, convert_from, unquote_for};
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{comes_from_bytea, read_bytea};
-use crate::types::string_literals::{is_label, literal_type};
+use crate::types::string_literals::literal_type;
 
 /// One of the values that need a common type.
 pub(in crate::binder) struct Operand {
@@ -266,9 +265,10 @@ impl Binder<'_> {
             }
             other => other,
         };
-        let has_float = operands.iter().any(|operand| operand.class() == Some(TypeClass::Float));
+        let modes = Modes::new(operands.iter().map(|it| (&it.value, &it.data_type)), context);
+        self.prints_numbers.set(self.prints_numbers.get() || modes.prints_numbers);
         let mut others = operands.iter_mut().filter(|operand| operand.data_type != common);
-        others.try_for_each(|operand| self.cast_operand(operand, &common, context, has_float, rows))
+        others.try_for_each(|operand| self.cast_operand(operand, &common, modes, rows))
     }
 
     pub(super) fn time_zone(&self) -> &str {
@@ -330,8 +330,7 @@ impl Binder<'_> {
         &self,
         operand: &mut Operand,
         common: &DataType,
-        context: Context,
-        has_float: bool,
+        modes: Modes,
         rows: &[&LogicalPlan],
     ) -> Result<()> {
         let target = match &operand.list_type {
@@ -350,7 +349,7 @@ impl Binder<'_> {
         };
         if let Some(text) = string_literal(&operand.value) {
             // Any other literal stays, because a column of a text file may be meant as a string.
-            let is_value = match context {
+            let is_value = match modes.context {
                 _ if target.is_string() => true,
                 Context::Comparison => target == DataType::Boolean,
                 Context::Arguments => false,
@@ -369,11 +368,9 @@ impl Binder<'_> {
                 operand.value = bytea_call(operand.value.clone(), &target, false)?;
             }
         }
-        let mode = Mode::choose(operand.source(), [&operand.data_type, common], context, has_float);
-        let cast = |value: Expr| {
-            nearest_double(&value, &target).unwrap_or_else(|| mode.cast(value, target))
-        };
-        operand.replace(common.clone(), cast);
+        let mode = modes.choose(operand.source(), &operand.data_type, common);
+        let double = nearest_double(&operand.value, &target);
+        operand.replace(common.clone(), |value| double.unwrap_or_else(|| mode.cast(value, target)));
         Ok(())
     }
 }
@@ -461,22 +458,15 @@ fn find_common_type(
     let others = operands.iter().filter(|operand| !operand.is_string());
     let typed = others.map(|operand| &operand.data_type).try_fold(DataType::Null, merge)?;
     let strings = operands.iter().filter(|operand| operand.is_string());
-    let (mut common, typed) = (typed.clone(), decoded(&typed));
-    let takes_labels = matches!(context, Context::Branches | Context::Rows)
-        && (typed.is_numeric() || typed.is_temporal() || *typed == DataType::Boolean);
-    // In `THEN code ELSE 0`, the constant only stands for a missing string.
-    let mut values = operands.iter().filter(|it| !it.is_string() && !it.data_type.is_null());
-    let is_filler = !typed.is_temporal()
-        && matches!((values.next(), values.next()), (Some(it), None) if it.value.as_literal().is_some());
+    let mut common = typed.clone();
     for operand in strings {
-        let text = string_literal(operand.source());
-        let is_code = text.is_none() && (is_filler || operand.logical_type.is_some());
-        let is_label = |text: &str| is_label(text, typed, context);
-        if takes_labels && (is_code || has_label(operand.source(), typed, &is_label)) {
-            return Ok(DataType::Utf8View);
-        }
-        common = match text {
-            Some(text) if !typed.is_null() => merge(common, &literal_type(text, typed, context))?,
+        common = match string_literal(operand.source()) {
+            Some(text) if !typed.is_null() && !common.is_string() => {
+                match literal_type(text, decoded(&typed), context) {
+                    Some(next_type) => merge(common, &next_type)?,
+                    None => return Ok(DataType::Utf8View),
+                }
+            }
             _ => merge(common, &operand.data_type)?,
         };
     }
