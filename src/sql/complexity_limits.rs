@@ -16,10 +16,7 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName,
-    Query, Visitor,
-};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, ObjectName, Query, Visitor};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word};
@@ -28,7 +25,7 @@ use swath_common::units::format_count;
 
 use super::parser::dialect::{IN_VALUE, NOT_IN_VALUE, is_glob, is_null_test};
 use super::statement::Statement;
-use crate::ast::inspect::is_subquery;
+use crate::ast::inspect::{is_subquery, positional_args};
 use crate::ast::visit::walk;
 
 /// Expressions nested deeper than this are rejected before they can exhaust the stack.
@@ -321,7 +318,7 @@ impl Visitor for ExpandedSize {
 /// The length of the regular expression in a call. Each character becomes a node of its tree.
 fn pattern_len(expr: &Expr) -> usize {
     let Expr::Function(call) = expr else { return 0 };
-    match arguments(call).get(1) {
+    match positional_args(call).unwrap_or_default().get(1) {
         Some(Expr::Value(pattern)) if name_of(&call.name).starts_with("regexp_") => {
             pattern.to_string().len()
         }
@@ -332,15 +329,6 @@ fn pattern_len(expr: &Expr) -> usize {
 fn name_of(name: &ObjectName) -> String {
     let last = name.0.last().and_then(|part| part.as_ident());
     last.map(|name| name.value.to_lowercase()).unwrap_or_default()
-}
-
-fn arguments(call: &Function) -> Vec<&Expr> {
-    let FunctionArguments::List(list) = &call.args else { return Vec::new() };
-    let plain = list.args.iter().filter_map(|arg| match arg {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
-        _ => None,
-    });
-    plain.collect()
 }
 
 /// The operands that an expression repeats when it is simplified, and the number of copies.
@@ -357,7 +345,7 @@ fn copied(expr: &Expr) -> (Vec<&Expr>, usize) {
         Expr::Function(call)
             if matches!(name_of(&call.name).as_str(), "coalesce" | "ifnull" | "nvl") =>
         {
-            let mut tried = arguments(call);
+            let mut tried = positional_args(call).unwrap_or_default();
             tried.pop();
             (tried, 2)
         }

@@ -33,12 +33,8 @@ pub(crate) fn expr_of(item: &SelectItem) -> Option<&Expr> {
 }
 
 /// The argument of a call that has exactly one, if it is positional.
-pub(crate) fn only_arg(args: &FunctionArguments) -> Option<&Expr> {
-    let FunctionArguments::List(list) = args else { return None };
-    match &list.args[..] {
-        [FunctionArg::Unnamed(FunctionArgExpr::Expr(only))] => Some(only),
-        _ => None,
-    }
+pub(crate) fn only_arg(function: &Function) -> Option<&Expr> {
+    if let [only] = arguments(function) { positional(only) } else { None }
 }
 
 /// The value of a string literal.
@@ -64,10 +60,15 @@ pub(crate) fn positional(argument: &FunctionArg) -> Option<&Expr> {
     Some(value)
 }
 
+/// The arguments of a call, if none has a name.
+pub(crate) fn positional_args(function: &Function) -> Option<Vec<&Expr>> {
+    arguments(function).iter().map(positional).collect()
+}
+
 /// The arguments, if an expression calls this function with only positional ones.
 pub fn args_of_call<'a>(expr: &'a Expr, name: &str) -> Option<Vec<&'a Expr>> {
     let Expr::Function(function) = expr else { return None };
-    is_called(function, name).then(|| arguments(function).iter().map(positional).collect())?
+    is_called(function, name).then(|| positional_args(function))?
 }
 
 /// A single name. The parser takes keywords such as `user` for calls without parentheses.

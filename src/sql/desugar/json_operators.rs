@@ -15,7 +15,7 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut,
+    BinaryOperator, DataType, Expr, FunctionArguments, VisitMut,
 };
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use swath_common::error::{Error, Result};
@@ -29,7 +29,7 @@ use swath_functions::registry::{Property, has_property};
 
 use super::BY_TYPE;
 use crate::ast::build;
-use crate::ast::inspect::{args_of_call, text_in, unparenthesized};
+use crate::ast::inspect::{args_of_call, positional_args, text_in, unparenthesized};
 use crate::ast::visit::visit_expressions_mut;
 use crate::parser::dialect::ARROW;
 
@@ -136,14 +136,9 @@ pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
         Expr::Function(call) => {
             let getter = call.name.to_string().to_lowercase();
             let getter = GETTERS.iter().find(|(alias, _)| *alias == getter);
-            let (Some((_, name)), FunctionArguments::List(list)) = (getter, &call.args) else {
+            let Some(((_, name), args)) = getter.zip(positional_args(call)) else {
                 return Ok(None);
             };
-            let args = list.args.iter().map(|arg| match arg {
-                FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)) => Some(arg),
-                _ => None,
-            });
-            let Some(args) = args.collect::<Option<Vec<_>>>() else { return Ok(None) };
             (*name, args)
         }
         _ => return Ok(None),

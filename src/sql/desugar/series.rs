@@ -138,7 +138,7 @@ fn as_timestamp(bound: &Expr) -> Expr {
 pub(super) fn rewrite_unnested_series(select: &mut Select) {
     let ([item], []) = (&select.projection[..], &select.from[..]) else { return };
     let Some(Expr::Function(call)) = expr_of(item) else { return };
-    let Some(Expr::Function(series)) = only_arg(&call.args) else { return };
+    let Some(Expr::Function(series)) = only_arg(call) else { return };
     let FunctionArguments::List(bounds) = &series.args else { return };
     let is_series = is_called(series, "range") || is_called(series, "generate_series");
     let is_integer =

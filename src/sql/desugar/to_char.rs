@@ -4,11 +4,10 @@
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CeilFloorKind, DataType, DateTimeField, ExactNumberInfo, Expr, Function,
-    FunctionArg, FunctionArgExpr, FunctionArguments,
 };
 
 use crate::ast::build;
-use crate::ast::inspect::{is_called, text_in, unparenthesized};
+use crate::ast::inspect::{is_called, positional_args, text_in, unparenthesized};
 
 /// The translation of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -223,17 +222,8 @@ fn call_of(function: &Function) -> Option<(&Expr, Parts<'_>)> {
         false => Dialect::Postgres,
     };
     let names = ["to_char", "date_format", "to_date", "to_timestamp"];
-    let FunctionArguments::List(list) = &function.args else { return None };
-    let (
-        [
-            FunctionArg::Unnamed(FunctionArgExpr::Expr(value)),
-            FunctionArg::Unnamed(FunctionArgExpr::Expr(template)),
-        ],
-        true,
-    ) = (&list.args[..], names.iter().any(|name| is_called(function, name)))
-    else {
-        return None;
-    };
+    names.iter().find(|name| is_called(function, name))?;
+    let [value, template] = positional_args(function)?[..] else { return None };
     Some((value, parts_of(text_in(unparenthesized(template))?, dialect)?))
 }
 

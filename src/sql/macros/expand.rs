@@ -168,7 +168,7 @@ impl Expander<'_> {
     fn expand_call(&mut self, expr: &mut Expr) -> Result<()> {
         let Expr::Function(function) = expr else { return Ok(()) };
         // This is syntax, even if a macro has the name.
-        if is_called(function, UNPACK) && only_arg(&function.args).is_some_and(has_columns) {
+        if is_called(function, UNPACK) && only_arg(function).is_some_and(has_columns) {
             return Ok(());
         }
         hoist_null_treatment(function, |inner| self.calls_aggregate(inner, 0));

@@ -23,7 +23,7 @@ pub(super) use workarounds::check_clauses;
 
 use super::{Functions, row_values, subqueries, to_char};
 use crate::ast::build;
-use crate::ast::inspect::{only_arg, text_in};
+use crate::ast::inspect::{arguments, only_arg, text_in};
 use crate::parser::dialect::{GLOB, NOT_GLOB};
 
 /// The replacement for an expression whose children are already rewritten, if it needs one.
@@ -109,8 +109,8 @@ pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr
 /// The replacement for a function call, if it needs one.
 fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
     match function.name.to_string().to_ascii_lowercase().as_str() {
-        "try" => try_expr::rewrite_try(only_arg(&function.args)?, functions),
-        "struct_pack" => nested::rewrite_struct_pack(&function.args),
+        "try" => try_expr::rewrite_try(only_arg(function)?, functions),
+        "struct_pack" => nested::pack_fields(arguments(function)),
         "struct_insert" | "struct_update" => nested::pack_named_arguments(function),
         "regexp_replace" => {
             with_arg(function, 2, |replacement| Some(patterns::rewrite_replacement(replacement)))

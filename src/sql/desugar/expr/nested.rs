@@ -6,25 +6,18 @@ use datafusion::sql::sqlparser::ast::{
 use swath_functions::list::higher_order;
 
 use crate::ast::build;
-use crate::ast::inspect::is_called;
+use crate::ast::inspect::{is_called, positional_args};
 
 /// `list_transform(l, (x, i) -> ..)`, where i is the number of the item.
 pub(super) fn rewrite_indexed_lambda(function: &Function) -> Option<Expr> {
-    let FunctionArguments::List(list) = &function.args else { return None };
-    let [
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(list)),
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Lambda(lambda))),
-    ] = &list.args[..]
-    else {
-        return None;
-    };
+    let [list, Expr::Lambda(lambda)] = positional_args(function)?[..] else { return None };
     if lambda.params.len() != 2 {
         return None;
     }
     const ITEM: &str = "swath_item";
     let field = |name| build::get_field(build::identifier(ITEM), name);
     let body = build::call(
-        swath_functions::list::higher_order::NAMED,
+        higher_order::NAMED,
         [field("value"), field("number"), Expr::Lambda(lambda.clone())],
     );
     let args = [build::call(higher_order::NUMBERED, [list.clone()]), build::lambda(ITEM, body)];
@@ -34,12 +27,6 @@ pub(super) fn rewrite_indexed_lambda(function: &Function) -> Option<Expr> {
         true => build::call("list_transform", [call, build::lambda(ITEM, field("value"))]),
         false => call,
     })
-}
-
-/// `struct_pack(a := 1)` as `named_struct('a', 1)`.
-pub(super) fn rewrite_struct_pack(args: &FunctionArguments) -> Option<Expr> {
-    let FunctionArguments::List(list) = args else { return None };
-    pack_fields(&list.args)
 }
 
 /// `struct_insert(s, a := 1)` as `struct_insert(s, named_struct('a', 1))`.
@@ -53,7 +40,7 @@ pub(super) fn pack_named_arguments(function: &Function) -> Option<Expr> {
 }
 
 /// A struct of arguments that are named, or are columns and so have names of their own.
-fn pack_fields(args: &[FunctionArg]) -> Option<Expr> {
+pub(super) fn pack_fields(args: &[FunctionArg]) -> Option<Expr> {
     let fields = args.iter().map(|arg| {
         let (name, value) = match arg {
             FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (name, value),

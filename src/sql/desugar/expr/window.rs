@@ -2,14 +2,13 @@
 //! not a literal, and `bool_or` and `bool_and` over a sliding frame.
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
-    NullTreatment, WindowFrameBound, WindowType,
+    BinaryOperator, DataType, Expr, Function, NullTreatment, WindowFrameBound, WindowType,
 };
 use swath_common::error::Result;
 
 use super::workarounds::ignore_nulls_as_lag;
 use crate::ast::build;
-use crate::ast::inspect::{ignores_nulls, only_arg};
+use crate::ast::inspect::{ignores_nulls, only_arg, positional_args};
 use crate::ast::window_call::{WindowCall, classify_window_call};
 use crate::binder::identifiers::written_name;
 use crate::desugar::Functions;
@@ -29,11 +28,7 @@ pub(in crate::desugar) fn is_general_window(expr: &Expr, functions: Functions<'_
 /// Rewrites `lag(x, 1, y)` where `y` is not a literal. `lag(true, 1)` is NULL exactly where the
 /// default applies.
 pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
-    let FunctionArguments::List(list) = &function.args else { return None };
-    let [value, count, FunctionArg::Unnamed(FunctionArgExpr::Expr(default))] = &list.args[..]
-    else {
-        return None;
-    };
+    let [value, offset, default] = positional_args(function)?[..] else { return None };
     let over = function.over.as_ref()?;
     let literal = match default {
         Expr::UnaryOp { expr, .. } => expr.as_ref(),
@@ -42,15 +37,13 @@ pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
     if matches!(literal, Expr::Value(_)) {
         return None;
     }
-    let shifted = |value: FunctionArg| {
-        let args = FunctionArguments::List(build::argument_list([value, count.clone()]));
-        let call = build::function_with("lag", args);
+    let shifted = |value: Expr| {
+        let call = build::function("lag", [value, offset.clone()]);
         let (name, over) = (function.name.clone(), Some(over.clone()));
         Function { name, over, ..call }
     };
     if ignores_nulls(function) {
         // The result is NULL only where there is no such row, unless the offset is 0.
-        let FunctionArg::Unnamed(FunctionArgExpr::Expr(offset)) = count else { return None };
         let found =
             Function { null_treatment: Some(NullTreatment::IgnoreNulls), ..shifted(value.clone()) };
         let found = ignore_nulls_as_lag(&found).unwrap_or(Expr::Function(found));
@@ -61,7 +54,7 @@ pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
         ));
     }
     let shifted = |value| Expr::Function(shifted(value));
-    let is_outside = build::is_null(shifted(build::argument(build::boolean(true))));
+    let is_outside = build::is_null(shifted(build::boolean(true)));
     Some(build::case([(is_outside, default.clone())], Some(shifted(value.clone()))))
 }
 
@@ -77,7 +70,7 @@ pub(super) fn rewrite_sliding_bool_aggregate(function: &Function) -> Option<Expr
     if matches!(frame.start_bound, WindowFrameBound::Preceding(None)) {
         return None;
     }
-    let condition = build::cast(only_arg(&function.args)?.clone(), DataType::Int(None));
+    let condition = build::cast(only_arg(function)?.clone(), DataType::Int(None));
     let (filter, over) = (function.filter.clone(), function.over.clone());
     let bound = Function { filter, over, ..build::function(bound, [condition]) };
     Some(build::nested(build::eq(Expr::Function(bound), build::number(1))))

@@ -9,8 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 use swath_common::error::{Error, ErrorCode, Result};
 
 use crate::ast::build::{self, nested};
-use crate::ast::inspect::ignores_nulls;
-use crate::ast::inspect::is_called;
+use crate::ast::inspect::{ignores_nulls, is_called, positional_args};
 use crate::desugar::Functions;
 
 /// Rejects aggregate clauses on a function that is not an aggregate, because the planner silently
@@ -52,7 +51,7 @@ pub(super) fn negate_interval(interval: &Expr) -> Expr {
 /// `lag` or `lead` with the offset 0 or NULL, which are the current row and no row. DataFusion
 /// takes NULL for 0, and with IGNORE NULLS returns the default for a current row that is NULL.
 pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
-    let [value, mut offset, ..] = positional_args(function)[..] else { return None };
+    let [value, mut offset, ..] = positional_args(function)?[..] else { return None };
     while let Expr::Nested(inner) | Expr::Cast { expr: inner, .. } = offset {
         offset = inner;
     }
@@ -69,7 +68,7 @@ pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
 /// `regr_count(DISTINCT y, x)` as a count of distinct pairs. DataFusion ignores the DISTINCT.
 pub(super) fn count_distinct_pairs(function: &Function) -> Option<Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
-    let [y, x] = positional_args(function)[..] else { return None };
+    let [y, x] = positional_args(function)?[..] else { return None };
     if list.duplicate_treatment != Some(DuplicateTreatment::Distinct) {
         return None;
     }
@@ -79,15 +78,6 @@ pub(super) fn count_distinct_pairs(function: &Function) -> Option<Expr> {
     list.args = vec![build::argument(pair)];
     let (name, args) = (build::object_name("count"), FunctionArguments::List(list));
     Some(Expr::Function(Function { name, args, ..function.clone() }))
-}
-
-fn positional_args(function: &Function) -> Vec<&Expr> {
-    let FunctionArguments::List(list) = &function.args else { return Vec::new() };
-    let args = list.args.iter().map_while(|arg| match arg {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)) => Some(arg),
-        _ => None,
-    });
-    args.collect()
 }
 
 /// `lag` or `lead` with an offset and IGNORE NULLS, as a `lag` that only looks backward.
