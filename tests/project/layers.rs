@@ -100,7 +100,7 @@ fn the_engine_does_not_name_the_parser() {
 /// Lists what they may use, so that a new re-export of syntax is not missed.
 #[test]
 fn tables_and_the_handlers_of_changes_use_no_syntax() {
-    const ALLOWED: [&str; 14] = [
+    const ALLOWED: [&str; 13] = [
         "binder::change::",
         "binder::declared::",
         "binder::definition::",
@@ -113,7 +113,6 @@ fn tables_and_the_handlers_of_changes_use_no_syntax() {
         "statement::create::IfExists;",
         // Stored definitions, which a table reads from text and writes as text.
         "statement::declarations::Declarations;",
-        "statement::declarations::UniqueKey;",
         "statement::spark_conditions::parse_checks;",
         "statement::spark_conditions::{format_check, parse_checks};",
         "statement::table_names::quote_name;",

@@ -138,14 +138,7 @@ impl Planned {
         headers: Option<Vec<Option<String>>>,
     ) -> Self {
         let schema = with_headers(&plan.schema(), headers);
-        Planned {
-            kind: AnswerKind::Rows,
-            schema,
-            plan: Some(plan),
-            ready: Vec::new(),
-            is_written: false,
-            types: Vec::new(),
-        }
+        Planned { kind: AnswerKind::Rows, schema, plan: Some(plan), ..Planned::done() }
     }
 }
 
@@ -231,18 +224,6 @@ impl<'a> Planner<'a> {
     /// A planner for another query of the statement, to which its column types do not apply.
     pub(super) fn with_inferred_types(&self) -> Self {
         Planner { overrides: None, ..self.clone() }
-    }
-
-    /// A planner for another query of the statement, which chooses the types of its own sources.
-    pub(super) fn with_independent_types(&self) -> Self {
-        let overrides = Some(TypeOverrides::default());
-        Planner {
-            overrides,
-            has_target: false,
-            expected_columns: Vec::new(),
-            copied_columns: None,
-            ..self.clone()
-        }
     }
 
     pub(super) fn resolver(&self) -> Resolver<'_> {

@@ -9,7 +9,7 @@ use futures::FutureExt;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_sql::ast::inspect::as_identifier;
-use swath_sql::ast::{ObjectName, TableFactor, build};
+use swath_sql::ast::{ObjectName, build};
 use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::binder::identifiers::{
     is_same_name, name_parts, normalize, table_reference, view_key,
@@ -69,12 +69,23 @@ async fn bind_alter(
     (old, rows, is_delta): (Definition, Arc<dyn TableProvider>, bool),
 ) -> Result<BoundAlter> {
     use AlterOperation::{AddColumn, AlterColumn, DropColumn, DropConstraint, RenameColumn};
-    let mut nested = planner.with_independent_types();
+    let mut nested = planner.clone();
     nested.executor.remote = Remote::default();
     nested.catalog.default_schema().logical_types.set(&rows, old.logical_types());
     let alias = name_parts(name).pop().filter(|_| as_location(name).is_none());
     let alias = alias.map(|alias| build::alias_in_schema(alias, other_schema(name)));
     let rows = build::table(nested.add_hidden_table(rows), None, alias);
+    let plan = async |new: &Alteration| {
+        let (mut planner, query) = (nested.clone(), new.select_rows(rows.clone()).into());
+        planner.overrides = Some(Default::default());
+        let table = planner.plan_part(query, async |planner, bound| {
+            let (query, types) = planner.logical_with_types(&bound.statement).await?;
+            let rows = planner.runnable(&query, true).await?;
+            let (schema, declared) = (rows.schema(), new.declared.clone());
+            Ok(NewTable::new(old.name.clone(), old.kind, (&schema, &types), declared, Some(rows)))
+        });
+        table.await
+    };
     let mut new = Alteration::new(old.name.clone(), &old.schema, old.declared.clone());
     let mut steps = Vec::new();
     for operation in operations {
@@ -94,7 +105,7 @@ async fn bind_alter(
         }
         check_not_generated(&new.declared)?;
         let typed = async |name: &str| -> Result<TargetColumn> {
-            let table = plan_altered(&nested, &old, &rows, &new).await?.definition;
+            let table = plan(&new).await?.definition;
             Ok(table.columns[table.find_column(name)?].clone())
         };
         steps.push(match operation {
@@ -109,29 +120,12 @@ async fn bind_alter(
             _ => continue,
         });
     }
-    let mut table = plan_altered(&nested, &old, &rows, &new).await?;
+    let mut table = plan(&new).await?;
     planner.catalog.pin_sequences(&mut table.definition.declared)?;
     table.definition = with_defaults(planner, table.definition).await?;
     let (changes_columns, Alteration { changes_values, adds_constraint, .. }) =
         (new.changes_columns(), new);
     Ok(BoundAlter { table, steps, changes_columns, changes_values, adds_constraint })
-}
-
-async fn plan_altered(
-    planner: &Planner<'_>,
-    old: &Definition,
-    rows: &TableFactor,
-    new: &Alteration,
-) -> Result<NewTable> {
-    let (plan, types) = planner
-        .with_independent_types()
-        .plan_part(new.select_rows(rows.clone()).into(), async |planner, bound| {
-            let (query, types) = planner.logical_with_types(&bound.statement).await?;
-            Ok((planner.runnable(&query, true).await?, types))
-        })
-        .await?;
-    let (schema, declared) = (plan.schema(), new.declared.clone());
-    Ok(NewTable::new(old.name.clone(), old.kind, (&schema, &types), declared, Some(plan)))
 }
 
 /// The name of a table in the case in which it was created.

@@ -129,14 +129,7 @@ fn declarations_of(
     table: &CreateTable,
     request: Request<'_>,
 ) -> Result<Declarations> {
-    let CreateTable { name, if_exists, columns, constraints, comment, .. } = table;
-    let (columns, constraints, comment) = (columns.clone(), constraints.clone(), comment.clone());
-    let definition = CreateTable {
-        columns,
-        constraints,
-        comment,
-        ..CreateTable::new(name.clone(), *if_exists, None)
-    };
+    let definition = CreateTable { query: None, ..table.clone() };
     let mut definition = SqlStatement::CreateTable(Box::new(definition));
     // Later statements have other parameters.
     planner.resolver().bind_params(&mut definition, request.params, false)?;
@@ -218,15 +211,13 @@ async fn create_files(
         replaces.then_some(&copy.options.partition_by[..]),
     );
     let mut write = PlannedWrite::copy(planner, &copy.query, target, None, request).await?;
+    let definition =
+        Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);
     #[cfg(feature = "delta")]
     if table.delta_keys.is_some() && table.query.is_none() {
-        let definition =
-            Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);
         return Box::pin(create_empty(planner, write.target, definition)).await.map(written);
     }
-    if let Some(text) = declared.to_text(&write.schema)? {
-        let definition =
-            Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);
+    if let Some(text) = definition.declared.to_text(&write.schema)? {
         with_defaults(planner, definition).await?;
         write.target.set_declarations(text)?;
     }

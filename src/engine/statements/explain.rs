@@ -11,6 +11,7 @@ use swath_common::notes::NoteKind;
 use swath_common::secrets::mask_url_secrets;
 use swath_exec::explain::stages;
 use swath_exec::progress::RemoteProgress;
+use swath_exec::spool::Spool;
 use swath_exec::stage_graph::{Exchange, Run, StageGraph};
 use swath_optimizer::logical::tie_break;
 use swath_optimizer::passes::with_partitions;
@@ -20,7 +21,7 @@ use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::change::Change;
 use swath_sql::statement::explain::{Explain, ExplainView};
 
-use super::change::collect::{Collector, pending_spool};
+use super::change::collect::{Collector, nullable};
 use super::open_change::OpenChange;
 use crate::planner::rebind::Unplanned;
 use crate::planner::{Planned, Planner, Request};
@@ -88,10 +89,12 @@ async fn explain_change(
     let mut collector = Collector::new(planner, &change, open.table().definition).await?;
     let (explain, executor, mut batches) = (shown.explain, &planner.executor, Vec::new());
     let estimate = stages::split(&first, false).stages.pop().and_then(|it| it.row_estimate);
+    let pending =
+        Spool::pending(&nullable(first.schema().fields()), estimate.unwrap_or(1) as usize);
     for (idx, query) in change.queries.iter().enumerate() {
-        let spool = match explain.options.analyze {
+        let spool = match explain.options.analyze || query.role == Role::TargetOnly {
             true => collector.spool_for(query.role),
-            false => pending_spool(query.role, &first.schema(), estimate.unwrap_or(1) as usize),
+            false => Arc::new(pending.clone()),
         };
         if explain.is_drawn_by_datafusion() {
             let logical = query.read_from(Arc::clone(&spool))?;

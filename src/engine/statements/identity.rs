@@ -1,7 +1,6 @@
 //! SERIAL and identity columns. Each is a column whose default draws from a sequence of its own,
 //! and that sequence is dropped once no default uses it.
 
-use std::cell::RefCell;
 use std::collections::HashSet;
 
 use datafusion::common::TableReference;
@@ -70,15 +69,15 @@ pub(super) async fn create_sequences(
 
 /// The keys of the sequences that the defaults of a table use.
 fn list_used_by(catalog: &SessionCatalog, declared: &Declarations) -> HashSet<String> {
-    let used = RefCell::new(HashSet::new());
+    let mut used = HashSet::new();
     for column in &declared.columns {
         has(&column.default, |expr| {
             let call = catalog.sequence_call(expr).ok().flatten();
-            used.borrow_mut().extend(call.map(|(_, name)| relation_key(&name)));
+            used.extend(call.map(|(_, name)| relation_key(&name)));
             false
         });
     }
-    used.into_inner()
+    used
 }
 
 async fn list_used(catalog: &SessionCatalog) -> HashSet<String> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::provider_as_source;
@@ -18,7 +18,6 @@ use swath_common::row_edits::ROW_ID;
 use swath_exec::spool::SpoolWriter;
 use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::is_same_name;
-use swath_sql::statement::declarations::UniqueKey;
 
 use super::context::Context;
 use super::validator::conform;
@@ -29,14 +28,10 @@ const REMOVED_ID: &str = "__swath_removed_id";
 
 /// The keys that a statement writes, and the rows that it removes.
 pub(crate) struct KeyCheck {
-    table: String,
-    schema: SchemaRef,
-    keys: Vec<UniqueKey>,
+    /// It spools the columns of the keys and of the partitions.
+    new: NewKeys,
     partition_columns: Vec<usize>,
-    /// The columns of the keys and of the partitions, which `added` has.
-    spooled: Vec<usize>,
-    added: SpoolWriter,
-    /// Whether `added` has the keys of several statements, which may add a deleted key again.
+    /// Whether `new` has the keys of several statements, which may add a deleted key again.
     is_deferred: bool,
     /// Row IDs.
     removed: SpoolWriter,
@@ -57,42 +52,29 @@ impl KeyCheck {
             (table.declared.keys.clone(), table.partition_columns.clone());
         let spooled: BTreeSet<usize> =
             keys.iter().flat_map(|key| &key.columns).chain(&partition_columns).copied().collect();
-        KeyCheck {
-            table: table.name.clone(),
-            schema: table.nullable_schema(),
-            keys,
-            partition_columns,
-            spooled: spooled.into_iter().collect(),
-            added: context.executor().new_spool(),
-            is_deferred: false,
-            removed: context.executor().new_spool(),
-        }
+        let (schema, spooled) = (table.nullable_schema(), Vec::from_iter(spooled));
+        let (added, removed) = (context.executor().new_spool(), context.executor().new_spool());
+        let new = NewKeys { table: table.name.clone(), schema, keys, spooled, added };
+        KeyCheck { new, partition_columns, is_deferred: false, removed }
     }
 
     /// The check of keys that statements have left to the commit of their transaction.
-    pub(crate) fn from_deferred(context: &dyn Context, new: &NewKeys) -> Result<Self> {
-        let mut added = context.executor().new_spool();
-        new.copy_to(&mut added)?;
-        Ok(KeyCheck {
-            table: new.table.clone(),
-            schema: Arc::clone(&new.schema),
-            keys: new.keys.clone(),
-            partition_columns: Vec::new(),
-            spooled: new.spooled.clone(),
-            added,
-            is_deferred: true,
-            removed: context.executor().new_spool(),
-        })
+    pub(crate) fn from_deferred(context: &dyn Context, of: &NewKeys) -> Result<Self> {
+        let (mut added, removed) = (context.executor().new_spool(), context.executor().new_spool());
+        of.copy_to(&mut added)?;
+        let (schema, keys, spooled) = (Arc::clone(&of.schema), of.keys.clone(), of.spooled.clone());
+        let new = NewKeys { table: of.table.clone(), schema, keys, spooled, added };
+        Ok(KeyCheck { new, partition_columns: Vec::new(), is_deferred: true, removed })
     }
 
     pub(crate) fn has_keys(&self) -> bool {
-        !self.keys.is_empty()
+        !self.new.keys.is_empty()
     }
 
     pub(crate) fn add_rows(&mut self, rows: &RecordBatch) -> Result<()> {
         if self.has_keys() {
-            let schema = Arc::new(self.schema.project(&self.spooled)?);
-            self.added.push(&conform(rows.project(&self.spooled)?.columns(), &schema)?)?;
+            let schema = Arc::new(self.new.schema.project(&self.new.spooled)?);
+            self.new.added.push(&conform(rows.project(&self.new.spooled)?.columns(), &schema)?)?;
         }
         Ok(())
     }
@@ -107,16 +89,16 @@ impl KeyCheck {
 
     /// Fails with the duplicate values if a new row has the key of another row.
     pub(crate) async fn run(self, context: &dyn Context, old: OldRows) -> Result<()> {
-        let added = self.added.to_table(&self.schema.project(&self.spooled)?);
+        let added = self.new.added.to_table(&self.new.schema.project(&self.new.spooled)?);
         if added.batch_lens().next().is_none() {
             return Ok(());
         }
         let added: Arc<dyn TableProvider> = Arc::new(added);
-        for key in &self.keys {
+        for key in &self.new.keys {
             let found = context.query(&self.select_duplicate(&key.columns, &added, &old)?).await?;
             if let Some(batch) = found.iter().find(|batch| batch.num_rows() > 0) {
                 let values = format_row(&batch.columns()[..key.columns.len()], 0);
-                let (key, table) = (key.to_sql(&self.schema), &self.table);
+                let (key, table) = (key.to_sql(&self.new.schema), &self.new.table);
                 return Err(Error::data(format!(
                     "duplicate key ({values}) violates {key} of table {table}"
                 ))
@@ -124,8 +106,7 @@ impl KeyCheck {
             }
         }
         if let (Some(deferred), OldRows::All(_)) = (&context.inherited().deferred_keys, &old) {
-            let KeyCheck { table, schema, keys, spooled, added, .. } = self;
-            deferred.lock().push(NewKeys { table, schema, keys, spooled, added });
+            deferred.lock().push(self.new);
         }
         Ok(())
     }
@@ -153,7 +134,7 @@ impl KeyCheck {
         if let Some(kept) = self.select_kept(added, old)? {
             let mut kept = select(kept, "key")?;
             // Equality and grouping may disagree on NULL inside a nested value.
-            if key.iter().all(|idx| !self.schema.field(*idx).data_type().is_nested()) {
+            if key.iter().all(|idx| !self.new.schema.field(*idx).data_type().is_nested()) {
                 let on =
                     columns("new").into_iter().zip(columns("key")).map(|(new, old)| new.eq(old));
                 kept = select(scan("wanted", added)?, "new")?.join_on(
@@ -207,7 +188,7 @@ impl KeyCheck {
 
     /// A column of the table in some rows, with its type. Old rows lack a column that a write adds.
     fn column(&self, rows: &LogicalPlanBuilder, idx: usize) -> Expr {
-        let (wanted, all) = (self.schema.field(idx), || rows.schema().iter());
+        let (wanted, all) = (self.new.schema.field(idx), || rows.schema().iter());
         let found = all().find(|(_, field)| field.name() == wanted.name());
         let found =
             found.or_else(|| all().find(|(_, field)| is_same_name(field.name(), wanted.name())));

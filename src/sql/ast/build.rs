@@ -434,7 +434,10 @@ pub(crate) fn select_query(select: Select) -> Query {
 }
 
 /// The query `SELECT items FROM table`.
-pub fn select_from(items: impl IntoIterator<Item = SelectItem>, table: TableFactor) -> Query {
+pub(crate) fn select_from(
+    items: impl IntoIterator<Item = SelectItem>,
+    table: TableFactor,
+) -> Query {
     select_query(select(items, [table]))
 }
 

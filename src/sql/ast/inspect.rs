@@ -153,7 +153,7 @@ pub fn has_wildcard(query: &Query) -> bool {
 }
 
 /// Whether a query takes the order of some columns from a table, through `*` or `t.*`.
-pub fn inherits_column_order(body: &SetExpr) -> bool {
+pub(crate) fn inherits_column_order(body: &SetExpr) -> bool {
     let is_wildcard = |item: &SelectItem| {
         matches!(item, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..))
     };

@@ -43,7 +43,7 @@ pub(super) fn is_columns(expr: &ast::Expr) -> bool {
 }
 
 /// Whether an expression stands for several columns of its own query.
-pub fn has_columns(expr: &ast::Expr) -> bool {
+pub(crate) fn has_columns(expr: &ast::Expr) -> bool {
     has_outside_subqueries(expr, is_columns)
 }
 

@@ -60,7 +60,7 @@ impl<'a> SqlType<'a> {
 }
 
 /// Prepares a value of the logical type `source` for a conversion to `target`, at any depth.
-pub fn convert_json(
+pub(crate) fn convert_json(
     value: Expr,
     source: Option<&LogicalType>,
     target: SqlType<'_>,

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{AsArray, BooleanArray, BooleanBufferBuilder, RecordBatch};
 use datafusion::arrow::compute::{filter_record_batch, is_not_null};
-use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, UInt64Type};
+use datafusion::arrow::datatypes::{Field, FieldRef, Schema, SchemaRef, UInt64Type};
 use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::TryStreamExt;
 use swath_common::error::Result;
 use swath_common::row_edits::split_row_id;
-use swath_exec::spool::{Spool, SpoolWriter};
+use swath_exec::spool::SpoolWriter;
 use swath_sql::binder::change::{BoundChange, Role, matched_schema};
 use swath_sql::binder::definition::Definition;
 
@@ -46,11 +46,14 @@ impl Collector {
         change: &BoundChange,
         table: &Definition,
     ) -> Result<Self> {
+        let edits = change.queries.iter().filter(|query| query.has_clauses()).take(1);
+        let width = change.layout.carried.len() + change.layout.moving.len() + 2;
+        let edit_schema = nullable(edits.flat_map(|it| it.plan.schema().fields()).take(width));
         let new_spool = || planner.executor.new_spool();
         Ok(Collector {
             changes: Changes {
                 validator: Validator::compile(planner, table).await?,
-                edit_schema: change.layout.schema(&table.schema),
+                edit_schema: Arc::new(edit_schema),
                 edits: new_spool(),
                 are_sorted: true,
                 insert_schema: table.nullable_schema(),
@@ -82,7 +85,7 @@ impl Collector {
         plan: Arc<dyn ExecutionPlan>,
     ) -> Result<()> {
         if matches!(role, Role::NewRows | Role::Source) {
-            self.source_schema = nullable(&plan.schema());
+            self.source_schema = nullable(plan.schema().fields());
         }
         let mut batches = planner.executor.stream_rows(plan).await?;
         while let Some(batch) = batches.try_next().await? {
@@ -131,21 +134,8 @@ impl Collector {
     }
 }
 
-/// What [`Collector::spool_for`] would return after a source with about this many rows.
-pub(crate) fn pending_spool(
-    role: Role,
-    source: &Schema,
-    row_count: usize,
-) -> Arc<dyn TableProvider> {
-    Arc::new(match role {
-        Role::TargetOnly => Spool::pending(&matched_schema(), row_count),
-        _ => Spool::pending(&nullable(source), row_count),
-    })
-}
-
-fn nullable(schema: &Schema) -> Schema {
-    let fields =
-        schema.fields().iter().map(|it| Field::new(it.name(), it.data_type().clone(), true));
+pub(crate) fn nullable<'a>(fields: impl IntoIterator<Item = &'a FieldRef>) -> Schema {
+    let fields = fields.into_iter().map(|it| Field::new(it.name(), it.data_type().clone(), true));
     Schema::new(Vec::from_iter(fields))
 }
 

@@ -69,19 +69,16 @@ pub(super) async fn replace_rows(
     let files = list_replaced(&loader.files, |name| loader.takes(name))?;
     writer.set_load(loader.to_load())?;
 
-    let own = planner.with_independent_types();
-    let mut validator = Validator::compile(&own, &definition).await?;
-    let names = find_stored_names(&own, &rows, &name, &files).await?;
+    let mut validator = Validator::compile(planner, &definition).await?;
+    let names = find_stored_names(planner, &rows, &name, &files).await?;
     let (mut deleted_count, mut count) = (0, 0);
     if !names.is_empty() {
         let old = scan(&rows)?.filter(name.in_list(names, false))?.project([ident(ROW_ID)])?;
-        let mut batches = run(&own, old.sort_by([ident(ROW_ID)])?).await?;
+        let mut batches = run(planner, old.sort_by([ident(ROW_ID)])?).await?;
         while let Some(batch) = batches.try_next().await? {
             let ids = Arc::clone(batch.column(0));
             deleted_count += batch.num_rows() as u64;
-            if validator.keys.has_keys() {
-                validator.keys.remove_rows(Arc::clone(&ids))?;
-            }
+            validator.keys.remove_rows(Arc::clone(&ids))?;
             writer = blocking(move || delete_rows(writer, &ids)).await?;
         }
     }
@@ -93,7 +90,7 @@ pub(super) async fn replace_rows(
         count += batch.num_rows() as u64;
         writer = blocking(move || writer.insert(batch).map(|()| writer)).await?;
     }
-    validator.keys.run(&own, OldRows::All(rows)).await.map_err(named)?;
+    validator.keys.run(planner, OldRows::All(rows)).await.map_err(named)?;
     let staged = blocking(move || writer.stage()).await?;
     if !files.is_empty() {
         let files = format_counted(files.len() as u64, "changed file");

@@ -16,6 +16,8 @@ use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::locations::sources::Source;
 
+#[cfg(feature = "delta")]
+use super::delta::{define, layout_of};
 use super::directory::define_directory;
 use crate::table::NewRows;
 use crate::table::context::{Context, with_defaults};
@@ -40,12 +42,8 @@ pub(crate) async fn open_existing(
     let Some(rows) = scan_target(context, target).await? else { return Ok(None) };
     #[cfg(feature = "delta")]
     if let Some(write) = target.as_delta() {
-        let definition = super::delta::define(
-            &target.shown(),
-            &write.table,
-            &super::delta::layout_of(&write.table)?,
-            &rows.schema(),
-        )?;
+        let layout = layout_of(&write.table)?;
+        let definition = define(&target.shown(), &write.table, &layout, &rows.schema(), false)?;
         return with_defaults(context, definition).await.map(Some);
     }
     let types = swath_dataset::logical_types::logical_types_of_files(rows.as_ref());
@@ -95,11 +93,8 @@ async fn scan_target(
     context: &dyn Context,
     target: &Target,
 ) -> Result<Option<Arc<dyn TableProvider>>> {
-    match context
-        .without_notes()
-        .open_whole(&Source::at(target.path().to_string_lossy().into_owned()))
-        .await
-    {
+    let source = Source::at(target.path().to_string_lossy());
+    match context.without_notes().open_whole(&source).await {
         Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => Ok(None),
         opened => Ok(Some(opened?.into_provider())),
     }
@@ -119,12 +114,8 @@ fn define_written(
             return Ok(None);
         }
         let stored = swath_output::delta::StoredRows::new(write, given, keys()?)?;
-        let definition = super::delta::define_with_checks(
-            &target.shown(),
-            &write.table,
-            &stored.layout,
-            &stored.layout.logical,
-        )?;
+        let layout = &stored.layout;
+        let definition = define(&target.shown(), &write.table, layout, &layout.logical, true)?;
         return Ok(Some((definition, Box::new(move |rows| stored.convert(rows)))));
     }
     let Some(text) = target.declarations() else { return Ok(None) };

@@ -59,34 +59,26 @@ impl DeltaLocation {
     }
 }
 
-/// The definition of a table whose columns have the types of `seen`, without its CHECK constraints.
+/// The definition of a table whose columns have the types of `seen`.
 pub(super) fn define(
     name: &str,
     table: &DeltaTable,
     layout: &Layout,
     seen: &Schema,
+    needs_checks: bool,
 ) -> Result<Definition> {
     let fields = seen.fields().iter().zip(layout.logical.fields());
     let fields =
         fields.map(|(seen, logged)| seen.as_ref().clone().with_nullable(logged.is_nullable()));
     let schema = Schema::new(fields.collect::<Vec<_>>());
     let reset = format!("use ALTER TABLE {name} UNSET TBLPROPERTIES ('{DECLARATIONS}')");
-    let declared = parse_declarations(table.property(DECLARATIONS), name, &schema, &reset)?;
+    let mut declared = parse_declarations(table.property(DECLARATIONS), name, &schema, &reset)?;
+    if needs_checks {
+        declared.checks = parse_checks(table.constraints(), table.shown(), &layout.logical)?;
+    }
     let types = layout.logical_types();
     let definition = Definition::new(name.into(), TableKind::Files, &schema, &types, declared);
     Ok(Definition { partition_columns: layout.keys.clone(), ..definition })
-}
-
-/// The same with them.
-pub(super) fn define_with_checks(
-    name: &str,
-    table: &DeltaTable,
-    layout: &Layout,
-    seen: &Schema,
-) -> Result<Definition> {
-    let mut definition = define(name, table, layout, seen)?;
-    definition.declared.checks = parse_checks(table.constraints(), table.shown(), &layout.logical)?;
-    Ok(definition)
 }
 
 pub(super) fn layout_of(table: &DeltaTable) -> Result<Layout> {
@@ -112,7 +104,7 @@ impl Table for DeltaLocation {
         let layout = layout_of(&table)?;
         let schema =
             schema_in_time_zone(&storable_schema(&layout.logical)?, &context.catalog().time_zone());
-        let definition = define_with_checks(&self.0.shown, &table, &layout, &schema)?;
+        let definition = define(&self.0.shown, &table, &layout, &schema, true)?;
         FileAppender::open(
             context,
             definition,
@@ -124,7 +116,7 @@ impl Table for DeltaLocation {
     async fn change(&self, context: &dyn Context, verb: Verb) -> Result<ChangeTarget> {
         let (reader, table) = self.open(context).await?;
         let definition =
-            define_with_checks(&self.0.shown, &table, &layout_of(&table)?, &reader.schema())?;
+            define(&self.0.shown, &table, &layout_of(&table)?, &reader.schema(), true)?;
         let operation = match verb {
             Verb::Delete => "DELETE",
             Verb::Insert | Verb::Merge => "MERGE",

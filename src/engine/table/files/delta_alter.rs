@@ -23,7 +23,7 @@ pub(super) async fn alter(
     bind: BindAlter<'_>,
 ) -> Result<Staged> {
     let (reader, table) = location.open(context).await?;
-    let old = define(&location.0.shown, &table, &layout_of(&table)?, &reader.schema())?;
+    let old = define(&location.0.shown, &table, &layout_of(&table)?, &reader.schema(), false)?;
     let (mut log, alteration) = (table.alter()?, bind(old, Arc::new(reader.clone()), true).await?);
     let field = |name: &str, column: &TargetColumn| -> Result<Field> {
         let field = Field::new(name, column.field.data_type().clone(), true);

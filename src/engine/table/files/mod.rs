@@ -45,6 +45,7 @@ use super::{AppendTarget, Appender, NewRows, Staged, Table};
 use crate::runtime::batches::relabel;
 use crate::runtime::shared::blocking;
 use crate::table::context::{Context, with_defaults};
+use crate::write::writer::StagedWrite;
 use crate::write::{Target, rewrite_options};
 
 /// A location, or a view that is nothing but one.
@@ -129,23 +130,10 @@ impl FileAppender {
         let writer = Box::new(FileAppender { target, types: definition.logical_types() });
         Ok(AppendTarget { definition: with_defaults(context, definition).await?, writer })
     }
+}
 
-    async fn stage_rows(
-        self,
-        context: &dyn Context,
-        schema: SchemaRef,
-        rows: NewRows<'_>,
-        load: Option<Load>,
-    ) -> Result<Staged> {
-        let FileAppender { mut target, types } = self;
-        if let Some(load) = load {
-            target.set_load(load);
-        }
-        let schema = target.mark_json(&context.executor().runtime, &schema, &types);
-        let rows = rows.map(|batch| relabel(&batch?, &schema));
-        let staged = context.write(target, Arc::clone(&schema), rows.boxed_local()).await?;
-        Ok(Staged::new(move || staged.commit().map(drop)))
-    }
+fn into_staged(written: StagedWrite) -> Staged {
+    Staged::new(move || written.commit().map(drop))
 }
 
 #[async_trait(?Send)]
@@ -161,7 +149,13 @@ impl Appender for FileAppender {
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
-        self.stage_rows(context, schema, rows, load).await
+        let FileAppender { mut target, types } = *self;
+        if let Some(load) = load {
+            target.set_load(load);
+        }
+        let schema = target.mark_json(&context.executor().runtime, &schema, &types);
+        let rows = rows.map(|batch| relabel(&batch?, &schema));
+        context.write(target, Arc::clone(&schema), rows.boxed_local()).await.map(into_staged)
     }
 }
 

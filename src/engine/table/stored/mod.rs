@@ -80,41 +80,22 @@ impl CatalogTable {
             redeclare_stored(&catalog, &executor, &table, &name, &new.definition.declared)
         }))
     }
+}
 
-    async fn stage_rows(
-        self,
-        context: &dyn Context,
-        rows: NewRows<'_>,
-        load: Option<Load>,
-    ) -> Result<Staged> {
-        let (catalog, table) =
-            (Arc::clone(&context.catalog().open_snapshot()?.catalog), self.table);
-        let (kept, small) = table.files.split_at(kept_file_count(&catalog, &table.files));
-        let rows = stream::iter(read_data_files(context, &table, small).await?).map(Ok).chain(rows);
-        let staged = write_data_file(
-            context.executor(),
-            &catalog,
-            &table.name,
-            &table.schema()?,
-            rows.boxed_local(),
-        )
-        .await?;
-        let mut files = kept.to_vec();
-        files.extend(staged.iter().map(|file| file.name().to_string()));
-        let loaded = load
-            .map(|load| load.new_parts(&table.load_record(), PART_LEN_MAX_BYTES))
-            .transpose()?;
-        let text = Some(with_data_files(
-            &with_load_record(&table.definition, loaded.iter().flatten()),
-            &files,
-        ));
-        let executor = context.executor().clone();
-        Ok(Staged::new(move || {
-            catalog.commit(staged, &executor, |now| {
-                Ok(vec![Change { file: now.unchanged(&table)?, text }])
-            })
-        }))
-    }
+/// Stages a new list of data files, and more parts of the load record.
+fn stage_files(
+    (catalog, executor, table): (Arc<Catalog>, Executor, Arc<StoredTable>),
+    (files, staged): (&[String], Vec<StagedFile>),
+    load: Option<Load>,
+) -> Result<Staged> {
+    let loaded = load.map(|it| it.new_parts(&table.load_record(), PART_LEN_MAX_BYTES));
+    let definition = with_load_record(&table.definition, loaded.transpose()?.iter().flatten());
+    let text = Some(with_data_files(&definition, files));
+    Ok(Staged::new(move || {
+        catalog.commit(staged, &executor, |now| {
+            Ok(vec![Change { file: now.unchanged(&table)?, text }])
+        })
+    }))
 }
 
 #[async_trait(?Send)]
@@ -155,7 +136,14 @@ impl Appender for CatalogTable {
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
-        self.stage_rows(context, rows, load).await
+        let catalog = Arc::clone(&context.catalog().open_snapshot()?.catalog);
+        let (executor, table) = (context.executor().clone(), self.table);
+        let (kept, small) = table.files.split_at(kept_file_count(&catalog, &table.files));
+        let rows = stream::iter(read_data_files(context, &table, small).await?).map(Ok).chain(rows);
+        let (schema, rows, mut files) = (table.schema()?, rows.boxed_local(), kept.to_vec());
+        let staged = write_data_file(&executor, &catalog, &table.name, &schema, rows).await?;
+        files.extend(staged.iter().map(|file| file.name().to_string()));
+        stage_files((catalog, executor, table), (&files[..], Vec::from_iter(staged)), load)
     }
 }
 

@@ -16,12 +16,12 @@ use swath_exec::spool::Spool;
 use swath_output::patch::{PatchOptions, Patcher};
 use swath_output::{OutputFormat, RowWriter};
 use swath_sql::binder::definition::Definition;
-use swath_storage::catalog::{Change, StagedFile, with_data_files};
+use swath_storage::catalog::StagedFile;
 use swath_storage::load_record::Load;
 
-use super::{PART_LEN_MAX_BYTES, data_file_options, kept_file_count, read_data_files};
+use super::{data_file_options, kept_file_count, read_data_files, stage_files};
 use crate::catalog::stored::Catalog;
-use crate::catalog::table::{StoredTable, with_load_record};
+use crate::catalog::table::StoredTable;
 use crate::runtime::executor::Executor;
 use crate::table::Staged;
 use crate::table::change::{ChangeTarget, ChangeWriter};
@@ -43,8 +43,7 @@ struct StoredWriter {
     patched: Vec<usize>,
     appender: Option<Box<dyn RowWriter>>,
     staged: Vec<(StagedFile, Arc<File>)>,
-    /// The new parts of the load record.
-    loaded: Vec<String>,
+    load: Option<Load>,
 }
 
 pub(super) async fn open_stored(
@@ -75,7 +74,7 @@ pub(super) async fn open_stored(
         patched: Vec::new(),
         appender: None,
         staged: Vec::new(),
-        loaded: Vec::new(),
+        load: None,
     });
     Ok(ChangeTarget { definition, rows, writer })
 }
@@ -148,7 +147,7 @@ impl ChangeWriter for StoredWriter {
     }
 
     fn set_load(&mut self, load: Load) -> Result<()> {
-        self.loaded = load.new_parts(&self.table.load_record(), PART_LEN_MAX_BYTES)?;
+        self.load = Some(load);
         Ok(())
     }
 
@@ -166,13 +165,8 @@ impl ChangeWriter for StoredWriter {
         self.staged.iter().try_for_each(|(_, file)| sync_file(file)).map_err(failed)?;
         // This also fails for a file that would not read back with the types of its table.
         self.catalog.scan(&self.dataset.schema, &self.files)?;
-        let StoredWriter { catalog, table, executor, files, staged, loaded, .. } = *self;
-        let text = Some(with_data_files(&with_load_record(&table.definition, &loaded), &files));
-        Ok(Staged::new(move || {
-            let staged = staged.into_iter().map(|(staged, _)| staged);
-            catalog.commit(staged, &executor, |now| {
-                Ok(vec![Change { file: now.unchanged(&table)?, text }])
-            })
-        }))
+        let StoredWriter { catalog, table, executor, files, staged, load, .. } = *self;
+        let staged = staged.into_iter().map(|(staged, _)| staged).collect();
+        stage_files((catalog, executor, table), (&files[..], staged), load)
     }
 }

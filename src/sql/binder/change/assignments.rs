@@ -88,10 +88,11 @@ impl ChangedTable<'_> {
         }
         let error = Error::sql(format!("`{written}` is not a column of {}", self.definition.name))
             .with_code(ErrorCode::UndefinedColumn);
-        Err(match find(columns, &written) {
+        let find = |name: &str| columns.iter().find(|it| is_same_name(it.name(), name));
+        Err(match find(&written) {
             Some(dotted) => error
                 .hint(format!("quote a name that has a period: {}", build::name(dotted.name()))),
-            None if find(columns, &column.value).is_some() => error.hint(to_assign_column),
+            None if find(&column.value).is_some() => error.hint(to_assign_column),
             None => error.hint(format!("DESCRIBE {} lists the columns", self.definition.name)),
         })
     }
@@ -157,10 +158,6 @@ fn assemble(
         }
         (None, _) => Ok(None),
     }
-}
-
-fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
-    fields.iter().find(|field| is_same_name(field.name(), name))
 }
 
 /// The field to which a path leads from a column through structs, if it matches exactly one.

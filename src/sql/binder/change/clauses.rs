@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
 use datafusion::sql::sqlparser::ast;
@@ -78,13 +78,6 @@ impl Layout {
         let is_carried = |column: &usize| has_whole_rows || updated.contains(column);
         let carried = (0..table.columns.len()).filter(is_carried).collect();
         Layout { is_update, assigned, updated, updates_keys, has_whole_rows, carried, moving }
-    }
-
-    pub fn schema(&self, table: &Schema) -> SchemaRef {
-        let types = self.carried.iter().chain(&self.moving).map(|it| table.field(*it).data_type());
-        let types = types.chain([&DataType::UInt32, &DataType::UInt64]).enumerate();
-        let fields = types.map(|(idx, item)| Field::new(format!("c{idx}"), item.clone(), true));
-        Arc::new(Schema::new(fields.collect::<Vec<_>>()))
     }
 }
 
