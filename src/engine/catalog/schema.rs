@@ -11,7 +11,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::prelude::SessionContext;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
-use swath_common::error::{Error, Result};
+use swath_common::error::Result;
 use swath_common::time_zone::{UTC, schema_in_time_zone};
 use swath_exec::array_bounds::ArrayBounds;
 use swath_sql::binder::identifiers::is_same_name;
