@@ -37,7 +37,7 @@ impl InferredColumn {
     }
 
     pub(super) fn change_to(&self, how: Override) -> TypeChange {
-        TypeChange { source: self.source, column: self.name().to_string(), how }
+        TypeChange { source: self.source.position, column: self.name().to_string(), how }
     }
 
     fn has_type(&self, data_type: &DataType) -> bool {

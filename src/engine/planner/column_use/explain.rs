@@ -15,7 +15,7 @@ use crate::planner::lineage::{Usage, Use};
 impl InferredColumn {
     /// Reads files the first time.
     fn stray_value(&self) -> Option<&StrayValue> {
-        self.stray_value.get_or_init(|| self.dataset.find_stray_value(self.spec()?)).as_ref()
+        self.stray_value.get_or_init(|| self.source.dataset.find_stray_value(self.spec()?)).as_ref()
     }
 
     fn describe_cause(&self) -> String {
@@ -27,13 +27,13 @@ impl InferredColumn {
     }
 
     fn read_call(&self, data_type: &DataType, more: &str) -> String {
-        let InferredColumn { dataset, locations, has_options, .. } = self;
+        let OpenSource { dataset, locations, has_options, .. } = &self.source;
         dataset.format_read_call(locations, *has_options, self.name(), data_type, more)
     }
 
     fn hint_stray_values(&self, majority: &DataType) -> String {
         // Reading the header of another table as NULL would keep its rows.
-        if let Some(note) = self.dataset.notes.first_of_dataset(&NoteTag::OtherRange) {
+        if let Some(note) = self.source.dataset.notes.first_of_dataset(&NoteTag::OtherRange) {
             return note.message;
         }
         let call = self.read_call(majority, ", on_error => 'null'");
@@ -54,7 +54,7 @@ pub(super) fn report_stored(column: &InferredColumn) {
         sql_type_name(inferred),
         column.read_call(inferred, "")
     );
-    column.dataset.notes.add(NoteKind::Widened, message);
+    column.source.dataset.notes.add(NoteKind::Widened, message);
 }
 
 /// Reports that a column of numbers or dates is sorted or compared as strings.
@@ -77,7 +77,7 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
         _ => return,
     };
     let message = format!("values are compared alphabetically: {cause}");
-    column.dataset.notes.add(NoteKind::Widened, message);
+    column.source.dataset.notes.add(NoteKind::Widened, message);
 }
 
 /// Adds to an error that the type of this column causes why it has that type.
@@ -160,26 +160,20 @@ impl Inputs {
 
     fn explain_string_column(&self, error: Error) -> Error {
         let Some(usage) = self.usage.get() else { return error };
-        let is_cast = |column: &&InferredColumn| {
-            usage.has(column.origin, &Use::Typed) || usage.is_cast(column.origin)
-        };
-        let has_failed = |text: &str| error.has_detail(&Detail::InvalidValue(text.trim().into()));
-        let cause = self.columns.iter().find(|column| match column.inference {
-            Inference::MostlyTyped(_) if is_cast(column) => {
-                column.stray_value().is_some_and(|stray| has_failed(&stray.text))
-            }
-            _ => false,
+        let mut cast_columns = self.columns.iter().filter_map(|column| {
+            let Inference::MostlyTyped(majority) = &column.inference else { return None };
+            usage.is_cast(column.origin).then_some((column, majority))
         });
-        if let Some(column) = cause {
-            return explain_type_error(error, column);
+        let has_failed =
+            |it: &StrayValue| error.has_detail(&Detail::InvalidValue(it.text.trim().into()));
+        let cause = cast_columns.clone().find(|(it, _)| it.stray_value().is_some_and(has_failed));
+        match (cause, cast_columns.next()) {
+            (Some((column, _)), _) => explain_type_error(error, column),
+            // The value that failed may be in another column, so this is only a hint.
+            (_, Some((it, majority))) => {
+                error.hint(format!("{}; {}", it.describe_cause(), it.hint_stray_values(majority)))
+            }
+            _ => error,
         }
-        // The value that failed may be in another column, so these are only hints.
-        let hint = self.columns.iter().filter(is_cast).find_map(|column| match &column.inference {
-            Inference::MostlyTyped(majority) => {
-                Some(format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority)))
-            }
-            _ => None,
-        });
-        hint.into_iter().fold(error, Error::hint)
     }
 }

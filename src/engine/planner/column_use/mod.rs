@@ -55,7 +55,7 @@ pub(crate) struct Inputs {
 }
 
 /// A source of the statement that is a dataset.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct OpenSource {
     /// Among all sources.
     position: usize,
@@ -67,12 +67,7 @@ struct OpenSource {
 /// A column whose type is open to question.
 #[derive(Debug)]
 struct InferredColumn {
-    /// The position of its source in the statement.
-    source: usize,
-    locations: Arc<[String]>,
-    /// Whether the source has options that decide which rows and values it has.
-    has_options: bool,
-    dataset: Arc<Dataset>,
+    source: OpenSource,
     origin: Origin,
     inference: Inference,
     stray_value: OnceLock<Option<StrayValue>>,
@@ -108,19 +103,12 @@ pub(crate) fn decimal_comma_error(column: &str) -> Error {
 
 impl InferredColumn {
     fn new(source: &OpenSource, column: usize, inference: Inference) -> Self {
-        InferredColumn {
-            source: source.position,
-            locations: Arc::clone(&source.locations),
-            has_options: source.has_options,
-            dataset: Arc::clone(&source.dataset),
-            origin: Origin { dataset: source.dataset.id, column },
-            inference,
-            stray_value: OnceLock::new(),
-        }
+        let origin = Origin { dataset: source.dataset.id, column };
+        InferredColumn { source: source.clone(), origin, inference, stray_value: OnceLock::new() }
     }
 
     fn field(&self) -> &Field {
-        self.dataset.schema.field(self.origin.column)
+        self.source.dataset.schema.field(self.origin.column)
     }
 
     fn name(&self) -> &str {
@@ -129,7 +117,7 @@ impl InferredColumn {
 
     /// None for a partition key.
     fn spec(&self) -> Option<&ColumnSpec> {
-        self.dataset.columns.get(self.origin.column)
+        self.source.dataset.columns.get(self.origin.column)
     }
 
     fn is_compared_with_literal(&self, usage: &Usage) -> bool {
@@ -147,7 +135,8 @@ impl InferredColumn {
     /// Whether it has fields that may be codes or numbers, and the statement says which: `x > 2`.
     /// JSON declares its strings, so those are cast like any others.
     fn is_used_as_number(&self, usage: &Usage) -> bool {
-        let mut layouts = self.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let mut layouts =
+            self.source.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
         self.inference == Inference::QuotedNumbers
             && usage.has(self.origin, &Use::Typed)
             && !self.is_compared_with_literal(usage)

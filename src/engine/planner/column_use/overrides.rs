@@ -2,7 +2,7 @@
 //!
 //! Invariant: the override of a column never returns to an earlier one, so planning terminates.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
@@ -25,16 +25,10 @@ pub(super) enum Override {
 
 /// The overrides of one statement. All clones share them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct TypeOverrides(Arc<Mutex<State>>);
+pub(crate) struct TypeOverrides(Arc<Mutex<ByColumn>>);
 
-#[derive(Debug, Default)]
-struct State {
-    /// By the position of the source in the statement, then by the lower-case column name.
-    columns: BTreeMap<usize, BTreeMap<String, Override>>,
-    /// With the same keys.
-    counterparts: BTreeMap<usize, BTreeMap<String, Counterpart>>,
-    with_text: BTreeMap<usize, BTreeSet<String>>,
-}
+/// By the position of the source in the statement and the lower-case column name, the oldest first.
+type ByColumn = BTreeMap<(usize, String), Vec<Override>>;
 
 /// A new override for one column.
 pub(crate) struct TypeChange {
@@ -44,50 +38,44 @@ pub(crate) struct TypeChange {
 }
 
 impl TypeOverrides {
+    /// The last override that gave a column a type.
     pub(super) fn get(&self, source: usize, column: &str) -> Option<Override> {
-        self.0.lock().columns.get(&source)?.get(&column.to_lowercase()).cloned()
+        let has_type =
+            |it: &&Override| matches!(it, Override::Assumed { .. } | Override::Declared(_));
+        self.0.lock().get(&(source, column.to_lowercase()))?.iter().rfind(has_type).cloned()
     }
 
-    /// Of several changes to one column, the last applies.
     pub(crate) fn change(&self, changes: &[TypeChange]) {
-        let mut state = self.0.lock();
         for TypeChange { source, column, how } in changes {
-            let name = column.to_lowercase();
-            if let Override::Counterpart(counterpart) = how {
-                state.counterparts.entry(*source).or_default().insert(name, counterpart.clone());
-            } else if let Override::WithText = how {
-                state.with_text.entry(*source).or_default().insert(name);
-            } else {
-                state.columns.entry(*source).or_default().insert(name, how.clone());
-            }
+            self.0.lock().entry((*source, column.to_lowercase())).or_default().push(how.clone());
         }
     }
 
     /// Whether some field is read with the type of a column of a table, other than VARCHAR.
     pub(crate) fn has_declared_types(&self) -> bool {
-        let state = self.0.lock();
-        let mut all = state.columns.values().flat_map(BTreeMap::values);
-        all.any(|how| matches!(how, Override::Declared(data_type) if !data_type.is_string()))
+        let is_typed = |how: &Override| matches!(how, Override::Declared(it) if !it.is_string());
+        self.0.lock().values().flatten().any(is_typed)
     }
 
     pub(crate) fn clear(&self) {
-        *self.0.lock() = State::default();
+        self.0.lock().clear();
     }
 
-    /// Adds the types of one source to its options.
+    /// Adds the overrides of one source to its options.
     pub(crate) fn apply(&self, source: usize, options: &mut ReadOptions) {
-        let state = self.0.lock();
-        options.counterparts = state.counterparts.get(&source).cloned().unwrap_or_default();
-        options.string_fields = state.with_text.get(&source).cloned().unwrap_or_default();
-        for (name, how) in state.columns.get(&source).into_iter().flatten() {
-            let (Override::Assumed { data_type, .. } | Override::Declared(data_type)) = how else {
-                continue;
-            };
-            // The other uses of a VARCHAR column still get its strings.
-            let was_string = matches!(how, Override::Assumed { .. });
-            options.string_fields.extend(was_string.then(|| name.clone()));
-            options.types.insert(name.clone(), data_type.clone());
-            options.types_from_use.insert(name.clone());
+        for ((_, name), all) in self.0.lock().iter().filter(|((at, _), _)| *at == source) {
+            for how in all {
+                // The other uses of a column that was VARCHAR still get its strings.
+                if let Override::WithText | Override::Assumed { .. } = how {
+                    options.string_fields.insert(name.clone());
+                }
+                if let Override::Assumed { data_type, .. } | Override::Declared(data_type) = how {
+                    options.types.insert(name.clone(), data_type.clone());
+                    options.types_from_use.insert(name.clone());
+                } else if let Override::Counterpart(counterpart) = how {
+                    options.counterparts.insert(name.clone(), counterpart.clone());
+                }
+            }
         }
     }
 }

@@ -135,7 +135,7 @@ impl FieldUse<'_> {
     }
 
     fn is_inferred(&self) -> bool {
-        is_inferred(&self.column.dataset, self.column.origin.column)
+        is_inferred(&self.column.source.dataset, self.column.origin.column)
     }
 
     fn choose_overrides(&self) -> Vec<Override> {
@@ -189,7 +189,7 @@ impl FieldUse<'_> {
     /// Asks for its text. If nothing needs its value, it is not parsed, so that the inferred type
     /// causes no note and rejects no row.
     fn read_text(&self) -> Option<Override> {
-        let InferredColumn { dataset, origin, .. } = &self.column;
+        let (dataset, origin) = (&self.column.source.dataset, &self.column.origin);
         let is_text_only = self.targets.iter().all(|it| it.data_type.is_string())
             && self.usage.uses(*origin).all(|how| *how == Use::Consumed)
             && match self.field_type().is_nested() {
@@ -220,7 +220,7 @@ impl FieldUse<'_> {
             || *to == DataType::Time64(TimeUnit::Nanosecond);
         // A value that does not fit must not fail the scan if its row is dropped. A long stream
         // cannot be searched for it later.
-        let is_stream = self.column.dataset.files.iter().any(|file| file.source.is_stream());
+        let is_stream = self.column.source.dataset.files.iter().any(|file| file.source.is_stream());
         let is_useful = match field_type.is_string() {
             true => is_parsed && self.is_always_assigned,
             false => {
@@ -261,7 +261,7 @@ impl FieldUse<'_> {
     fn find_counterpart(&self) -> Option<Counterpart> {
         let (field_type, name) = (self.field_type(), self.column.name().to_lowercase());
         if self.column.spec().is_none()
-            || self.column.dataset.options.counterparts.contains_key(&name)
+            || self.column.source.dataset.options.counterparts.contains_key(&name)
         {
             return None;
         }

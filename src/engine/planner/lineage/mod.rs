@@ -14,7 +14,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::{grouping_set_to_exprlist, merge_schema};
-use datafusion::logical_expr::{DdlStatement, Distinct, Expr, LogicalPlan, SortExpr, TableScan};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, SortExpr, TableScan};
 use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
 use swath_formats::csv::decode::ColumnSpec;
@@ -135,7 +135,7 @@ impl Usage {
 
     /// Whether the values are cast to a type that is not a string, perhaps by an assignment.
     pub(super) fn is_cast(&self, origin: Origin) -> bool {
-        self.has(origin, &Use::Cast)
+        self.uses(origin).any(|how| matches!(how, Use::Cast | Use::Typed))
             || self.assignments(origin).iter().any(|it| !it.target.data_type.is_string())
     }
 
@@ -350,13 +350,9 @@ impl<'a> Tracer<'a> {
             LogicalPlan::SubqueryAlias(_) | LogicalPlan::Subquery(_) | LogicalPlan::Limit(_) => {
                 inherited()
             }
-            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(_)) => {
-                self.usage.stored = scope.flows().map(|flow| flow.values.clone()).collect();
-                scope.flows().for_each(|flow| self.require(flow));
-                Vec::new()
-            }
-            // Statements such as INSERT and EXPLAIN consume all columns of their query.
+            // Statements such as CREATE TABLE AS and EXPLAIN consume all columns of their query.
             _ => {
+                self.usage.stored = scope.flows().map(|flow| flow.values.clone()).collect();
                 scope.flows().for_each(|flow| self.require(flow));
                 Vec::new()
             }
