@@ -120,7 +120,8 @@ impl Binder<'_> {
                     let (found, target) = (scope.type_of(default)?, scope.type_of(value)?);
                     check_assignment(&found, &Field::new(name, target.clone(), true))?;
                     let fits = default.as_literal().is_none_or(|it| it.cast_to(&target).is_ok());
-                    if found.is_string() && target.is_temporal()
+                    if found.is_string()
+                        && (target.is_temporal() || self.has_text(value, &scope.plans()))
                         || !fits && found.is_numeric() && target.is_numeric()
                     {
                         self.unify([value, default], Context::Arguments, name, scope)?;
