@@ -182,6 +182,7 @@ pub fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule + Send
     }
     let position = rules.iter().position(|rule| rule.name() == "EnsureRequirements").unwrap_or(0);
     rules.insert(position, Arc::new(physical::memory_partitions::RULE));
+    rules.insert(position, Arc::new(physical::union_order::RULE));
     // The rules before this one do not depend on orderings.
     rules.insert(0, Arc::new(sort_properties::RULE));
     rules.insert(0, Arc::new(sort_pushdown::RULE));

@@ -30,6 +30,8 @@ const SOURCES: &[&str] = &[
     "(SELECT unnest([i * 2 - 1, i * 2]) AS i FROM '@/csv' WHERE i <= (SELECT max(i) // 2 FROM stored))",
     "(SELECT i FROM '@/csv' WHERE i <= 900 UNION ALL SELECT i FROM '@/parquet' WHERE i > 900)",
     "(SELECT 2001 - i AS i FROM '@/csv' ORDER BY 1)",
+    "((SELECT 901 - i AS i FROM '@/csv' WHERE i <= 900 ORDER BY 1)
+        UNION ALL (SELECT 2901 - i FROM '@/csv' WHERE i > 900 ORDER BY 1))",
     "(WITH c AS MATERIALIZED (SELECT i FROM '@/csv') FROM c WHERE i < 9 UNION ALL FROM c WHERE i >= 9)",
 ];
 
@@ -44,6 +46,8 @@ const EVERYWHERE: &[&str] = &[
 ];
 const LOCAL: &[&str] = &[
     "SELECT max(i) = 1400 FROM (FROM source WHERE i % 2 = 0 LIMIT 700)",
+    "SELECT bool_and(a = i - 3 AND b = i - 5)
+        FROM (SELECT i, lag(i) OVER (PARTITION BY i % 3) AS a, lag(i) OVER (PARTITION BY i % 5) AS b FROM source)",
     "SELECT list(i) = range(1, 2001) FROM source",
     "CREATE OR REPLACE TABLE copied AS SELECT i FROM source; SELECT list(i) = range(1, 2001) FROM copied",
     "COPY (SELECT i, count(*) OVER () FROM source) TO '@/copied.csv';

@@ -19,6 +19,7 @@
 //! | `range_join` | yes | A join on inequalities searches a sorted index |
 //! | `recursive_cte` | no | The step of a recursive CTE can read the previous iteration several times |
 //! | `row_order` | no | Operators that need the order of their input get it |
+//! | `union_order` | no | Each branch of UNION ALL keeps its ORDER BY |
 //!
 //! `hash_window`, `range_join` and `parquet_scan` run after all other rules; see [`super::passes`].
 
@@ -38,4 +39,5 @@ pub(crate) mod predicate_reorder;
 pub(crate) mod range_join;
 pub(crate) mod recursive_cte;
 pub mod row_order;
+pub(crate) mod union_order;
 pub(crate) mod unpivot;

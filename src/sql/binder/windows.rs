@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use datafusion::execution::FunctionRegistry;
+use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, SortExpr, Window, WindowFrame,
@@ -67,9 +68,14 @@ pub(super) fn plan_windows(
     if calls.is_empty() {
         return Ok(plan);
     }
+    let (mut helper_names, mut order) = (HelperNames::new(&plan, "window"), order.to_vec());
+    if order.is_empty() && loses_input_order(&calls) {
+        let name = helper_names.take();
+        plan = add_window(plan, row_number(), &name)?;
+        order.push(helper_column(&name).sort(true, false));
+    }
     let mut names: HashSet<String> =
         plan.schema().fields().iter().map(|field| field.name().clone()).collect();
-    let mut helper_names = HelperNames::new(&plan, "window");
     let (mut first, mut others, mut computed) = (Vec::new(), Vec::new(), HashMap::new());
     for written in calls {
         let Expr::WindowFunction(mut call) = written.clone() else { continue };
@@ -93,4 +99,14 @@ pub(super) fn plan_windows(
     }
     clauses.replace(&computed)?;
     Ok(LogicalPlanBuilder::window_plan(LogicalPlanBuilder::window_plan(plan, first)?, others)?)
+}
+
+/// Whether a call takes the rows of each partition in input order, while another sorts them.
+fn loses_input_order(calls: &[Expr]) -> bool {
+    let keys = |call: &Expr| match call {
+        Expr::WindowFunction(it) => (it.params.partition_by.clone(), it.params.order_by.len()),
+        _ => (Vec::new(), 0),
+    };
+    let sorts: HashSet<_> = calls.iter().map(keys).filter(|it| *it != (Vec::new(), 0)).collect();
+    sorts.len() > 1 && calls.iter().any(|it| follows_input_order(it) && !keys(it).0.is_empty())
 }
