@@ -28,6 +28,7 @@ use crate::desugar;
 use crate::parser::grammar::parse_items;
 use crate::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, without_markers};
 use crate::parser::parse_with;
+use crate::types::logical::LogicalType::Variant;
 
 /// The most combinations of values that become columns.
 const VALUES_MAX: usize = 1000;
@@ -117,6 +118,13 @@ impl Binder<'_> {
         let key_count = keys.len();
         let has_rows = key_count > 1 && matches!(source, ast::PivotValueSource::List(_));
         for keys in keys.chunks(if has_rows { key_count } else { 1 }) {
+            // Values that a query finds come back as literals, and a VARIANT has none.
+            let mut keys = keys.to_vec();
+            if !matches!(source, ast::PivotValueSource::List(_))
+                && scope.logical_type_of(&self.bind_expr(&keys[0], scope)?) == Some(Variant)
+            {
+                keys[0] = build::varchar(keys[0].clone());
+            }
             let key = &keys[0];
             let values = match source {
                 ast::PivotValueSource::Any(_) => {
@@ -210,8 +218,13 @@ impl Binder<'_> {
     ) -> Result<Vec<ast::ExprWithAlias>> {
         const ROWS_MAX: usize = 100 * VALUES_MAX;
         let may_sort = query.order_by.is_none() && query.limit_clause.is_none();
-        let rows = self.bind_query(query, None)?.into_result()?;
+        let rows = self.bind_query(query, None)?;
+        let (types, mut rows) = (rows.logical_types(), rows.into_result()?);
         check_one_column(rows.schema().fields().len())?;
+        if types == [Some(Variant)] {
+            let content = swath_functions::json::unquote::call(column_at(&rows, 0), &[]);
+            rows = super::plans::project(rows, vec![content])?;
+        }
         let mut values = self.values_of(
             limit_rows(rows.clone(), None, may_sort.then(|| lit(ROWS_MAX as i64))),
             "PIVOT",

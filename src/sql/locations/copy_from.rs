@@ -120,24 +120,23 @@ impl CopiedColumns {
             options.format.csv.declared_columns = self.columns.iter().map(declare).collect();
         }
         let fields = self.columns.iter().map(|(field, _)| field);
-        match options.format.format.filter(|_| self.have_fixed_types) {
-            Some(InputFormat::Csv | InputFormat::Excel) => {
+        match options.format.format {
+            Some(InputFormat::Csv | InputFormat::Excel) if self.have_fixed_types => {
                 options.types_in_order = fields.map(|field| viewed(field.data_type())).collect();
             }
             Some(InputFormat::Json) => {
-                let declared = fields.filter(|it| {
-                    !it.data_type().is_nested()
-                        || contains_type(it.data_type(), DataType::is_binary)
-                });
-                let types =
-                    declared.map(|field| (field.name().to_lowercase(), viewed(field.data_type())));
-                options.types.extend(types);
-                // A string keeps its quotes in a JSON column.
-                let json = self.columns.iter().filter(|(_, declared)| {
-                    declared.as_ref().is_some_and(LogicalType::is_document)
-                });
-                let json = json.map(|(field, _)| (field.name().to_lowercase(), LogicalType::Json));
-                options.logical_types.extend(json);
+                for (field, logical_type) in &self.columns {
+                    let (name, own) = (field.name().to_lowercase(), viewed(field.data_type()));
+                    // A string keeps its quotes in a JSON column, and is decoded in a BLOB.
+                    let is_json = logical_type.as_ref().is_some_and(LogicalType::is_document);
+                    let is_fixed = self.have_fixed_types && !own.is_nested();
+                    options
+                        .logical_types
+                        .extend(is_json.then(|| (name.clone(), LogicalType::Json)));
+                    if is_json || is_fixed || contains_type(&own, DataType::is_binary) {
+                        options.types.insert(name, own);
+                    }
+                }
                 options.allows_unused_types = true;
             }
             _ => {}

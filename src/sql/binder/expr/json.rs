@@ -206,11 +206,13 @@ impl Binder<'_> {
     }
 }
 
-/// Replaces a VARIANT by its content, for an operation on strings, numbers or times.
-pub(super) fn read_variant(value: &mut Expr, scope: &Scope<'_>) {
-    if scope.logical_type_of(value) == Some(LogicalType::Variant) {
+/// Replaces a VARIANT by its content, for an operation on scalars. Returns whether it was one.
+pub(super) fn read_variant(value: &mut Expr, scope: &Scope<'_>) -> bool {
+    let is_variant = scope.logical_type_of(value) == Some(LogicalType::Variant);
+    if is_variant {
         *value = unquote::call(std::mem::take(value), &[]);
     }
+    is_variant
 }
 
 /// The same for the arguments of a function, if it is such an operation.
@@ -221,7 +223,10 @@ pub(super) fn read_variants(function: &str, args: &mut [Expr], scope: &Scope<'_>
             .as_ref()
             .map(|it| if function == "array_to_string" { it.innermost() } else { it });
         if given == Some(&LogicalType::Variant) && computes_with_scalars(function) {
-            *arg = unquote::call(std::mem::take(arg), &[]);
+            let content = unquote::call(std::mem::take(arg), &[]);
+            // The signature of a quantile accepts any type.
+            let is_number = has_property(function, Property::Quantile);
+            *arg = if is_number { cast(content, DataType::Float64) } else { content };
         }
     }
 }

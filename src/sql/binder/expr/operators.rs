@@ -42,6 +42,10 @@ impl Binder<'_> {
                 implicit_casts::decode(operand, scope.schema());
                 if is_scalar {
                     read_variant(operand, scope);
+                } else if *op == ast::BinaryOperator::DuckIntegerDivide
+                    && read_variant(operand, scope)
+                {
+                    *operand = implicit_casts::cast_implicitly(operand.clone(), DataType::Int64);
                 }
             }
         }
@@ -240,9 +244,9 @@ impl Binder<'_> {
                         Error::sql(format!("ESCAPE requires one character, got {escape}"))
                     })
                 });
-                let mut operands = [self.bind_expr(expr, scope)?, self.bind_expr(pattern, scope)?];
-                operands.iter_mut().for_each(|operand| read_variant(operand, scope));
-                let [value, pattern] = operands;
+                let mut value = self.bind_expr(expr, scope)?;
+                read_variant(&mut value, scope);
+                let pattern = self.bind_decoded(pattern, scope)?;
                 Expr::Like(Like::new(
                     *negated,
                     Box::new(value),
