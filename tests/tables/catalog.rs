@@ -300,9 +300,11 @@ fn a_definition_is_expanded_when_it_is_used() {
         let create = format!(
             "SET VARIABLE y = 1; CREATE VIEW v AS {query}; CREATE MATERIALIZED VIEW w AS {query};
              CREATE SCHEMA s; CREATE MACRO s.\"m\"() AS TABLE {query}; CREATE VIEW x AS FROM s.m();
+             CREATE TABLE t (a INT DEFAULT getvariable('y'));
              SET VARIABLE y = 2; SET default_order = 'desc'; USE s"
         );
         rows(&session, &create);
+        check(&session, "INSERT INTO t VALUES (DEFAULT); FROM t", "2");
         for table in ["v", "w", "x", "m()", "\"m\"()", &format!("query($${query}$$)")] {
             check(&session, &format!("FROM {table}"), "2 [2, 1] 2 0");
         }

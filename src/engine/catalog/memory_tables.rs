@@ -7,6 +7,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::TableReference;
 use parking_lot::Mutex;
 use swath_common::error::Result;
+use swath_sql::ast::inspect::called_functions;
 use swath_sql::statement::declarations::Declarations;
 
 use super::names::RelationName;
@@ -40,6 +41,12 @@ impl DetailsByTable {
         let found = tables.iter().find(|(known, _)| known.ptr_eq(&table));
         found.map(|(_, details)| details.clone()).unwrap_or_default()
     }
+}
+
+/// Whether a default calls a macro or reads a variable, and so must be bound for each statement.
+pub(crate) fn has_late_defaults(catalog: &SessionCatalog, declared: &Declarations) -> bool {
+    let mut calls = declared.columns.iter().flat_map(|column| called_functions(&column.default));
+    calls.any(|name| name == "getvariable" || catalog.has_macro(&name))
 }
 
 /// The declarations of a table in memory or in the catalog. Anything else has none.

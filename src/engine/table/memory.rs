@@ -11,13 +11,13 @@ use swath_sql::statement::change::Verb;
 
 use super::alter::BindAlter;
 use super::change::ChangeTarget;
-use super::context::Context;
+use super::context::{Context, with_defaults};
 use super::create::NewTable;
 use super::memory_writer::MemoryWriter;
 use super::unique::OldRows;
 use super::validator::Validator;
 use super::{AppendTarget, Staged, Table, not_a_table};
-use crate::catalog::memory_tables::TableDetails;
+use crate::catalog::memory_tables::{TableDetails, has_late_defaults};
 use crate::catalog::zoned_table::ZonedTable;
 use crate::runtime::batches::relabel;
 
@@ -46,6 +46,12 @@ impl MemoryTable {
         }
         definition
     }
+
+    async fn current_definition(&self, context: &dyn Context) -> Result<Definition> {
+        let table = self.definition(context);
+        let is_late = has_late_defaults(context.catalog(), &table.declared);
+        if is_late { with_defaults(context, table).await } else { Ok(table) }
+    }
 }
 
 #[async_trait(?Send)]
@@ -55,7 +61,7 @@ impl Table for MemoryTable {
     }
 
     async fn append(&self, context: &dyn Context) -> Result<AppendTarget> {
-        let definition = self.definition(context);
+        let definition = self.current_definition(context).await?;
         let has_keys = !definition.declared.keys.is_empty();
         let writer =
             MemoryWriter::open(context, &definition.name, &self.provider, has_keys).await?;
@@ -63,7 +69,7 @@ impl Table for MemoryTable {
     }
 
     async fn change(&self, context: &dyn Context, _: Verb) -> Result<ChangeTarget> {
-        let definition = self.definition(context);
+        let definition = self.current_definition(context).await?;
         let mut writer =
             MemoryWriter::open(context, &definition.name, &self.provider, true).await?;
         Ok(ChangeTarget {
