@@ -14,7 +14,7 @@ use swath_dataset::listing::STDIN;
 use swath_sql::binder::change::ChangedTable;
 use swath_sql::params::{Param, Params};
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::change::{Change, Insert, Verb};
+use swath_sql::statement::change::{Change, ChangeKind, Insert, Verb};
 use swath_sql::statement::prepare::PreparedAction;
 
 use super::change::result::ReturnedRows;
@@ -52,19 +52,30 @@ pub(super) async fn plan_description(
     // Materialized views are planned and not refreshed.
     planner.views.explain_only();
     let query = query_within(&statement.parsed);
+    let mut missing = statement.parameters();
+    missing.retain(|key| match request.params.get(key) {
+        Some(param) => *param == Param::Null,
+        None => planner.catalog.variable(key).is_none(),
+    });
     planner.inherited.is_dry_run = true;
-    let open = match &query {
-        Some(SqlStatement::Change(it)) if needs_plan(it) => {
-            Some(OpenChange::new(planner, it).await?)
-        }
-        Some(SqlStatement::Change(it)) if !statement.parameters().is_empty() => {
-            OpenChange::new(planner, it).await.ok()
-        }
-        _ => None,
-    };
+    let mut open = None;
+    if let Some(SqlStatement::Change(change)) = &query
+        && (needs_plan(change) || !missing.is_empty())
+    {
+        // A count needs no table, which may yet be created or made writable.
+        let needs_table = |error: &Error| {
+            statement.has_returning()
+                || matches!(change.kind, ChangeKind::Filtered(_))
+                    && error.code() != ErrorCode::FeatureNotSupported
+        };
+        open = match OpenChange::new(planner, change).await {
+            Err(error) if needs_table(&error) => return Err(error),
+            opened => opened.ok(),
+        };
+    }
     let within = (query.as_ref(), open.as_ref().map(OpenChange::table));
-    let (params, missing) =
-        complete_params(planner, &statement, within, request.params, types).await?;
+    let params =
+        complete_params(planner, &statement, within, (request.params, &missing[..]), types).await?;
     let request = Request { statement: &statement, params: &params };
     let planned = plan_schema(planner, request, within).await.map_err(|error| {
         match missing.is_empty() || error.code() != ErrorCode::InvalidStatement {
@@ -75,21 +86,15 @@ pub(super) async fn plan_description(
     Ok(Planned { plan: None, ready: Vec::new(), ..planned })
 }
 
-/// Finds the types of the parameters. Returns the values with a typed NULL for each that is
-/// missing, and the keys of those.
+/// Finds the types of the parameters. Returns the values with a typed NULL for each missing key.
 async fn complete_params(
     planner: &Planner<'_>,
     statement: &Statement,
     (query, table): Within<'_>,
-    given: &Params,
+    (given, missing): (&Params, &[String]),
     types: &Mutex<ParameterTypes>,
-) -> Result<(Params, Vec<String>)> {
-    let keys = statement.parameters();
-    let (mut params, mut missing) = (given.clone(), keys.clone());
-    missing.retain(|key| match given.get(key) {
-        Some(param) => *param == Param::Null,
-        None => planner.catalog.variable(key).is_none(),
-    });
+) -> Result<Params> {
+    let mut params = given.clone();
     params.extend(missing.iter().map(|key| (key.clone(), Param::Null)));
     if let Some(query) = query {
         let query = Statement::new(query.clone(), Arc::clone(&statement.text));
@@ -110,7 +115,7 @@ async fn complete_params(
     }
     let state = planner.catalog.context().state();
     let mut types = types.lock();
-    for key in keys {
+    for key in statement.parameters() {
         let data_type = match missing.contains(&key) {
             true => inferred.remove(&key).flatten(),
             false => params.get(&key).and_then(|param| param.data_type(&state)),
@@ -121,7 +126,7 @@ async fn complete_params(
         }
         types.insert(key, data_type);
     }
-    Ok((params, missing))
+    Ok(params)
 }
 
 async fn plan_schema(
