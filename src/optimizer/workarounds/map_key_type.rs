@@ -16,7 +16,7 @@ use crate::rule::ExprRule;
 pub(crate) const RULE: ExprRule =
     ExprRule { name: "map_key_type", is_wanted: is_field_access, change: use_lookup };
 
-pub(super) fn is_field_access(expr: &Expr) -> bool {
+pub(crate) fn is_field_access(expr: &Expr) -> bool {
     matches!(expr, Expr::ScalarFunction(call) if call.name() == "get_field")
 }
 

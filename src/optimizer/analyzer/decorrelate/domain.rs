@@ -2,27 +2,33 @@
 //!
 //! The domain is a second reading of the outer rows, so those are made repeatable first.
 //!
-//! Each row of the subquery carries the keys of its domain row. If the subquery unnests a list, a
-//! copy of the list for each item would be quadratic. So the rows of such a domain are numbered,
-//! the number replaces the large keys, and only the nodes that use them look them up.
+//! Each row of the subquery carries the keys of its domain row, so a list as a key would be copied
+//! for each of them. Two steps avoid that. A part of a nested value, such as `len(l)`, is computed
+//! on the outer rows. And if the subquery unnests a value, the rows of the domain are numbered, and
+//! the number replaces the large keys above the last node that uses them.
 
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::FieldRef;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
-use datafusion::common::{Column, ExprSchema, Result};
+use datafusion::common::{Column, DFSchema, ExprSchema, Result};
 use datafusion::functions_window::expr_fn::row_number;
-use datafusion::logical_expr::{Distinct, Expr, JoinType, LogicalPlan, LogicalPlanBuilder, Window};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{
+    Distinct, Expr, ExprSchemable, JoinType, LogicalPlan, LogicalPlanBuilder, Window,
+};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_plan::builders::{column, columns_of, filter, joined, projected, same};
 use swath_plan::cte_marker::{Marker, Sharing};
-use swath_plan::inspect::{any_expr, any_node, schema_within};
+use swath_plan::inspect::{any_expr, schema_within};
 use swath_plan::outer_refs::{outer_columns, subquery_of, with_subquery};
 use swath_plan::repeatable::make_repeatable;
 
 use super::{Decorrelator, project_with_domain};
-use crate::with_expressions;
+use crate::tree::{map_named_expressions, with_expressions};
+use crate::workarounds::map_key_type::is_field_access;
 
 /// An outer column, and its name in the rows of a domain.
 type Key = (Column, String);
@@ -169,10 +175,51 @@ impl Decorrelator {
         subquery: &LogicalPlan,
         outer: &mut OuterRows,
     ) -> Result<(Domain, LogicalPlan)> {
-        let domain = self.build_domain(subquery, outer)?;
-        let subquery = self.share_dependent_plans(subquery, &domain)?;
+        let subquery = self.hoist_parts(subquery.clone(), &mut outer.base)?;
+        let domain = self.build_domain(&subquery, outer)?;
+        let subquery = self.share_dependent_plans(&subquery, &domain)?;
         let rows = self.push_dependent_join(&subquery, &domain)?;
         Ok((domain, rows))
+    }
+
+    /// Turns the parts of nested outer values that a subquery uses into columns of `base`.
+    fn hoist_parts(
+        &mut self,
+        subquery: LogicalPlan,
+        base: &mut LogicalPlan,
+    ) -> Result<LogicalPlan> {
+        let (schema, mut items) = (Arc::clone(base.schema()), Vec::new());
+        let mut hoist = |part: Expr| -> Result<Transformed<Expr>> {
+            if matches!(part, Expr::Lambda(_)) {
+                return Ok(Transformed::new(part, false, TreeNodeRecursion::Jump));
+            }
+            let Some(value) = as_part_of_nested(&part, &schema)? else {
+                return Ok(Transformed::no(part));
+            };
+            let name = self.unique_name("part");
+            let item = value.alias(&name);
+            let (_, field) = item.to_field(schema.as_ref())?;
+            items.push(item);
+            Ok(Transformed::yes(Expr::OuterReferenceColumn(field, Column::new_unqualified(name))))
+        };
+        let subquery = subquery.transform_down(|node| {
+            // A name may mean another column in a LATERAL subquery, and copies must stay equal.
+            if matches!(node, LogicalPlan::Subquery(_)) || Marker::from_plan(&node).is_some() {
+                return Ok(Transformed::new(node, false, TreeNodeRecursion::Jump));
+            }
+            if !node.contains_outer_reference() {
+                return Ok(Transformed::no(node));
+            }
+            let names = NamePreserver::new(&node);
+            map_named_expressions(node, |expr| {
+                let name = names.save(&expr);
+                Ok(Transformed::yes(name.restore(expr.transform_down(&mut hoist)?.data)))
+            })
+        })?;
+        if !items.is_empty() {
+            *base = projected(std::mem::take(base), [columns_of(&schema), items].concat())?;
+        }
+        Ok(subquery.data)
     }
 
     /// The domain of those outer references that `outer` provides.
@@ -258,8 +305,12 @@ impl Decorrelator {
     ) -> Result<Option<LogicalPlan>> {
         let Some(numbered) = &domain.numbered else { return Ok(None) };
         let has_large_keys = domain.keys.len() > numbered.small.len();
-        let wants_large_keys = numbered.is_used_by(node)?
-            || has_large_keys && !any_node(node, |it| Ok(matches!(it, LogicalPlan::Unnest(_))))?;
+        // They are looked up again only for groups: a join would lose the order of unnested items.
+        // DataFusion (55) repeats columns when it pushes a field access into that join.
+        let has_fields = |key: &FieldRef| key.data_type().is_nested() && !key.data_type().is_list();
+        let may_look_up = matches!(node, LogicalPlan::Aggregate(_))
+            && !numbered.rows.schema().fields().iter().any(has_fields);
+        let wants_large_keys = numbered.is_used_by(node)? || has_large_keys && !may_look_up;
         if wants_large_keys == has_large_keys {
             return Ok(None);
         }
@@ -273,6 +324,27 @@ impl Decorrelator {
         }
         project_with_domain(rows, node.schema(), domain).map(Some)
     }
+}
+
+/// A call as an expression over `rows`, if it reads only one nested column of them and returns a
+/// field or a scalar. Casts and arithmetic stay in the subquery, whose conditions may guard them.
+fn as_part_of_nested(expr: &Expr, rows: &DFSchema) -> Result<Option<Expr>> {
+    let Expr::ScalarFunction(call) = expr else { return Ok(None) };
+    let Some((first, others)) = call.args.split_first() else { return Ok(None) };
+    let is_constant = |arg: &Expr| match arg {
+        Expr::Cast(cast) => cast.expr.as_literal().is_some(),
+        other => other.as_literal().is_some(),
+    };
+    let source = match first {
+        _ if expr.is_volatile_node() || !others.iter().all(is_constant) => None,
+        Expr::OuterReferenceColumn(_, it) if rows.has_column(it) => Some(Expr::Column(it.clone())),
+        other => as_part_of_nested(other, rows)?,
+    };
+    let Some(source) = source else { return Ok(None) };
+    let is_nested = source.get_type(rows)?.is_nested();
+    let value = call.func.call([&[source][..], others].concat());
+    let is_part = is_nested && (is_field_access(expr) || !value.get_type(rows)?.is_nested());
+    Ok(is_part.then_some(value))
 }
 
 /// The outer columns that the inputs of the UNNESTs of a subquery use.
