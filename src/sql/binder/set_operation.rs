@@ -92,9 +92,10 @@ impl Binder<'_> {
                 )
             });
             // Beside any other type, a literal in a select list is a VARCHAR.
-            if operands.iter().any(|operand| operand.data_type.is_temporal()) {
+            let mut types = operands.iter().map(|operand| operand.data_type.clone());
+            if let Some(time) = types.find(DataType::is_temporal) {
                 for (operand, plan) in operands.iter_mut().zip(&plans) {
-                    operand.find_definition(plan, position);
+                    operand.find_definition(plan, position, &time);
                 }
             }
             let is_typed = operands.each_ref().map(|operand| !operand.data_type.is_null());

@@ -4,12 +4,13 @@
 //! of its type; without a cast, the session decides.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{Column, DFSchema, Result, ScalarValue};
+use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
 use swath_common::values::postgres::{DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array};
 use swath_functions::cast::{from_string, implicit};
+use swath_plan::field_text::{Source, find_sources};
 
 use super::implicit_casts::string_literal;
 
@@ -67,38 +68,12 @@ pub(crate) fn comes_from_bytea(
 
 /// Whether a value has a literal that stands for other bytes as a `bytea` than as a BLOB.
 fn has_bytea_literal(value: &Expr, rows: &[&LogicalPlan]) -> bool {
-    match implicit::as_written(value) {
-        Expr::Alias(named) => has_bytea_literal(&named.expr, rows),
-        Expr::Unnest(items) => has_bytea_literal(&items.expr, rows),
-        Expr::ScalarFunction(call) if call.name() == "make_array" => {
-            call.args.iter().any(|item| has_bytea_literal(item, rows))
-        }
-        Expr::ScalarSubquery(query) => selects_bytea_literal(&query.subquery, 0),
-        Expr::Column(column) | Expr::OuterReferenceColumn(_, column) => rows.iter().any(|rows| {
-            let position = rows.schema().maybe_index_of_column(column);
-            position.is_some_and(|position| selects_bytea_literal(rows, position))
-        }),
-        other => string_literal(other).is_some_and(|text| {
-            let blob = from_string::cast_constant(&ScalarValue::from(text), &DataType::Binary);
-            parse_bytea(text).is_some_and(|bytes| blob != Some(ScalarValue::Binary(Some(bytes))))
-        }),
-    }
-}
-
-fn selects_bytea_literal(rows: &LogicalPlan, position: usize) -> bool {
-    use LogicalPlan::{Projection, SubqueryAlias, Union, Values};
-    match rows {
-        Projection(select) => has_bytea_literal(&select.expr[position], &[&*select.input]),
-        Values(list) => list.values.iter().any(|row| has_bytea_literal(&row[position], &[])),
-        SubqueryAlias(_) | Union(_) => {
-            rows.inputs().into_iter().any(|input| selects_bytea_literal(input, position))
-        }
-        // Other operators keep the names of the columns that they pass on or unnest.
-        _ => {
-            let column = Column::from(rows.schema().qualified_field(position));
-            has_bytea_literal(&Expr::Column(column), &rows.inputs())
-        }
-    }
+    find_sources(implicit::as_written(value), rows, &[]).iter().any(|source| {
+        let Source::Literal(literal) = source else { return false };
+        let blob = from_string::cast_constant(literal, &DataType::Binary);
+        let bytes = literal.try_as_str().flatten().and_then(parse_bytea);
+        bytes.is_some() && blob != Some(ScalarValue::Binary(bytes))
+    })
 }
 
 /// The type of a cast such as `'{{1}}'::int[]`: an array type stands for any dimensions.

@@ -102,7 +102,7 @@ impl Binder<'_> {
 }
 
 /// All values, if they are literals.
-fn string_literals(sources: &[Source<'_>]) -> Option<BTreeSet<String>> {
+pub(super) fn string_literals(sources: &[Source<'_>]) -> Option<BTreeSet<String>> {
     let mut literals = BTreeSet::new();
     for source in sources {
         let Source::Literal(value) = source else { return None };

@@ -17,10 +17,12 @@ use swath_functions::cast::common_type::{Context, common_type};
 use swath_functions::cast::from_string::{bytea_call, cast_constant};
 use swath_functions::cast::implicit::{self, Modes};
 use swath_functions::cast::table::{TypeClass, decoded};
-use swath_functions::datetime::units::choose_unit;
+use swath_functions::datetime::units::{choose_unit, is_far};
 use swath_functions::json::variant;
+use swath_plan::field_text::find_sources;
 use uuid::Uuid;
 
+use super::field_text::string_literals;
 use crate::binder::plans::column_at;
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
@@ -92,10 +94,25 @@ impl Operand {
         Operand { value, data_type, logical_type, list_type, definition, alternative }
     }
 
-    /// Lets a column that is defined by a literal count as that literal.
-    pub(in crate::binder) fn find_definition(&mut self, rows: &LogicalPlan, position: usize) {
+    /// Lets a column that is defined by literals count as one of them beside the type `other`.
+    pub(in crate::binder) fn find_definition(
+        &mut self,
+        rows: &LogicalPlan,
+        position: usize,
+        other: &DataType,
+    ) {
         if let LogicalPlan::Projection(select) = rows {
             self.definition = Some(select.expr[position].clone().unalias());
+        }
+        if self.is_string()
+            && let Some(all) = string_literals(&find_sources(&self.value, &[rows], &[]))
+        {
+            // A label decides the type, or else a time of day.
+            let rank = |text: &String| {
+                let needed = literal_type(text, other, Context::Rows);
+                (needed.is_none(), needed.as_ref() != Some(other), is_far(text))
+            };
+            self.definition = all.into_iter().max_by_key(rank).map(lit);
         }
     }
 
