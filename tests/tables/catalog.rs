@@ -285,7 +285,7 @@ fn every_statement_accepts_every_name_of_a_table() {
         for (create, name) in names {
             let sql = format!("{create} (a INT); {}", statements.replace('#', name));
             check(&session, &sql, "3 4 3 4 3 4");
-            let drop = format!("TRUNCATE {name}; DROP TABLE {name}; DROP VIEW temp.v");
+            let drop = format!("TRUNCATE {name}; DROP TABLE {name}; DROP VIEW pg_temp.v");
             check(&session, &format!("{drop}; RESET schema; FROM d"), "9");
         }
     }
@@ -336,10 +336,12 @@ fn a_definition_is_shown_as_written() {
     assert_eq!(stored, "create macro m(a) as a+1;\n");
 }
 
+#[cfg(feature = "delta")]
 #[test]
 fn a_parameter_names_a_table_in_every_statement() {
     let dir = scratch();
-    let sql = "CREATE TABLE IF NOT EXISTS $p AS SELECT 1 AS a; ALTER TABLE IF EXISTS $p ADD b INT;
+    let sql =
+        "CREATE TABLE IF NOT EXISTS $p (a INT) USING delta; ALTER TABLE IF EXISTS $p ADD b INT;
         CREATE UNIQUE INDEX i ON $p (a); DESCRIBE $p";
     assert!(stdout(swath(dir.path()).args(["-P", "p=lake/", sql])).ends_with("b,INTEGER"));
 }
