@@ -225,6 +225,7 @@ fn the_types_of_parameters_are_inferred() {
         ("INSERT INTO t VALUES (?, ?)", "Int32 Date32"),
         ("INSERT INTO t (d) VALUES ($day)", "Date32"),
         ("UPDATE t SET d = ? WHERE a = ?", "Date32 Int32"),
+        ("MERGE INTO t USING range(2) ON a = ? WHEN MATCHED AND d < ? THEN DELETE", "Int32 Date32"),
         ("DELETE FROM t WHERE d BETWEEN ? AND ?", "Date32 Date32"),
         ("FROM t WHERE a = ANY(?) AND d <> ALL(?)", "List(Int32) List(Date32)"),
     ] {
