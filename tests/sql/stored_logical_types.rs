@@ -110,6 +110,19 @@ fn the_files_of_a_directory_agree_on_their_types() {
 }
 
 #[test]
+fn filters_on_stored_uuids_agree_with_those_on_strings() {
+    let scratch = Scratch::new();
+    let rows = "SELECT md5(n::VARCHAR)::UUID AS u FROM range(30) t(n) UNION SELECT $u::UUID";
+    let copy = "COPY (FROM t ORDER BY u) TO '@/a.parquet' (ROW_GROUP_SIZE 8, BLOOM_FILTER (u))";
+    scratch.run(&format!("CREATE TABLE t AS {rows}; {copy}")).expect("written");
+    let list = "IN ($u, md5('1')::UUID, md5('2')::UUID, md5('x')::UUID)";
+    for test in ["= $u", "<> $u", "< $u", ">= $u", "> 'a'", "::VARCHAR = $u", list] {
+        let count = |table: &str| format!("(SELECT count(*) FROM {table} WHERE u {test})");
+        scratch.check(&format!("SELECT {} = {}", count("t"), count("'@/a.parquet'")));
+    }
+}
+
+#[test]
 fn a_blob_returns_from_json() {
     let scratch = Scratch::new();
     for (value, name) in [

@@ -26,6 +26,8 @@ use swath_common::values::canonical_nan;
 use swath_formats::convert::{convert_named, is_plain_cast};
 use swath_formats::parquet::{raw_types, uuid};
 
+use super::uuid_filters::compare_uuid_bytes;
+
 /// Adapts expressions to a Parquet file whose columns differ from the table's by case or type.
 #[derive(Debug)]
 pub struct CaselessAdapterFactory;
@@ -136,7 +138,10 @@ impl PhysicalExprAdapter for CaselessAdapter {
             let (udf, result) = (Arc::clone(function), Arc::clone(result));
             Arc::new(ScalarFunctionExpr::new(function.name(), udf, vec![column], result, options))
         })?;
-        let adapted = self.inner.rewrite(use_leaf_columns(converted, &self.file)?)?;
+        let mut adapted = self.inner.rewrite(use_leaf_columns(converted, &self.file)?)?;
+        if !self.conversions.is_empty() {
+            adapted = compare_uuid_bytes(adapted, &self.file)?;
+        }
         replace_columns(adapted, &self.spellings, |_, column| Arc::new(column.clone()))
     }
 }

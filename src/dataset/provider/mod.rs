@@ -21,6 +21,7 @@ mod required_files;
 mod row_scan;
 mod statistics;
 mod type_drift;
+mod uuid_filters;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};

@@ -171,6 +171,8 @@ fn convert_beside_variant(operands: &mut [Operand], context: Context) -> Result<
         let (mut value, data_type) = convert_from(source, operand.value.clone(), target)?;
         if let Some(keyed) = to.1.take_if(|_| is_compared) {
             value = keyed.convert_variants(variant::TO_KEY, value);
+        } else if let Some(common) = &to.1 {
+            value = common.annotate(common.convert_variants(variant::NORMALIZE, value));
         }
         let (logical_type, list_type, definition, alternative) = (to.1, None, None, None);
         let new = Operand { value, data_type, logical_type, list_type, definition, alternative };
