@@ -104,6 +104,13 @@ pub fn has_text_fields(table: &dyn TableProvider) -> bool {
     (0..count).any(|column| TextField::find(table, column).is_some())
 }
 
+/// Whether a column of a scan is VARCHAR only because no value was found in it.
+pub fn has_no_values(scan: &TableScan, column: usize) -> bool {
+    let Ok(table) = source_as_provider(&scan.source) else { return false };
+    let spec = find_dataset(table.as_ref()).and_then(|dataset| dataset.columns.get(column));
+    spec.is_some_and(|spec| spec.has_no_values)
+}
+
 /// A scan that also has the text of its fields, in columns named by `text_name`. `None` if there is
 /// none to add.
 pub fn scan_with_text(

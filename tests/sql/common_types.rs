@@ -148,7 +148,8 @@ fn nanoseconds_are_kept_or_reported() {
     let columns = format!("{literal} AS ns, ns::TIMESTAMP AS ts, ns::TIMESTAMPTZ AS z");
     let session = open("UTC", &columns);
     check(&session, EQUALITIES, [literal, "ns"], "true");
-    check(&session, &EQUALITIES[..9], [literal, "ts"], "true");
+    check(&session, EQUALITIES, [literal, "ts"], "true");
+    check(&session, EQUALITIES, ["ts", literal], "true");
     for other in ["ts::TIMESTAMPTZ", "DATE '2024-01-01'"] {
         check(&session, RESULTS, ["z", other], "2024-01-01 10:00:00.123456789");
     }

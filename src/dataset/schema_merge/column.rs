@@ -366,7 +366,8 @@ impl Column {
                 format!("; it is compared as a string; to read it as a timestamp: {option}")
             }
             _ if self.mixes_zones(chosen) && !spec.conversion.mixes_zones => {
-                "; values without a time zone are in the session time zone".to_string()
+                "; values without a time zone are in the session time zone, or UTC beside INT96"
+                    .to_string()
             }
             _ => String::new(),
         };

@@ -139,7 +139,8 @@ pub fn cast_unusual_constant(value: &Expr, target: &DataType, has_unit: bool) ->
     Some(Expr::Cast(Cast::new_from_field(Box::new(value.clone()), Arc::new(field))))
 }
 
-pub(crate) fn is_fine_literal(value: &Expr) -> bool {
+/// Whether a value is written as a TIMESTAMP literal, and has nanoseconds.
+pub fn is_fine_literal(value: &Expr) -> bool {
     matches!(value, Expr::Cast(cast) if cast.field.name() == FINE_LITERAL)
 }
 
@@ -224,7 +225,9 @@ pub fn cast_time_arguments(
         ("to_timestamp", [time]) => {
             if let Some(micros) = time.as_literal().and_then(far_epoch_micros) {
                 *time = lit(micros);
-            } else if times.result_unit(time, true) == Nanosecond {
+            } else if times.type_of(time) == DataType::Date32
+                || times.result_unit(time, true) == Nanosecond
+            {
                 return None;
             }
             return Some("to_timestamp_micros");

@@ -15,6 +15,7 @@ use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, TableScan};
 use swath_common::nested_types::list_item;
 use swath_functions::cast::implicit::{self, Mode};
+use swath_functions::datetime::units::is_fine_literal;
 use swath_functions::registry::{Property, has_property, written_name};
 
 pub use self::string_operands::{accepts_string, reads_as_string};
@@ -89,6 +90,8 @@ pub enum Source<'a> {
     Literal(&'a ScalarValue),
     /// A number that a CASE has turned into a string.
     PrintedNumber,
+    /// A TIMESTAMP literal with nanoseconds.
+    FineLiteral(&'a Expr),
     Computed,
 }
 
@@ -110,6 +113,19 @@ pub fn find_sources<'a>(
         }
     }
     search.found
+}
+
+/// A TIMESTAMP literal with nanoseconds that a value comes from, if it comes only from literals.
+pub fn find_fine_literal(value: &Expr, inputs: &[&LogicalPlan]) -> Option<Expr> {
+    let mut found = None;
+    for source in find_sources(value, inputs, &[]) {
+        match source {
+            Source::FineLiteral(literal) => found = Some(literal),
+            Source::Literal(_) => {}
+            _ => return None,
+        }
+    }
+    found.cloned()
 }
 
 struct Search<'a> {
@@ -137,6 +153,7 @@ impl<'a> Search<'a> {
             _ if Mode::from_cast(expr) == Some(Mode::Printed) => {
                 self.found.push(Source::PrintedNumber)
             }
+            _ if is_fine_literal(expr) => self.found.push(Source::FineLiteral(expr)),
             Expr::Cast(cast) if cast.expr.as_literal().is_some() => {
                 self.visit_expr(&cast.expr, inputs);
             }

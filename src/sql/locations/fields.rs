@@ -2,7 +2,7 @@
 
 use datafusion::datasource::source_as_provider;
 use swath_dataset::field_text::TextField;
-pub(crate) use swath_dataset::field_text::has_text_fields;
+pub(crate) use swath_dataset::field_text::{has_no_values, has_text_fields};
 use swath_plan::field_text::Source;
 
 pub(crate) type Fields = Vec<TextField>;

@@ -63,17 +63,15 @@ pub(crate) fn comes_from_bytea(
     [source, target]: [&DataType; 2],
     config: &SessionConfig,
 ) -> bool {
-    element(source).0.is_string() && is_bytea(target, config) && has_bytea_literal(value, rows)
-}
-
-/// Whether a value has a literal that stands for other bytes as a `bytea` than as a BLOB.
-fn has_bytea_literal(value: &Expr, rows: &[&LogicalPlan]) -> bool {
-    find_sources(implicit::as_written(value), rows, &[]).iter().any(|source| {
+    // Only a literal that stands for other bytes as a BLOB shows which is meant.
+    let differs = |source: &Source<'_>| {
         let Source::Literal(literal) = source else { return false };
         let blob = from_string::cast_constant(literal, &DataType::Binary);
         let bytes = literal.try_as_str().flatten().and_then(parse_bytea);
         bytes.is_some() && blob != Some(ScalarValue::Binary(bytes))
-    })
+    };
+    let sources = || find_sources(implicit::as_written(value), rows, &[]);
+    element(source).0.is_string() && is_bytea(target, config) && sources().iter().any(differs)
 }
 
 /// The type of a cast such as `'{{1}}'::int[]`: an array type stands for any dimensions.

@@ -104,14 +104,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The first of two points in time, as an instant if the other is one.
-    pub(super) fn in_zone_of(&self, mut times: Vec<Expr>, scope: &Scope<'_>) -> Expr {
-        self.align_zones(&mut times, scope);
-        times.into_iter().next().unwrap_or_default()
-    }
-
     /// Beside a TIMESTAMPTZ, a point in time without a zone is a local time of the session.
-    fn align_zones(&self, times: &mut [Expr], scope: &Scope<'_>) {
+    pub(super) fn align_zones(&self, times: &mut [Expr], scope: &Scope<'_>) {
         if times.iter().any(|it| matches!(scope.type_of(it), Ok(DataType::Timestamp(_, Some(_))))) {
             let (schema, zone) = (scope.schema(), self.time_zone());
             times.iter_mut().for_each(|time| units::cast_to_instant(time, schema, zone));

@@ -177,12 +177,13 @@ impl Binder<'_> {
             {
                 self.bind_enum_call(name, call, scope)?
             }
-            ASSIGNED | IN_ZONE_OF => {
-                let args = self.bind_exprs(positional_arguments(call)?, scope)?;
-                match name {
-                    ASSIGNED => check_assigned(args, scope)?,
-                    _ => self.in_zone_of(args, scope),
-                }
+            ASSIGNED => {
+                check_assigned(self.bind_exprs(positional_arguments(call)?, scope)?, scope)?
+            }
+            IN_ZONE_OF => {
+                let mut times = self.bind_exprs(positional_arguments(call)?, scope)?;
+                self.align_zones(&mut times, scope);
+                times.into_iter().next().unwrap_or_default()
             }
             // The format of `strftime` is never a template, so it needs no check.
             "swath_strftime" => {

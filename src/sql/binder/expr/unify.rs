@@ -15,17 +15,18 @@ use swath_common::time_zone::{UTC, is_utc, skips_midnight};
 use swath_functions::annotation;
 use swath_functions::cast::common_type::{Context, common_type};
 use swath_functions::cast::from_string::{bytea_call, cast_constant};
-use swath_functions::cast::implicit::{self, Modes};
+use swath_functions::cast::implicit::{self, Mode, Modes};
 use swath_functions::cast::table::{TypeClass, decoded};
-use swath_functions::datetime::units::{choose_unit, is_far};
+use swath_functions::datetime::units::{choose_unit, has_nanos, is_far};
 use swath_functions::json::variant;
-use swath_plan::field_text::find_sources;
+use swath_plan::field_text::{Source, find_fine_literal, find_sources};
 use uuid::Uuid;
 
 use super::field_text::string_literals;
 use crate::binder::plans::column_at;
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
+use crate::locations::fields::has_no_values;
 use crate::types::assignment::number_as_time_hint;
 use crate::types::implicit_casts::{
     cast_implicitly, elapsed_time, is_null_literal, nearest_double, string_literal,
@@ -94,7 +95,8 @@ impl Operand {
         Operand { value, data_type, logical_type, list_type, definition, alternative }
     }
 
-    /// Lets a column that is defined by literals count as one of them beside the type `other`.
+    /// Lets a column that is defined by literals count as one of them beside the type `other`,
+    /// which a column without values takes.
     pub(in crate::binder) fn find_definition(
         &mut self,
         rows: &LogicalPlan,
@@ -104,9 +106,11 @@ impl Operand {
         if let LogicalPlan::Projection(select) = rows {
             self.definition = Some(select.expr[position].clone().unalias());
         }
-        if self.is_string()
-            && let Some(all) = string_literals(&find_sources(&self.value, &[rows], &[]))
-        {
+        let find = || find_sources(&self.value, &[rows], &[]);
+        let Some(sources) = self.is_string().then(find) else { return };
+        if matches!(sources[..], [Source::Column(scan, at)] if has_no_values(scan, at)) {
+            self.replace(other.clone(), |value| Mode::Lossless.cast(value, other.clone()));
+        } else if let Some(all) = string_literals(&sources) {
             // A label decides the type, or else a time of day.
             let rank = |text: &String| {
                 let needed = literal_type(text, other, Context::Rows);
@@ -267,6 +271,10 @@ impl Binder<'_> {
         }
         if is_compared {
             narrow_literals(operands);
+        }
+        for (idx, it) in operands.iter_mut().enumerate().filter(|it| has_nanos(&it.1.data_type)) {
+            let rows = Vec::from_iter(rows.get(idx).into_iter().chain(rows).copied());
+            it.definition = find_fine_literal(&it.value, &rows).or(it.definition.take());
         }
         let common = find_common_type(operands, context)
             .map_err(|types| mismatch_error(types, operands, context, purpose))?;
