@@ -39,7 +39,7 @@ const DEFAULT_FRAMES: [&str; 2] = [
     "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
 ];
 /// Replacements for default sort options and for internal names.
-const REPLACEMENTS: [(&str, &str); 19] = [
+const REPLACEMENTS: [(&str, &str); 20] = [
     ("count(1)", "count(*)"),
     (" ASC NULLS LAST", ""),
     (" DESC NULLS LAST", " DESC"),
@@ -57,6 +57,7 @@ const REPLACEMENTS: [(&str, &str); 19] = [
     (swath_common::units::HIDDEN, ""),
     (swath_common::row_edits::ROW_ID, "#row"),
     ("__swath_first_row_id", "#file"),
+    ("__swath_text_", "#text_"),
     ("__swath_position", "#position"),
     (swath_functions::comparison::keyed::PREFIX, ""),
 ];
