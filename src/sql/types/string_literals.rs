@@ -15,7 +15,7 @@ const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 /// other values become strings.
 pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Option<DataType> {
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
-    let is_long = text.len() > usize::from(DOUBLE_DIGITS) || other.primitive_width() > Some(4);
+    let is_long = || as_decimal(text).is_some_and(|it| it.len() > usize::from(DOUBLE_DIGITS));
     let is_label = match context {
         Context::Branches if other.is_numeric() => number_type(text).is_none(),
         Context::Branches if text.contains(char::is_numeric) => false,
@@ -27,7 +27,7 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Op
     Some(match other {
         _ if is_label => return None,
         _ if other.is_integer() || other.is_decimal() => match exact_type(text, other) {
-            DataType::Float64 if context == Context::Comparison || is_long => {
+            DataType::Float64 if context == Context::Comparison || is_long() => {
                 compared_type(text, other).unwrap_or(DataType::Float64)
             }
             number_type => number_type,
