@@ -1,6 +1,6 @@
 //! Assignments: which columns of a table the results of a statement's queries are written to.
 //!
-//! The statement handlers describe this, and `column_use` derives from it how text files are read.
+//! `column_use` derives from this how text files are read.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::LogicalPlan;

@@ -21,6 +21,7 @@ pub(crate) struct BoundAlter {
     pub(crate) steps: Vec<AlterStep>,
     pub(crate) changes_columns: bool,
     /// Whether existing rows get other values than NULL in a new column, or values of another type.
+    #[cfg_attr(not(feature = "delta"), expect(dead_code))]
     pub(crate) changes_values: bool,
     /// Whether existing rows may violate a new constraint.
     pub(crate) adds_constraint: bool,

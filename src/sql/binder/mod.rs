@@ -109,7 +109,6 @@ pub struct BoundPlan {
 }
 
 /// A statement whose names and types are resolved.
-#[expect(clippy::large_enum_variant, reason = "a statement has only one")]
 pub enum BoundStatement {
     Plan(BoundPlan),
     Change(Box<BoundChange>),

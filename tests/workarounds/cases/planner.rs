@@ -30,7 +30,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "delete_without_filter",
-        files: &["src/sql/statement/change.rs"],
+        files: &["src/sql/binder/change/mod.rs"],
         defect: "DELETE passes the table only the filters that survive optimization, so a \
                  condition that is never true deletes all rows.",
         setup: &[
