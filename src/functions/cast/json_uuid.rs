@@ -45,6 +45,13 @@ pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     })
 }
 
+/// As in PostgreSQL and DuckDB, a UUID may have braces, and hyphens at any positions.
+pub fn parse_uuid(text: &str) -> Option<Uuid> {
+    let text = text.trim();
+    let digits = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
+    Uuid::try_parse(text).or_else(|_| Uuid::try_parse(&digits.replace('-', ""))).ok()
+}
+
 /// Casts strings to JSON, and returns them as views.
 pub(crate) fn cast_to_json(strings: &ArrayRef) -> Result<ArrayRef> {
     let signature = Signature::variadic_any(Volatility::Immutable);
@@ -80,9 +87,9 @@ impl Kind {
                 Ok(_) => Ok(text.to_string()),
                 Err(error) => Err(format!("cannot cast {} to JSON: {error}", quote_value(text))),
             },
-            Kind::Uuid => match Uuid::try_parse(text.trim()) {
-                Ok(uuid) => Ok(uuid.to_string()),
-                Err(_) => Err(format!("cannot cast {} to UUID", quote_value(text))),
+            Kind::Uuid => match parse_uuid(text) {
+                Some(uuid) => Ok(uuid.to_string()),
+                None => Err(format!("cannot cast {} to UUID", quote_value(text))),
             },
         }
     }

@@ -23,6 +23,7 @@ use swath_common::values::postgres::split_array;
 use swath_common::zone::Zone;
 use swath_engine::{Description, Error, Param};
 use swath_functions::cast::from_string::cast_input;
+use swath_functions::cast::json_uuid::parse_uuid;
 
 use super::format::{CopyFormat, Kind};
 use super::records::{Record, malformed, read_binary_header};
@@ -229,18 +230,13 @@ fn check_value(text: &str, data_type: &DataType, logical_type: Option<&str>) -> 
             return items.try_for_each(|item| check_value(&item, element.data_type(), own));
         }
         (_, Some(JSON)) if serde_json::from_str::<IgnoredAny>(text).is_err() => "JSON",
-        (_, Some(UUID)) if !is_uuid(text) => "a UUID",
+        (_, Some(UUID)) if parse_uuid(text).is_none() => "a UUID",
         (DataType::Float32, _) if overflows_real(text.trim()) => "a REAL",
         _ if data_type.is_integer() && text.trim().parse::<i128>().is_err() => "an integer",
         _ => return Ok(()),
     };
     let message = format!("cannot read '{text:.60}' as {expected}");
     Err(ClientError::new(sqlstate::INVALID_TEXT, message))
-}
-
-/// PostgreSQL allows braces, and hyphens at nonstandard positions.
-fn is_uuid(text: &str) -> bool {
-    uuid::Uuid::try_parse(&text.replace(['-', '{', '}'], "")).is_ok()
 }
 
 fn overflows_real(text: &str) -> bool {

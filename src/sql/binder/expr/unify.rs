@@ -16,11 +16,11 @@ use swath_functions::annotation;
 use swath_functions::cast::common_type::{Context, common_type};
 use swath_functions::cast::from_string::{bytea_call, cast_constant};
 use swath_functions::cast::implicit::{self, Mode, Modes};
+use swath_functions::cast::json_uuid::parse_uuid;
 use swath_functions::cast::table::{TypeClass, decoded};
 use swath_functions::datetime::units::{choose_unit, has_nanos, is_far};
 use swath_functions::json::variant;
 use swath_plan::field_text::{Source, find_fine_literal, find_sources};
-use uuid::Uuid;
 
 use super::field_text::string_literals;
 use crate::binder::plans::column_at;
@@ -337,8 +337,8 @@ impl Binder<'_> {
             for operand in operands.iter_mut().filter(|it| it.logical_type.as_ref() != Some(member))
             {
                 let has_strings = operand.is_string() || operand.data_type.is_nested();
-                match string_literal(&operand.value).map(|text| Uuid::try_parse(text.trim())) {
-                    Some(Ok(uuid)) if *member == LogicalType::Uuid => {
+                match string_literal(&operand.value).map(parse_uuid) {
+                    Some(Some(uuid)) if *member == LogicalType::Uuid => {
                         let text = ScalarValue::from(uuid.to_string());
                         operand.value = lit(text.cast_to(&operand.data_type)?);
                     }
