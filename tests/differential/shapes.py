@@ -124,6 +124,7 @@ SHAPES = {
     "literal_first": Shape("SELECT i.item, o.tag FROM $items i JOIN $stores o ON «3|4» = o.store AND i.store = o.store WHERE o.store IN (3, 4)"),
     "constant_outer": Shape("SELECT i.item, o.store FROM $items i LEFT JOIN $stores o ON i.store = o.store AND o.store = «1|2» ORDER BY o.store «|DESC», i.item LIMIT 30"),
     "empty_branch": Shape("SELECT count(*), sum(qty) FROM (SELECT 'a' AS kind, qty FROM $sales UNION ALL SELECT 'b', qty FROM $returns) WHERE kind = '«a|b»'"),
+    "sorted_branches": Shape("SELECT qty, count(*) FROM ((SELECT qty FROM $sales ORDER BY «id|qty» DESC) UNION ALL (SELECT qty FROM $returns «|ORDER BY qty DESC»)) GROUP BY qty"),
     "union_chain": Shape("SELECT count(*), max(qty::DOUBLE + qty + qty::DOUBLE - qty) FROM (SELECT qty FROM $sales UNION ALL SELECT qty FROM $returns UNION ALL SELECT «qty|qty::DOUBLE» FROM $items UNION ALL SELECT qty FROM $sales)"),
     "partitioned_over_broadcast": Shape("SELECT count(*), count(o.tag) FROM (SELECT id, «count(*)|max(qty)::BIGINT» AS n FROM $sales GROUP BY id) s LEFT JOIN $stores o ON s.n = o.store FULL JOIN $events e ON s.id = e.id", size=SMALL, setting="cluster"),
     "recursive": Shape("WITH RECURSIVE r(k, n) AS (SELECT store::BIGINT, 0::BIGINT FROM $stores UNION ALL SELECT i.qty::BIGINT, n + 1 FROM r JOIN $items i ON i.item = r.k WHERE n < «3|6») SELECT k, n FROM r"),

@@ -30,6 +30,7 @@ use swath_exec::input_order::{
 };
 use swath_exec::ordered_coalesce::{HEAD_ROWS_MAX, MorselExec, OrderedCoalesceExec, file_scan};
 
+use crate::trace;
 use crate::tree::{Plan, replace_operators};
 
 /// Where rows must be in order. Each level includes those before it.
@@ -49,10 +50,10 @@ pub enum Scope {
 /// When the plan cannot be rebuilt.
 pub fn enforce(plan: &Plan, scope: Scope, task_count: usize) -> Result<Plan> {
     let rewriter = Rewriter { task_count, is_distributed: false };
-    let plan = match scope {
-        Scope::Operators => rewriter.visit(plan)?,
-        Scope::Result | Scope::Everywhere => rewriter.gather(plan)?,
-    };
+    let plan = trace::physical("row_order", Arc::clone(plan), |plan| match scope {
+        Scope::Operators => rewriter.visit(&plan),
+        Scope::Result | Scope::Everywhere => rewriter.gather(&plan),
+    })?;
     if scope != Scope::Everywhere {
         return Ok(plan);
     }
@@ -155,7 +156,7 @@ impl Rewriter {
         let scan = plan.downcast_ref::<DataSourceExec>();
         let is_in_memory = scan.is_some_and(|it| it.data_source().is::<MemorySourceConfig>());
         match file_scan(plan) {
-            _ if partition_count(plan) <= 1 => pin_files(plan),
+            _ if partition_count(plan) <= 1 => Arc::clone(plan),
             Some(config) if self.task_count == 1 => {
                 let mut merged = config.clone();
                 let files = config.file_groups.iter().flat_map(FileGroup::iter).cloned();
