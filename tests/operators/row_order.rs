@@ -92,7 +92,10 @@ fn every_source_keeps_its_order_for_every_use() {
 fn a_cluster_keeps_the_order_for_windows_offsets_and_results() {
     let builder = Engine::builder().cluster(crate::cluster::statements::address());
     let sources = [SOURCES[0], SOURCES[2], SOURCES[8]];
-    Fixture::new(builder.expect("an address")).check(&sources, EVERYWHERE);
+    let fixture = Fixture::new(builder.expect("an address"));
+    fixture.check(&sources, EVERYWHERE);
+    let gathered = ["(FROM '@/csv' LIMIT 200000)", "(FROM '@/csv' QUALIFY count(*) OVER () > 0)"];
+    fixture.check(&gathered, &[]);
 }
 
 #[test]

@@ -19,6 +19,7 @@ use datafusion::datasource::physical_plan::FileGroup;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_expr::Partitioning;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
@@ -69,7 +70,12 @@ pub fn enforce(plan: &Plan, scope: Scope, task_count: usize) -> Result<Plan> {
 /// # Errors
 /// When the plan cannot be rebuilt.
 pub fn enforce_on_cluster(plan: &Plan) -> Result<Plan> {
-    Rewriter { task_count: 1, is_distributed: true }.visit(plan)
+    let rewriter = Rewriter { task_count: 1, is_distributed: true };
+    // Several partitions of a result are fetched in order, but a window has gathered them before.
+    let is_gathered = partition_count(plan) == 1
+        && plan.exists(|node| Ok(!windows(node).is_empty()))?
+        && !plan.exists(|node| Ok(node.is::<UnionExec>()))?;
+    if is_gathered { rewriter.gather(plan) } else { rewriter.visit(plan) }
 }
 
 struct Rewriter {
@@ -82,6 +88,13 @@ impl Rewriter {
     fn visit(&self, plan: &Plan) -> Result<Plan> {
         recurse(|| match (order_need(plan), self.is_distributed) {
             (Some(OrderNeed::Offset), _) | (Some(OrderNeed::Limit), false) => self.gather(plan),
+            // One task reads no more rows than such a limit returns.
+            (Some(OrderNeed::Limit), true)
+                if !plan
+                    .exists(|node| Ok(node.is::<FilterExec>() || node.is::<UnionExec>()))? =>
+            {
+                self.gather(plan)
+            }
             _ => self.visit_inputs(plan),
         })
     }
