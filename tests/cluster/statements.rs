@@ -151,6 +151,8 @@ fn no_statement_of_the_sql_files_runs_locally() {
             let sql = sql.split("\n----").next().expect("a statement");
             let Ok(answer) = session.query(sql) else { continue };
             match answer.notes().iter().find(|note| note.kind == NoteKind::RanHere) {
+                // The client holds the rows of a shared plan, so their readers run there.
+                Some(note) if note.to_string().contains("SharedSubplan") => {}
                 Some(note) => local.push(format!("{note}: {sql}")),
                 None => remote += 1,
             }

@@ -77,7 +77,7 @@ impl Numbered {
         Ok(Domain { rows, keys, numbered: Some(Rc::clone(self)) })
     }
 
-    /// Whether the expressions of one node use a large key. A limit takes over the keys of its sort.
+    /// Whether the expressions of one node use a large key. A limit has those of its sort too.
     fn is_used_by(&self, node: &LogicalPlan) -> Result<bool> {
         let is_large = |outer_ref: &Column| self.large.iter().any(|(key, _)| key == outer_ref);
         if let LogicalPlan::Limit(limit) = node

@@ -163,7 +163,7 @@ impl Decorrelator {
         }))
     }
 
-    /// Replaces a correlated subquery that chooses among ties by a column, which it adds to `items`.
+    /// Replaces a correlated subquery that chooses among ties by a new column in `items`.
     fn hoist_if_varying(&mut self, expr: Expr, items: &mut Vec<Expr>) -> Result<Transformed<Expr>> {
         let Expr::ScalarSubquery(subquery) = &expr else { return Ok(Transformed::no(expr)) };
         if is_constant(subquery)?
