@@ -89,12 +89,21 @@ fn parent_datasets(target: &Path) -> impl Iterator<Item = &Path> {
 }
 
 impl JournalState {
-    /// Finishes or undoes the two-phase commits that have an entry in this journal of `directory`.
+    /// Finishes or undoes the two-phase commits that have an entry or a record in this journal of
+    /// `directory`.
     ///
     /// # Errors
     /// When the outcome of one cannot be read, or cannot be published.
     pub fn recover_transactions(&self, directory: &Path, access: &Access) -> Result<()> {
         if !self.changes.iter().any(|(name, _)| name.contains(ID_PREFIX)) {
+            // A record without an entry changes no rows, so a reader may fail to remove it. It stops
+            // each writer, which has no credentials for a store once it holds the lock.
+            let mut files = directory.join(JOURNAL).read_dir().into_iter().flatten().flatten();
+            if files.any(|file| file.file_name().to_string_lossy().starts_with(ID_PREFIX))
+                && let Ok(path) = &canonicalize(directory)
+            {
+                let _ = Location { kind: Kind::Directory, path, access }.recover();
+            }
             return Ok(());
         }
         let path = &canonicalize(directory).map_err(|it| Error::cannot_write(directory, &it))?;
