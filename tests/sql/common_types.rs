@@ -151,7 +151,8 @@ fn nanoseconds_are_kept_or_reported() {
     check(&session, EQUALITIES, [literal, "ts"], "true");
     check(&session, EQUALITIES, ["ts", literal], "true");
     for other in ["ts::TIMESTAMPTZ", "DATE '2024-01-01'"] {
-        check(&session, RESULTS, ["z", other], "2024-01-01 10:00:00.123456789");
+        // The result of `lag` is no constant.
+        check(&session, &RESULTS[..8], ["z", other], "2024-01-01 10:00:00.123456789");
     }
     check(&session, &EQUALITIES[..8], ["z", "ts"], "false");
     for sql in RESULTS.iter().map(|place| select(place, ["z", "ts"])) {
