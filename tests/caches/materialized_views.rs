@@ -24,11 +24,6 @@ const VIEWS: [(&str, Option<&str>); 13] = [
         None,
     ),
     (
-        "WITH c AS (FROM '$d/names.csv') SELECT sum(number) FROM '$d/logs' JOIN \
-         (FROM c WHERE key = 'k0' UNION ALL FROM c WHERE key > 'k0') USING (key)",
-        None,
-    ),
-    (
         "SELECT name, count(number) FROM '$d/names.csv' LEFT JOIN '$d/logs' USING (key) GROUP BY 1",
         Some("which rows of all files match"),
     ),
@@ -39,6 +34,11 @@ const VIEWS: [(&str, Option<&str>); 13] = [
     ("SELECT key, number FROM '$d/logs' WHERE number < 20", Some("not aggregated")),
     ("SELECT text FROM '$d/logs' WHERE number < 20 AND random() < 2", Some("calls random()")),
     ("SELECT count(*), max(key) FROM v0", None),
+    (
+        "WITH c AS (FROM '$d/names.csv') SELECT sum(number) FROM '$d/logs' JOIN \
+         (FROM c WHERE key = 'k0' UNION ALL FROM c WHERE key > 'k0') USING (key)",
+        None,
+    ),
 ];
 
 fn run(session: &Session, sql: &str) -> swath::Answer {
