@@ -30,6 +30,9 @@ def required() -> dict[str, set[str]]:
     """The rules are the modules in the directories of the optimizer, and whatever else has a name there."""
     rules = set()
     for listing in (SOURCE / "optimizer").glob("*/mod.rs"):
+        # Its modules are parts of one rewrite, which the invariants on formatted fields check.
+        if listing.parent.name == "field_text":
+            continue
         rules |= set(re.findall(r"\bmod (\w+);", listing.read_text()))
         rules |= set(re.findall(r'(?:\bname: |fn name\(&self\)[^{]*\{\s*)"([a-z_]+)"', code(listing.parent)))
     operators = set(re.findall(r"impl ExecutionPlan for (\w+)", code(SOURCE / "exec")))

@@ -64,7 +64,7 @@ SHAPES = {
     "asof_converted": Shape("SELECT e.id, r.clock, r.price FROM $events e ASOF «|LEFT» JOIN $rates r ON «||e.store = r.store AND» e.moment «>=|>|<=|<» r.clock", size=LARGE),
     "asof_date": Shape("SELECT s.id, r.clock FROM $sales s ASOF «|LEFT» JOIN $rates r ON «|s.store = r.store AND» s.due «>=|<=» r.clock"),
     "zone_casts": Shape("SELECT cust, moment::«DATE|TIMESTAMP», clock::TIMESTAMPTZ, due < moment, clock >= moment FROM $customers c WHERE $where(c:customers)"),
-    "far_dates": Shape("SELECT id FROM $events WHERE moment < CASE WHEN qty > «0|20» THEN DATE '9999-12-31' ELSE DATE '2024-03-31' END"),
+    "far_dates": Shape("SELECT id FROM $events WHERE moment < CASE WHEN qty > «0|20» THEN DATE '9999-12-31' ELSE DATE '2024-03-31' END AND moment < (CASE WHEN qty > 5 THEN DATE '9999-12-31' ELSE DATE '2024-06-30' END)::TIMESTAMPTZ"),
     "other_zone": Shape("SELECT cust, «clock AT TIME ZONE 'Asia/Kolkata'|hour(clock AT TIME ZONE 'America/New_York')», clock AT TIME ZONE 'Pacific/Auckland' FROM $customers"),
     "interval_keys": Shape("SELECT count(*), min(id) FROM $sales GROUP BY to_days(store) + to_hours(qty * «6|24»)"),
     # NULL, NaN and -0.0
@@ -86,7 +86,7 @@ SHAPES = {
     "nested_order": Shape("SELECT id, parts «<|>=» [«3|7», 2], parts IS DISTINCT FROM [store] FROM $sales WHERE list_count(parts) = len(parts)"),
     "map_lookup": Shape("SELECT id, m[«1|7»] FROM (SELECT id, map([item], [«tag|price»]) AS m FROM $sales WHERE item IS NOT NULL)"),
     "decimal_arithmetic": Shape("SELECT id, price * (1 - price) + «2|300», total - 1 FROM $sales"),
-    "match_all": Shape("SELECT id, regexp_matches(«tag|code», '.*'), tag ~ '.*' FROM $returns"),
+    "patterns": Shape("SELECT regexp_matches(«tag|code», '.*'), tag ~ '.*', count(*) FROM (SELECT tag, code FROM $returns UNION ALL SELECT tag, code FROM $events UNION ALL SELECT tag, code FROM $sales) WHERE regexp_replace(code, '[0-4]+', tag) < code GROUP BY ALL", size=LARGE, setting="threads-64"),
     "shadowed_field": Shape("SELECT id, qty, s['a'] FROM (SELECT id, «qty + 1|-qty» AS qty, s FROM (SELECT id, qty, {'a': price} AS s FROM $sales ORDER BY id LIMIT 900) WHERE qty > 0)"),
     "volatile": Shape("SELECT count(*) FROM $returns r WHERE random() BETWEEN -1 AND 2 AND $where(r:returns)"),
     "random_head": Shape("SELECT count(*) FROM (SELECT * FROM $items ORDER BY random() LIMIT «3|700»)"),
