@@ -117,7 +117,7 @@ def test_type_names_keep_their_digits_or_give_a_notice(writable):
         connection.execute("INSERT INTO t VALUES (1234567.891, %s::float, 1::numeric, [1234567.891])", [1234567.891])
         assert connection.execute("SELECT a, b, d[1] FROM t").fetchone() == (1234567.891,) * 3
         assert notices == []
-        connection.execute("CREATE TABLE u (a numeric, b decimal); CREATE VIEW v AS SELECT a::float FROM t")
+        connection.execute("CREATE TABLE u (a numeric, b decimal); CREATE VIEW v AS SELECT a::float AS a FROM t")
         connection.execute("CREATE MACRO f(x float) AS x; CREATE TYPE wide AS float")
         assert connection.execute("SELECT a, f(a), a::wide FROM v").fetchone() == (1234567.891,) * 3
     assert [notice.split()[0] for notice in notices] == ["NUMERIC"]
