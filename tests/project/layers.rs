@@ -125,10 +125,28 @@ fn tables_and_the_handlers_of_changes_use_no_syntax() {
             assert!(is_allowed && !used.contains("ChangedTable"), "{} uses {used}", path.display());
         }
         for word in code.split(|c: char| !c.is_alphanumeric() && c != '_') {
-            let holds_syntax = ["Bound", "OpenChange", "Request", "Statement"].contains(&word);
+            let holds_syntax = ["Bound", "OpenChange", "Request", "Statement"].contains(&word)
+                || ["to_syntax", "computed_defaults", "unbound"].contains(&word);
             let is_planner = word == "Planner" && path.starts_with(tables);
             assert!(!holds_syntax && !is_planner, "{} uses {word}", path.display());
         }
+    }
+}
+
+#[test]
+fn the_definition_of_a_table_holds_no_syntax() {
+    const PLAIN: [&str; 8] =
+        ["Option", "SchemaRef", "String", "TableKind", "TargetColumn", "Vec", "bool", "usize"];
+    let files = ["binder/definition.rs", "statement/declarations.rs", "statement/stored_expr.rs"];
+    let code = files.map(|file| code(&Path::new("src/sql").join(file))).join("\n");
+    let mut pending = vec!["Definition"];
+    while let Some(name) = pending.pop() {
+        let found = code.split_once(&format!("pub struct {name} {{"));
+        let (_, rest) = found.unwrap_or_else(|| panic!("a definition holds {name}"));
+        let fields = rest.lines().take_while(|line| *line != "}");
+        let types = fields.filter_map(|field| Some(field.split_once(": ")?.1));
+        let names = types.flat_map(|it| it.split(|c: char| !c.is_alphanumeric()));
+        pending.extend(names.filter(|it| !it.is_empty() && !PLAIN.contains(it)));
     }
 }
 

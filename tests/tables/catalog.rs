@@ -292,6 +292,56 @@ fn every_statement_accepts_every_name_of_a_table() {
 }
 
 #[test]
+fn declared_expressions_keep_their_values() {
+    let dir = scratch();
+    let values = [
+        "- -5",
+        "-$n",
+        "$n::VARCHAR",
+        "$n ^ 2",
+        "1 - -2",
+        "'a''''b;'",
+        "2 IN list_value(1, 2)",
+        "'[7]' -> 0",
+        "list_transform([1], x -> x + 1)",
+        "[x * 2 FOR x IN [1, 2] IF x > 1]",
+        "{'a': 1}::STRUCT(a INT)",
+    ];
+    for session in both_sessions(dir.path()) {
+        rows(&session, "SET VARIABLE n = -5");
+        for value in values.map(|value| format!("({value})::VARCHAR")) {
+            let sql = format!(
+                "CREATE OR REPLACE TABLE t (k INT, d TEXT DEFAULT {value} CHECK (d = {value}), g TEXT AS ({value}));
+                INSERT INTO t (k) VALUES (1); SELECT d = g AND d = {value} FROM t"
+            );
+            check(&session, &sql, "true");
+        }
+        let sql = "CREATE TABLE u (k INT, a UUID DEFAULT uuid(), b UUID DEFAULT uuid());
+            INSERT INTO u (k) VALUES (1); SELECT a = b FROM u";
+        check(&session, sql, "false");
+    }
+}
+
+#[test]
+fn a_table_is_shown_as_it_was_written() {
+    let dir = scratch();
+    let items = [
+        "j JSON",
+        "e ENUM('x', 'y')",
+        "s VARCHAR DEFAULT 'a''''b'",
+        "n INTEGER DEFAULT -1",
+        "l INTEGER[]",
+        "CHECK (n IN l)",
+    ];
+    for session in both_sessions(dir.path()) {
+        let sql = format!("CREATE TABLE t ({}); SHOW CREATE TABLE t", items.join(", "));
+        let shown = rows(&session, &sql);
+        assert!(items.iter().all(|item| shown.contains(item)), "{shown}");
+        check(&session, &format!("DROP TABLE t; {shown}; SHOW CREATE TABLE t"), &shown);
+    }
+}
+
+#[test]
 fn a_definition_is_expanded_when_it_is_used() {
     let dir = scratch();
     let query = "SELECT getvariable('y') AS y, list_sort([1, 2]) AS l,

@@ -11,6 +11,7 @@ use swath_sql::ast::ObjectName;
 use swath_sql::ast::inspect::is_subquery;
 use swath_sql::ast::visit::has;
 use swath_sql::binder::identifiers;
+use swath_sql::parser::markers::as_written;
 use swath_sql::statement::create::IfExists;
 use swath_sql::statement::declarations::Declarations;
 use swath_sql::statement::source_text::replace_view_name;
@@ -156,7 +157,8 @@ impl SessionCatalog {
         entry.object.clone()?;
         let text = now.files.get(&entry.file).and_then(|text| text.as_deref().ok());
         let statements = swath_sql::parser::split_statements(text.unwrap_or_default());
-        Ok(statements.first().map(ToString::to_string))
+        let show = if entry.file.kind == Kind::Table { as_written } else { str::to_string };
+        Ok(statements.first().copied().map(show))
     }
 }
 
@@ -234,7 +236,7 @@ pub(crate) fn table_text(
         if table.schema().is_ok_and(|loaded| loaded == *schema)
             && table.files.is_empty()
             && constraints(&table.declared) == constraints(declared));
-    let may_read_files = declared.columns.iter().any(|it| has(&it.default, is_subquery));
+    let may_read_files = has(&declared.computed_defaults(), is_subquery);
     let header = if may_read_files { base_line(store.directory())? } else { String::new() };
     if is_same { Ok(header + &text) } else { Err(not_storable(Kind::Table)) }
 }

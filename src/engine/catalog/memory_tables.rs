@@ -45,7 +45,7 @@ impl DetailsByTable {
 
 /// Whether a default calls a macro or reads a variable, and so must be bound for each statement.
 pub(crate) fn has_late_defaults(catalog: &SessionCatalog, declared: &Declarations) -> bool {
-    let mut calls = declared.columns.iter().flat_map(|column| called_functions(&column.default));
+    let mut calls = called_functions(&declared.computed_defaults()).into_iter();
     calls.any(|name| name == "getvariable" || catalog.has_macro(&name))
 }
 

@@ -1,10 +1,11 @@
 //! Tables, views and settings as the SQL that defines them.
 
 use swath_common::error::Result;
-use swath_common::sql_type::sql_type_name;
+use swath_common::logical_type::LogicalType;
 use swath_common::units::format_bytes;
 use swath_sql::ast::build;
 use swath_sql::parser;
+use swath_sql::parser::markers::as_written;
 use swath_sql::statement::setting::StandardSetting;
 use swath_sql::statement::table_names::quote_name;
 use swath_sql::types::type_names::UTC;
@@ -34,17 +35,18 @@ pub(crate) async fn create_statement(
     let Some(table) = catalog.relation_names().into_iter().find(|table| table.key() == key) else {
         return Ok(None);
     };
-    let schema = catalog.context().table_provider(table.reference()).await?.schema();
-    let columns = schema
-        .fields()
-        .iter()
-        .map(|field| format!("{} {}", quoted(field.name()), sql_type_name(field.data_type())));
+    let declared = table_declarations(catalog, &table.reference()).await?;
+    let rows = catalog.context().table_provider(table.reference()).await?;
+    let (schema, types) = (rows.schema(), catalog.default_schema().logical_types.get(&rows));
+    let columns = schema.fields().iter().enumerate().map(|(idx, it)| {
+        let logical = types.get(idx).and_then(Option::as_ref);
+        format!("{} {}", quoted(it.name()), LogicalType::column_type_name(logical, it.data_type()))
+    });
     let name = match table.schema.as_str() {
         DEFAULT_SCHEMA | HIDING_SCHEMA => quoted(&table.name),
         other => format!("{}.{}", quoted(other), quoted(&table.name)),
     };
-    let declared = table_declarations(catalog, &table.reference()).await?;
-    let items = declared.format_items(columns.collect(), &schema).join(", ");
+    let items = as_written(&declared.format_items(columns.collect(), &schema).join(", "));
     Ok(Some(format!("CREATE TABLE {name} ({items}){}", declared.format_options())))
 }
 

@@ -20,6 +20,7 @@ use swath_common::sql_type::sql_type_name;
 use swath_functions::registry::is_built_in;
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::macros::signatures;
+use swath_sql::parser::markers::as_written;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::declarations::Declarations;
 use swath_sql::statement::setting::StandardSetting;
@@ -275,8 +276,8 @@ fn list_columns(relations: &[Relation]) -> Columns {
         let mut declared = relation.declared.columns.iter();
         for (field, position) in relation.fields.iter().flatten().zip(1_i32..) {
             let column = declared.next();
-            defaults
-                .append_option(column.and_then(|it| it.default.as_ref()).map(ToString::to_string));
+            let default = column.and_then(|it| it.default.as_ref());
+            defaults.append_option(default.map(|it| as_written(&it.text)));
             let comment = column.and_then(|column| column.comment.as_deref());
             rows.push((&relation.name, field, comment, position));
         }

@@ -68,15 +68,13 @@ pub(super) async fn create_sequences(
 }
 
 /// The keys of the sequences that the defaults of a table use.
-fn list_used_by(catalog: &SessionCatalog, declared: &Declarations) -> HashSet<String> {
+pub(super) fn list_used_by(catalog: &SessionCatalog, declared: &Declarations) -> HashSet<String> {
     let mut used = HashSet::new();
-    for column in &declared.columns {
-        has(&column.default, |expr| {
-            let call = catalog.sequence_call(expr).ok().flatten();
-            used.extend(call.map(|(_, name)| relation_key(&name)));
-            false
-        });
-    }
+    has(&declared.computed_defaults(), |expr| {
+        let call = catalog.sequence_call(expr).ok().flatten();
+        used.extend(call.map(|(_, name)| relation_key(&name)));
+        false
+    });
     used
 }
 

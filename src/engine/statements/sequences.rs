@@ -1,11 +1,11 @@
 //! CREATE SEQUENCE and DROP SEQUENCE.
 
 use swath_common::error::{Error, Result};
-use swath_sql::ast::visit::has;
-use swath_sql::ast::{Expr as SqlExpr, ObjectName};
+use swath_sql::ast::ObjectName;
 use swath_sql::statement::create::CreateSequence;
 use swath_storage::catalog::{Change, FileId, Kind};
 
+use super::identity::list_used_by;
 use crate::catalog::ddl::creates;
 use crate::catalog::memory_tables::all_declarations;
 use crate::catalog::names::relation_key;
@@ -84,11 +84,8 @@ pub(super) async fn check_unused(
     key: &str,
     dropped_schema: Option<&str>,
 ) -> Result<()> {
-    let is_use = |expr: &SqlExpr| matches!(catalog.sequence_call(expr), Ok(Some((_, name))) if relation_key(&name) == key);
     for (table, declared) in all_declarations(catalog).await {
-        if dropped_schema != Some(&table.schema)
-            && declared.columns.iter().any(|column| has(&column.default, is_use))
-        {
+        if dropped_schema != Some(&table.schema) && list_used_by(catalog, &declared).contains(key) {
             let table = table.key();
             return Err(Error::sql(format!(
                 "cannot drop sequence `{key}`: a default of table {table} uses it"

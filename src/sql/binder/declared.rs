@@ -1,4 +1,4 @@
-//! The expressions that a table declares. They are stored as syntax, and bound apart from the
+//! The expressions that a table declares. They are stored as text, and bound apart from the
 //! statement that needs them, whose parameters, aliases and CTEs they must not see.
 
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use crate::ast::{Expr as SqlExpr, build};
 use crate::parser::markers::as_written;
 use crate::statement::Statement;
 use crate::statement::declarations::DeclaredValues;
+use crate::statement::stored_expr::StoredExpr;
 use crate::types::assignment::TargetColumn;
 use crate::types::logical::LogicalType;
 use crate::types::type_names::parse_sql_type;
@@ -41,25 +42,25 @@ impl Definition {
         kind: Declared,
         state: &SessionState,
     ) -> Result<Option<Statement>, Error> {
-        let columns = self.declared.columns.iter().zip(&self.columns);
-        let mut values = Vec::from_iter(columns.filter_map(|(declared, column)| {
-            let value = match kind {
-                Declared::Defaults => declared.default.clone()?,
-                Declared::Generated => cast_to_column(declared.generated.clone()?, column, state),
-                Declared::Checks => return None,
-            };
-            Some((column.field.name().clone(), value))
-        }));
-        let (mut inputs, mut row) = (self.assignable_columns(), None);
-        if kind == Declared::Checks {
-            inputs = (0..self.columns.len()).collect();
-            values.extend(self.declared.checks.iter().enumerate().map(|(idx, check)| {
-                (format!("swath_check{idx}"), build::cast_to_boolean(check.condition.clone()))
-            }));
-        }
-        if values.is_empty() {
+        let columns = self.declared.columns.iter().take(self.columns.len());
+        let stored: Vec<Option<&StoredExpr>> = match kind {
+            Declared::Defaults => columns.map(|it| it.default.as_ref()).collect(),
+            Declared::Generated => columns.map(|it| it.generated.as_ref()).collect(),
+            Declared::Checks => self.declared.checks.iter().map(|it| Some(&it.condition)).collect(),
+        };
+        let parsed = StoredExpr::all_to_syntax(stored.iter().flatten().copied())?;
+        if parsed.is_empty() {
             return Ok(None);
         }
+        let name = |idx: usize| self.columns[idx].field.name().clone();
+        let positions = (0..stored.len()).filter(|idx| stored[*idx].is_some());
+        let values = Vec::from_iter(positions.zip(parsed).map(|(idx, value)| match kind {
+            Declared::Defaults => (name(idx), value),
+            Declared::Generated => (name(idx), cast_to_column(value, &self.columns[idx], state)),
+            Declared::Checks => (format!("swath_check{idx}"), build::cast_to_boolean(value)),
+        }));
+        let (mut inputs, mut row) = (Vec::from_iter(0..self.columns.len()), None);
+        inputs.retain(|idx| kind == Declared::Checks || !self.declared.is_generated(*idx));
         if kind != Declared::Defaults {
             if values.iter().any(|(_, value)| has(value, is_subquery) || has_columns(value)) {
                 return Err(not_on_one_row());

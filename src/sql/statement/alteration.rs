@@ -5,8 +5,9 @@ use std::ops::ControlFlow;
 
 use datafusion::arrow::datatypes::Schema;
 use datafusion::sql::sqlparser::ast::{
-    ColumnDef, ExcludeSelectItem, Expr, Ident, IdentWithAlias, ObjectName, Query, RenameSelectItem,
-    ReplaceSelectElement, ReplaceSelectItem, SelectItem, TableFactor, WildcardAdditionalOptions,
+    ColumnDef, ColumnOption, ExcludeSelectItem, Expr, Ident, IdentWithAlias, ObjectName, Query,
+    RenameSelectItem, ReplaceSelectElement, ReplaceSelectItem, SelectItem, TableFactor,
+    WildcardAdditionalOptions,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::Notes;
@@ -14,6 +15,7 @@ use swath_common::notes::Notes;
 use super::alter::{AlterOperation, ColumnChange};
 use super::create::{generated_value, is_generated};
 use super::declarations::{Declarations, DeclaredColumn, find_column};
+use super::stored_expr::StoredExpr;
 use super::table_names::quote_name;
 use crate::ast::build;
 use crate::ast::inspect::as_identifier;
@@ -112,7 +114,10 @@ impl Alteration {
         self.check_unused(&column.name)?;
         self.declared.add_column(column, notes)?;
         self.names.push(normalize(&column.name));
-        let default = self.declared.columns.last().and_then(|it| it.default.clone());
+        let default = column.options.iter().rev().find_map(|it| match &it.option {
+            ColumnOption::Default(value) => Some(value.clone()),
+            _ => None,
+        });
         self.changes_values |= default.is_some() || is_generated(column);
         self.adds_constraint |= !column.options.is_empty();
         let value = generated_value(column).unwrap_or_else(|| {
@@ -127,7 +132,7 @@ impl Alteration {
     /// Fails if a generated column is computed from the column at this position.
     fn check_no_dependent(&self, idx: usize, verb: &str) -> Result<()> {
         let uses_it = |column: &DeclaredColumn| {
-            has(&column.generated, |it| column_of(it, &self.names) == Some(idx))
+            column.generated.iter().any(|it| uses_column(it, &self.names, |used| used == idx))
         };
         let Some(dependent) = self.declared.columns.iter().position(uses_it) else { return Ok(()) };
         let (column, dependent) = (&self.names[idx], &self.names[dependent]);
@@ -159,7 +164,7 @@ impl Alteration {
                     .hint("drop the column, and add it again"));
             }
             ColumnChange::Default(value) => {
-                self.declared.columns[idx].default = value.as_deref().cloned()
+                self.declared.columns[idx].default = value.as_deref().map(StoredExpr::new)
             }
             ColumnChange::Type(data_type, using) => {
                 self.check_no_dependent(idx, "change the type of")?;
@@ -181,11 +186,10 @@ impl Alteration {
     fn drop_column(&mut self, name: &Ident) -> Result<ObjectName> {
         let idx = find_column(&self.names, name)?;
         self.check_no_dependent(idx, "drop")?;
-        let uses_it =
-            |condition: &Expr| has(condition, |it| column_of(it, &self.names) == Some(idx));
-        let is_other = |expr: &Expr| column_of(expr, &self.names).is_some_and(|used| used != idx);
+        let uses_it = |it: &StoredExpr| uses_column(it, &self.names, |used| used == idx);
+        let uses_other = |it: &StoredExpr| uses_column(it, &self.names, |used| used != idx);
         let Declarations { columns, checks, keys, .. } = &mut self.declared;
-        checks.retain(|it| !uses_it(&it.condition) || has(&it.condition, is_other));
+        checks.retain(|it| !uses_it(&it.condition) || uses_other(&it.condition));
         if keys.iter().any(|it| it.columns.contains(&idx))
             || checks.iter().any(|it| uses_it(&it.condition))
         {
@@ -209,10 +213,11 @@ impl Alteration {
             |name: &Ident| [old, new].iter().any(|it| is_same_name(&it.value, &name.value));
         let hides_column = |expr: &Expr| matches!(expr, Expr::Lambda(lambda) if lambda.params.iter().any(|it| is_either(&it.name)));
         for check in &mut self.declared.checks {
-            if has(&check.condition, hides_column) {
+            let mut condition = check.condition.to_syntax()?;
+            if has(&condition, hides_column) {
                 return Err(in_use("rename", old));
             }
-            let _ = visit_expressions_mut(&mut check.condition, |expr| {
+            let _ = visit_expressions_mut(&mut condition, |expr| {
                 if column_of(expr, &self.names) == Some(idx) {
                     let name = build::name(normalize(new));
                     match expr {
@@ -222,6 +227,7 @@ impl Alteration {
                 }
                 ControlFlow::<()>::Continue(())
             });
+            check.condition = StoredExpr::new(&condition);
         }
         self.names[idx] = normalize(new);
         let rename = IdentWithAlias { ident: old.clone(), alias: new.clone() };
@@ -263,6 +269,10 @@ fn column_of(expr: &Expr, names: &[String]) -> Option<usize> {
         other => as_identifier(other),
     };
     find_column(names, name?).ok()
+}
+
+fn uses_column(value: &StoredExpr, names: &[String], is_wanted: impl Fn(usize) -> bool) -> bool {
+    has(&value.to_syntax().ok(), |part| column_of(part, names).is_some_and(&is_wanted))
 }
 
 fn in_use(verb: &str, column: &Ident) -> Error {

@@ -1,5 +1,5 @@
 //! What the definition of a table declares besides names and types: constraints, defaults and
-//! comments. They are read from syntax and printed as SQL.
+//! comments. They are read from syntax and printed as SQL, but hold no syntax.
 
 use datafusion::arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::ast::{
@@ -12,6 +12,7 @@ use swath_common::units::quote_literal;
 
 use super::Statement;
 use super::create::CreateTable;
+use super::stored_expr::StoredExpr;
 use super::table_names::quote_name;
 use crate::ast::inspect::{as_identifier, is_subquery};
 use crate::ast::visit::has;
@@ -34,16 +35,16 @@ pub struct Declarations {
 #[derive(Debug, Clone, Default)]
 pub struct DeclaredColumn {
     pub is_not_null: bool,
-    pub default: Option<Expr>,
+    pub default: Option<StoredExpr>,
     pub comment: Option<String>,
     /// The expression of a generated column.
-    pub generated: Option<Expr>,
+    pub generated: Option<StoredExpr>,
 }
 
 #[derive(Debug, Clone)]
 pub struct Check {
     pub name: Option<String>,
-    pub condition: Expr,
+    pub condition: StoredExpr,
 }
 
 #[derive(Debug, Clone)]
@@ -65,6 +66,12 @@ impl Declarations {
     /// Whether the values of the column at this position are computed from other columns.
     pub fn is_generated(&self, column: usize) -> bool {
         self.columns.get(column).is_some_and(|it| it.generated.is_some())
+    }
+
+    /// The defaults that may have a call or a subquery. Binding reports any that do not parse.
+    pub fn computed_defaults(&self) -> Vec<Expr> {
+        let defaults = self.columns.iter().filter_map(|column| column.default.as_ref());
+        StoredExpr::all_to_syntax(defaults.filter(|it| it.text.contains('('))).unwrap_or_default()
     }
 
     /// The text in which a table of files stores them, or `None` if there are none. It refers to
@@ -133,13 +140,13 @@ impl Declarations {
         for ColumnOptionDef { name, option } in &column.options {
             match option {
                 ColumnOption::NotNull => self.columns[idx].is_not_null = true,
-                ColumnOption::Default(value) => self.columns[idx].default = Some(value.clone()),
+                ColumnOption::Default(it) => self.columns[idx].default = Some(StoredExpr::new(it)),
                 ColumnOption::Comment(text) => self.columns[idx].comment = Some(text.clone()),
                 ColumnOption::PrimaryKey(_) => self.add_key(name.as_ref(), vec![idx], true)?,
                 ColumnOption::Unique(_) => self.add_key(name.as_ref(), vec![idx], false)?,
                 ColumnOption::Check(check) => self.add_check(name.as_ref(), &check.expr)?,
                 ColumnOption::Generated { generation_expr, .. } => {
-                    self.columns[idx].generated.clone_from(generation_expr)
+                    self.columns[idx].generated = generation_expr.as_ref().map(StoredExpr::new)
                 }
                 ColumnOption::ForeignKey(_) => note_foreign_key(notes),
                 _ => {}
@@ -208,7 +215,7 @@ impl Declarations {
 
     fn add_check(&mut self, name: Option<&Ident>, condition: &Expr) -> Result<()> {
         let name = self.unused_name(name)?;
-        self.checks.push(Check { name, condition: condition.clone() });
+        self.checks.push(Check { name, condition: StoredExpr::new(condition) });
         Ok(())
     }
 
@@ -252,11 +259,10 @@ impl Declarations {
     /// The items of a CREATE TABLE, given the name and type of each column as SQL.
     pub fn format_items(&self, mut items: Vec<String>, schema: &Schema) -> Vec<String> {
         for (item, column) in items.iter_mut().zip(&self.columns) {
-            item.extend(
-                column.generated.iter().map(|value| format!(" GENERATED ALWAYS AS ({value})")),
-            );
+            let generated = column.generated.iter();
+            item.extend(generated.map(|value| format!(" GENERATED ALWAYS AS ({})", value.text)));
             item.push_str(if column.is_not_null { " NOT NULL" } else { "" });
-            item.extend(column.default.iter().map(|value| format!(" DEFAULT {value}")));
+            item.extend(column.default.iter().map(|value| format!(" DEFAULT {}", value.text)));
             item.push_str(&format_comment(column.comment.as_deref()));
         }
         items.extend(self.keys.iter().map(|key| key.to_sql(schema)));
@@ -281,7 +287,7 @@ impl UniqueKey {
 
 impl Check {
     pub fn to_sql(&self) -> String {
-        format!("{}CHECK ({})", format_name(self.name.as_deref()), self.condition)
+        format!("{}CHECK ({})", format_name(self.name.as_deref()), self.condition.text)
     }
 }
 

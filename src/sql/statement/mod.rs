@@ -22,6 +22,7 @@ pub mod setting;
 pub mod source_text;
 #[cfg(feature = "delta")]
 pub mod spark_conditions;
+pub mod stored_expr;
 pub mod summarize;
 pub mod table_names;
 pub mod transaction;

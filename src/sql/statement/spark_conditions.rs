@@ -12,6 +12,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::declarations::Check;
+use super::stored_expr::StoredExpr;
 use crate::ast::build;
 use crate::ast::inspect::{arguments, positional, text_in};
 use crate::ast::visit::has;
@@ -36,7 +37,7 @@ pub fn parse_checks(
         });
         let condition = parsed.and_then(|parsed| match has(&parsed, is_ambiguous) {
             true => Err(not_portable(&parsed)),
-            false => to_portable(&parsed, schema),
+            false => to_portable(parsed, schema),
         });
         let condition = condition.map_err(|cause| {
             let cause = cause.message();
@@ -47,19 +48,19 @@ pub fn parse_checks(
             .at(Place::file(table))
             .hint(format!("to remove it: ALTER TABLE ... DROP CONSTRAINT {name}"))
         })?;
-        Ok(Check { name: Some(name), condition: Expr::IsTrue(Box::new(build::nested(condition))) })
+        let condition = StoredExpr::new(&Expr::IsTrue(Box::new(build::nested(condition))));
+        Ok(Check { name: Some(name), condition })
     });
     checks.collect()
 }
 
 /// The condition of a constraint, as the log stores it.
 pub fn format_check(check: &Check, schema: &Schema) -> Result<String> {
-    Ok(to_portable(&check.condition, schema)?.to_string())
+    Ok(to_portable(check.condition.to_syntax()?, schema)?.to_string())
 }
 
 /// A condition with its names quoted as all tools understand them.
-fn to_portable(condition: &Expr, schema: &Schema) -> Result<Expr> {
-    let mut condition = condition.clone();
+fn to_portable(mut condition: Expr, schema: &Schema) -> Result<Expr> {
     match classify(&mut condition, schema)? {
         Kind::Boolean | Kind::Predicate => Ok(condition),
         _ => Err(Error::sql(format!("the condition {condition} is not of type BOOLEAN"))

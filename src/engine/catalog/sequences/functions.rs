@@ -18,6 +18,7 @@ use swath_sql::ast::inspect::{args_of_call, set_arguments, text_in, unparenthesi
 use swath_sql::ast::visit::{flow, result, visit_expressions_mut};
 use swath_sql::ast::{Expr, ObjectName, build};
 use swath_sql::statement::declarations::Declarations;
+use swath_sql::statement::stored_expr::StoredExpr;
 
 use super::undefined_sequence;
 use crate::catalog::names::relation_key;
@@ -68,8 +69,12 @@ impl SessionCatalog {
             let key = relation_key(&sequence);
             if self.has_sequence(&key) { Ok(()) } else { Err(undefined_sequence(&key)) }
         };
-        let mut defaults = declared.columns.iter_mut().filter_map(|it| it.default.as_mut());
-        defaults.try_for_each(|value| result(visit_expressions_mut(value, |expr| flow(pin(expr)))))
+        for default in declared.columns.iter_mut().filter_map(|it| it.default.as_mut()) {
+            let mut value = default.to_syntax()?;
+            result(visit_expressions_mut(&mut value, |expr| flow(pin(expr))))?;
+            *default = StoredExpr::new(&value);
+        }
+        Ok(())
     }
 }
 
