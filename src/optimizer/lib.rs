@@ -58,6 +58,7 @@ mod rule;
 mod shortcuts;
 mod size_checks;
 pub mod synthetic_scan;
+pub mod thresholds;
 pub mod trace;
 mod tree;
 pub mod workarounds;

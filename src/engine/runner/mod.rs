@@ -10,7 +10,7 @@ use std::thread::ThreadId;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use swath_common::error::{Error, Result};
-use swath_optimizer::trace;
+use swath_optimizer::{thresholds, trace};
 use swath_sql::error_span;
 use swath_sql::params::Params;
 use swath_sql::parser::with_stack;
@@ -207,8 +207,9 @@ impl Runner {
         planner: &mut Planner<'_>,
     ) -> Result<AnswerStream> {
         self.note_shared_transaction(&planner.executor.notes);
+        let settings = self.session.runtime.settings();
         // The notes of a refresh are stored with the view.
-        let is_traced = self.session.runtime.settings().trace && statement.refresh.is_none();
+        let is_traced = settings.trace && statement.refresh.is_none();
         let traced = is_traced.then(|| planner.executor.notes.clone());
         let plan = || {
             // Some statements run queries while they are planned.
@@ -225,6 +226,7 @@ impl Runner {
             planned.plan.iter().for_each(trace::record_operators);
             Ok::<Planned, Error>(planned)
         };
+        let plan = || thresholds::with_divisor(settings.threshold_divisor, plan);
         // Planning does not yield, so the runtime moves this thread's other tasks elsewhere.
         let mut planned = tokio::task::block_in_place(|| trace::collect(traced, plan))?;
         if !planner.executor.cancellation.commit_point.is_passed() {

@@ -8,7 +8,7 @@ use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions}
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::SetVariable;
 use swath_common::error::{Error, ErrorCode, nearest};
-use swath_common::units::parse_bytes;
+use swath_common::units::{parse_bytes, parse_duration};
 use swath_common::zone::canonical_name;
 use swath_sql::macros::{DefaultOrder, NullOrder};
 
@@ -44,6 +44,8 @@ pub(crate) struct Settings {
     pub(crate) immediate_file_writes: bool,
     /// The size below which one task runs a statement whose row order is visible.
     pub(crate) single_task_bytes: usize,
+    /// Divides the size thresholds of the optimizer.
+    pub(crate) threshold_divisor: u32,
 }
 
 impl Default for Settings {
@@ -61,11 +63,12 @@ impl Default for Settings {
             embed_json: false,
             immediate_file_writes: false,
             single_task_bytes: 32 << 20,
+            threshold_divisor: 1,
         }
     }
 }
 
-const NAMES: [&str; 12] = [
+const NAMES: [&str; 13] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
@@ -78,6 +81,7 @@ const NAMES: [&str; 12] = [
     "swath.embed_json",
     "swath.immediate_file_writes",
     "swath.single_task_bytes",
+    "swath.threshold_divisor",
 ];
 
 impl Settings {
@@ -127,44 +131,27 @@ impl ExtensionOptions for Settings {
 
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let fail = |error: Error| Err(DataFusionError::from(error));
+        let switch = || {
+            let invalid = || invalid_value(&format!("swath.{key}"), value, "on or off");
+            parse_switch(value).ok_or_else(|| invalid().hint(format!("SET swath.{key} = on")))
+        };
         match (key, value.to_lowercase().as_str()) {
-            (
-                "reuse"
-                | "column_cache"
-                | "frugal"
-                | "repeatable"
-                | "trace"
-                | "embed_json"
-                | "immediate_file_writes",
-                text,
-            ) => {
-                let Some(is_on) = parse_switch(text) else {
-                    return fail(
-                        Error::sql(format!("swath.{key} must be on or off, got {value}"))
-                            .with_code(ErrorCode::InvalidParameterValue)
-                            .hint(format!("SET swath.{key} = on")),
-                    );
-                };
-                match key {
-                    "reuse" => self.reuse = is_on,
-                    "frugal" => self.low_memory = is_on,
-                    "repeatable" => self.repeatable = is_on,
-                    "trace" => self.trace = is_on,
-                    "embed_json" => self.embed_json = is_on,
-                    "immediate_file_writes" => self.immediate_file_writes = is_on,
-                    _ => self.column_cache = is_on,
-                }
-            }
+            ("reuse", _) => self.reuse = switch()?,
+            ("column_cache", _) => self.column_cache = switch()?,
+            ("frugal", _) => self.low_memory = switch()?,
+            ("repeatable", _) => self.repeatable = switch()?,
+            ("trace", _) => self.trace = switch()?,
+            ("embed_json", _) => self.embed_json = switch()?,
+            ("immediate_file_writes", _) => self.immediate_file_writes = switch()?,
             ("planning_limit", "off" | "none") => self.planning_limit = None,
-            ("planning_limit", text) => match swath_common::units::parse_duration(text) {
-                Ok(limit) => self.planning_limit = Some(limit),
-                Err(error) => return fail(error),
-            },
-            ("max_scan_bytes", text) => match parse_scan_limit(text) {
-                Ok(limit) => {
-                    self.max_scan_bytes = limit.into_iter().chain(self.engine_scan_bytes).min();
-                }
-                Err(error) => return fail(error),
+            ("planning_limit", text) => self.planning_limit = Some(parse_duration(text)?),
+            ("max_scan_bytes", text) => {
+                let limit = parse_scan_limit(text)?;
+                self.max_scan_bytes = limit.into_iter().chain(self.engine_scan_bytes).min();
+            }
+            ("threshold_divisor", text) => match text.parse::<u32>() {
+                Ok(divisor @ 1..) => self.threshold_divisor = divisor,
+                _ => return fail(invalid_value(key, value, "a positive integer")),
             },
             ("single_task_bytes", "0") => self.single_task_bytes = 0,
             ("single_task_bytes", text) => self.single_task_bytes = parse_bytes(text)?,
@@ -213,6 +200,7 @@ impl ExtensionOptions for Settings {
             "In JSON output and exports, write values of type JSON as they are, not as strings",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",
             "Input size below which a statement whose row order is visible runs as one task",
+            "For tests: divide the input sizes at which optimizer rules choose another plan",
         ];
         let switches =
             [self.reuse, self.column_cache, self.low_memory, self.repeatable].map(switch);
@@ -220,8 +208,8 @@ impl ExtensionOptions for Settings {
         let order = [direction, self.default_order.nulls.name()].map(String::from);
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
         let more = [self.trace, self.embed_json, self.immediate_file_writes].map(switch);
-        let values = values.chain(more).chain([self.single_task_bytes.to_string()]);
-        let entries = NAMES.into_iter().zip(values).zip(descriptions);
+        let sizes = [self.single_task_bytes.to_string(), self.threshold_divisor.to_string()];
+        let entries = NAMES.into_iter().zip(values.chain(more).chain(sizes)).zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {
                 key: key.to_string(),

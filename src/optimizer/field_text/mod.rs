@@ -75,6 +75,9 @@ pub fn rewrite(
         reads_text: false,
     };
     let rewritten = rewriter.rewrite_result(plan)?;
+    if rewriter.reads_text {
+        crate::trace::record_rule("field_text");
+    }
     Ok(rewriter.reads_text.then_some(rewritten))
 }
 

@@ -28,15 +28,16 @@ use swath_functions::aggregate::partial_state::Decomposed;
 use swath_plan::expr_properties::can_fail;
 
 use crate::cardinality::estimate;
+use crate::thresholds::Threshold;
 
 /// Fewer rows are aggregated in less time than another aggregate takes to start.
-const ROWS_MIN: f64 = 100_000.0;
+const ROWS_MIN: Threshold = Threshold::new(100_000);
 /// The two aggregates must cost less than this share of the original one.
 const COST_SHARE_MAX: f64 = 0.75;
 /// The cost of a string key for each row, where a number or an aggregate function costs 1.
 const STRING_COST: f64 = 4.0;
 /// A hash table with more groups than this does not fit in the CPU cache.
-const CACHED_GROUPS_MAX: f64 = 50_000.0;
+const CACHED_GROUPS_MAX: Threshold = Threshold::new(50_000);
 /// Each row costs this many times more in such a table.
 const CACHE_MISS_FACTOR: f64 = 3.0;
 
@@ -93,7 +94,7 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
         inner_join(&aggregate.input).filter(|_| string_count > 0.0 || !filters.is_empty())?;
     let joined_rows = estimate(&aggregate.input)?.row_count;
     let row_cost = |width: f64, groups: f64| {
-        width * if groups > CACHED_GROUPS_MAX { CACHE_MISS_FACTOR } else { 1.0 }
+        width * if groups > CACHED_GROUPS_MAX.get() { CACHE_MISS_FACTOR } else { 1.0 }
     };
     // The groups by the keys that come from the other inputs of the joins so far.
     let mut joined_groups = 1.0;
@@ -120,7 +121,7 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
             let found = Expr::Column(Column::clone(key)).get_type(input.schema());
             found.is_ok_and(|found| found.is_integer() || found == DataType::Date32)
         };
-        if input_estimate.row_count >= ROWS_MIN
+        if input_estimate.row_count >= ROWS_MIN.get()
             && !needed.is_empty()
             && needed.iter().all(is_integral)
         {

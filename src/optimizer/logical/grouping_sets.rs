@@ -23,11 +23,12 @@ use swath_functions::aggregate::partial_state::Decomposed;
 
 use super::common_subplan::can_merge;
 use crate::cardinality::estimate;
+use crate::thresholds::Threshold;
 
 /// Each set is a branch of the plan, so more of them take too long to plan.
 pub(crate) const SETS_MAX: usize = 64;
 /// Fewer rows are aggregated in less time than the additional operators take to start.
-const ROWS_MIN: f64 = 20_000.0;
+const ROWS_MIN: Threshold = Threshold::new(20_000);
 /// If no set has all keys, the finest groups must be known to have this many rows on average.
 const GROUP_ROWS_MIN: f64 = 4.0;
 
@@ -120,7 +121,7 @@ fn is_worthwhile(input: &LogicalPlan, keys: &[&Expr], sets: &[Vec<bool>]) -> boo
     let distinct =
         |key: &&Expr| key.try_as_col().map_or(f64::INFINITY, |column| input.distinct_max(column));
     let groups: f64 = keys.iter().map(distinct).product();
-    input.unfiltered >= ROWS_MIN && (has_finest || groups * GROUP_ROWS_MIN <= input.row_count)
+    input.unfiltered >= ROWS_MIN.get() && (has_finest || groups * GROUP_ROWS_MIN <= input.row_count)
 }
 
 /// The rows of one set, which specifies for each key whether it is grouped by.

@@ -27,6 +27,7 @@ use swath_functions::comparison::keys::KeyFunction;
 use swath_plan::inspect::any_expr;
 
 use crate::cardinality::{self, Estimate};
+use crate::thresholds::Threshold;
 
 /// Up to this many inputs, all orders are considered.
 const ALL_ORDERS_MAX: usize = 8;
@@ -37,7 +38,7 @@ const GAIN_MIN: f64 = 0.9;
 /// The cost of inserting a row into a hash table, relative to probing or emitting one.
 const BUILD_COST: f64 = 2.0;
 /// A build side with this many rows may spill, and then both inputs are written and read.
-const LARGE_BUILD_ROWS: f64 = 1e6;
+const LARGE_BUILD_ROWS: Threshold = Threshold::new(1_000_000);
 /// In such a join, this many bytes of input cost as much as a row.
 const BYTES_PER_COST: f64 = 64.0;
 
@@ -483,7 +484,7 @@ impl CostModel {
 
     /// Makes wide columns join last, so that they pass through few large joins.
     fn spill_cost(&self, build: &Order, probe: &Order) -> f64 {
-        if build.row_count < LARGE_BUILD_ROWS {
+        if build.row_count < LARGE_BUILD_ROWS.get() {
             return 0.0;
         }
         let widths = self.row_bytes.get_or_init(|| {

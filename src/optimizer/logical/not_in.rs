@@ -21,9 +21,10 @@ use swath_common::traverse::TraverseSubqueries;
 use swath_plan::repeatable::is_repeatable;
 
 use crate::cardinality::estimate;
+use crate::thresholds::Threshold;
 
 /// Fewer rows are put into a hash table in less time than the second subquery takes to start.
-const ROWS_MIN: f64 = 50_000.0;
+const ROWS_MIN: Threshold = Threshold::new(50_000);
 /// The left input must have this many times the rows that the subquery reads.
 const RATIO_MIN: f64 = 4.0;
 
@@ -50,7 +51,7 @@ fn is_worthwhile(join: &Join) -> bool {
     estimate(&join.left).zip(estimate(&join.right)).is_some_and(|(left, right)| {
         // A stream, which cannot be read twice, has no column statistics.
         right.domains.contains_key(key)
-            && left.row_count >= ROWS_MIN.max(right.unfiltered * RATIO_MIN)
+            && left.row_count >= ROWS_MIN.get().max(right.unfiltered * RATIO_MIN)
     })
 }
 

@@ -16,9 +16,10 @@ use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::cardinality::estimate;
+use crate::thresholds::Threshold;
 
 /// With fewer rows in the padded input, the order does not matter.
-const ROWS_MIN: f64 = 2_000.0;
+const ROWS_MIN: Threshold = Threshold::new(2_000);
 /// The inner join may be estimated to return this many times its input, to allow for rounding.
 const GROWTH_MAX: f64 = 1.05;
 
@@ -67,7 +68,7 @@ fn exchange_joins(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
     else {
         return Ok(None);
     };
-    if padded < ROWS_MIN || after > before * GROWTH_MAX {
+    if padded < ROWS_MIN.get() || after > before * GROWTH_MAX {
         return Ok(None);
     }
     let columns = plan.schema().columns().into_iter().map(Expr::Column).collect();

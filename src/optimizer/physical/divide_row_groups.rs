@@ -17,12 +17,13 @@ use swath_exec::expr::has_expensive_call;
 use swath_exec::parquet_scan::divide_row_groups;
 use swath_exec::property_barrier::PropertyBarrierExec;
 
+use crate::thresholds::Threshold;
 use crate::tree::{Plan, replace_operators};
 
 /// A part of a row group has at least this many rows, ...
-const PART_ROWS_MIN: usize = 1 << 18;
+const PART_ROWS_MIN: Threshold = Threshold::new(1 << 18);
 /// ... or this many if its task calls an expensive function.
-const EXPENSIVE_PART_ROWS_MIN: usize = 4096;
+const EXPENSIVE_PART_ROWS_MIN: Threshold = Threshold::new(4096);
 
 /// Divides the row groups of the scans that would leave tasks idle.
 ///
@@ -33,7 +34,7 @@ pub(crate) fn divide_for_idle_tasks(plan: Plan) -> Result<Plan> {
         true => divide(node),
         false => Ok(None),
     })?;
-    replace_operators(plan, |node| Ok(divide_scan(node, PART_ROWS_MIN)))
+    replace_operators(plan, |node| Ok(divide_scan(node, PART_ROWS_MIN.get() as usize)))
 }
 
 fn divide_scan(node: &Plan, rows_min: usize) -> Option<Plan> {
@@ -56,7 +57,7 @@ fn is_expensive(node: &Plan) -> Result<bool> {
 /// The operator with the scan divided that runs in the same tasks, if there is one.
 fn divide(node: &Plan) -> Result<Option<Plan>> {
     if node.is::<DataSourceExec>() {
-        return Ok(divide_scan(node, EXPENSIVE_PART_ROWS_MIN));
+        return Ok(divide_scan(node, EXPENSIVE_PART_ROWS_MIN.get() as usize));
     }
     let [input] = node.children()[..] else { return Ok(None) };
     let is_pipelined = input.is::<DataSourceExec>()

@@ -30,11 +30,12 @@ use swath_formats::file_bundle::{FileBundle, count_members};
 
 use super::parquet_filter_pushdown::first_footer;
 use crate::rule::OperatorRule;
+use crate::thresholds::Threshold;
 
 /// More rows than this lie in so many pages that nothing is saved.
 const COUNT_MAX: usize = 256;
 /// The deferred columns must have at least this size in all files, estimated from the first, ...
-const REST_LEN_MIN_BYTES: u64 = 1 << 20;
+const REST_LEN_MIN_BYTES: Threshold = Threshold::new(1 << 20);
 /// ... and be this many times as large as the sort and filter columns.
 const REST_SHARE_MIN: u64 = 2;
 /// The columns that identify a row.
@@ -166,7 +167,7 @@ fn saves_decoding(chain: &Chain<'_>, early: &[usize], output: &[usize]) -> bool 
     let rest = output.iter().filter(|name| !early.contains(name));
     let rest_len = footer.compressed_len(rest) * file_count;
     let early_len = footer.compressed_len(&early) * file_count;
-    rest_len >= REST_LEN_MIN_BYTES.max(early_len * REST_SHARE_MIN)
+    rest_len >= (REST_LEN_MIN_BYTES.get() as u64).max(early_len * REST_SHARE_MIN)
 }
 
 /// The files of a scan, each with its index as an additional partition value: as a list, and in

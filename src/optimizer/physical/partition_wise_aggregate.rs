@@ -28,11 +28,12 @@ use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
 use crate::rule::OperatorRule;
+use crate::thresholds::Threshold;
 
 /// If a task would get more than this many times its share, an exchange is better.
 const SKEW_MAX: f64 = 1.5;
 /// Skew is ignored up to this total size, because no task waits long for another.
-const SKEW_IGNORED_MAX_BYTES: u64 = 16 * 1024 * 1024;
+const SKEW_IGNORED_MAX_BYTES: Threshold = Threshold::new(16 * 1024 * 1024);
 
 /// The rule.
 pub(crate) const RULE: OperatorRule =
@@ -168,7 +169,7 @@ fn partition_files(
     let total = sizes.iter().sum::<u64>();
     let share = total as f64 / task_count as f64;
     let largest = sizes.iter().max().copied().unwrap_or(0) as f64;
-    if total > SKEW_IGNORED_MAX_BYTES && largest > share * SKEW_MAX {
+    if total > SKEW_IGNORED_MAX_BYTES.get() as u64 && largest > share * SKEW_MAX {
         return Ok(None);
     }
     Ok(Some(groups.into_iter().map(FileGroup::new).collect()))

@@ -15,9 +15,10 @@ use swath_plan::inspect::any_node;
 
 use super::{SharedCte, pushdown};
 use crate::cardinality::estimate;
+use crate::thresholds::Threshold;
 
 /// A join with more rows than this is usually cheaper to repeat than to keep.
-const STREAMED_ROWS_MAX: f64 = 4e6;
+const STREAMED_ROWS_MAX: Threshold = Threshold::new(4_000_000);
 
 /// Whether a bound plan does more than scan, filter and project.
 pub(super) fn has_expensive_operator(plan: &LogicalPlan) -> Result<bool> {
@@ -26,7 +27,7 @@ pub(super) fn has_expensive_operator(plan: &LogicalPlan) -> Result<bool> {
 
 /// Whether the rows of an optimized plan cost more to compute again than to keep.
 pub(super) fn is_worth_keeping(plan: &LogicalPlan) -> Result<bool> {
-    let is_small = || estimate(plan).is_some_and(|it| it.row_count <= STREAMED_ROWS_MAX);
+    let is_small = || estimate(plan).is_some_and(|it| it.row_count <= STREAMED_ROWS_MAX.get());
     Ok(is_blocking(plan) || !may_be_endless(plan)? && (is_small() || multiplies_copies(plan)?))
 }
 
