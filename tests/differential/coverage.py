@@ -16,8 +16,6 @@ SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src"
 CACHES = {"files_reused": "aggregate cache", "bytes_in_memory": "column cache"}
 # These inspect a plan for rare defects of DataFusion. Other tests cover them.
 CHECKS = {"unmet_distribution", "unmet_ordering"}
-# Generated queries read no tables in memory; tests/operators/row_order.rs does.
-MEMORY_RULES = {"memory_partitions"}
 # Only statements that change rows use these; tests/changes compares those with DuckDB.
 CHANGE_OPERATORS = {"SpoolScanExec"}
 
@@ -30,15 +28,16 @@ def required() -> dict[str, set[str]]:
     """The rules are the modules in the directories of the optimizer, and whatever else has a name there."""
     rules = set()
     for listing in (SOURCE / "optimizer").glob("*/mod.rs"):
-        # Its modules are parts of one rewrite, which the invariants on formatted fields check.
+        # Its modules are parts of one rewrite.
         if listing.parent.name == "field_text":
+            rules.add(listing.parent.name)
             continue
         rules |= set(re.findall(r"\bmod (\w+);", listing.read_text()))
         rules |= set(re.findall(r'(?:\bname: |fn name\(&self\)[^{]*\{\s*)"([a-z_]+)"', code(listing.parent)))
     operators = set(re.findall(r"impl ExecutionPlan for (\w+)", code(SOURCE / "exec")))
     if not rules or not operators:
         raise RuntimeError(f"found no rules or no operators in {SOURCE}")
-    return {"rules": rules - CHECKS - MEMORY_RULES, "operators": operators - CHANGE_OPERATORS, "caches": set(CACHES.values())}
+    return {"rules": rules - CHECKS, "operators": operators - CHANGE_OPERATORS, "caches": set(CACHES.values())}
 
 
 class Coverage:

@@ -1,10 +1,19 @@
-"""Templates for nested columns in the Parquet scan. See `shapes` for the notation."""
+"""Templates for scans: nested columns, dictionaries and repeated strings. See `shapes` for the notation."""
 
-from .model import LARGE, Shape
+from .model import LARGE, SMALL, Shape
 
 WHERE = "«|WHERE qty > 25|WHERE buyer.home.city = 'c7'|WHERE buyer.age < 30 AND buyer.home IS NOT NULL|WHERE buyer IS NULL|WHERE labels['os'] = 'v2'|WHERE lines[1].units > 4»"
+ON_CODES = (
+    "«sensor «=|<>|>» 2|level «=|<>|<|>=» «14|150»|level «|NOT» IN (7, 28, 299)|«level|state» IS «|NOT» NULL|level IS DISTINCT FROM 14"
+    "|state «=|<>|>» '«|a|thirteen byte»'|state «|NOT» LIKE '%prefix%'|coalesce(state, 'a') = 'a'|code LIKE 'k1%'|$where(t:readings)»"
+)
+FILTERED = f"SELECT count(*), sum(id), count(level), «sum(level)|max(state)|min(code)» FROM $readings t WHERE {ON_CODES} «||AND {ON_CODES}|OR {ON_CODES}»"
 
 SHAPES = {
+    "dictionary_filters": Shape(" UNION ALL ".join([f"SELECT COLUMNS(*)::VARCHAR FROM ({FILTERED})"] * 4), LARGE),
+    "dictionary_rows": Shape(f"SELECT id, «level, state|sensor, code|price» FROM $readings t WHERE {ON_CODES} «|AND {ON_CODES}»", SMALL),
+    "repeated_csv_strings": Shape(f"SELECT «state|tag|code|state, tag|tag, sensor|upper(state)», count(*), «sum(qty)|max(state)|count(DISTINCT tag)» FROM $readings t «|WHERE {ON_CODES}» GROUP BY ALL", LARGE, "csv"),
+    "memory_table": Shape("SELECT id, code FROM $sales WHERE qty > «0|20» «|$first(900)»", SMALL, "memory-tables"),
     "divided_row_groups": Shape("SELECT id, «qty|md5(code)» FROM «$events|$returns» WHERE md5(code || id) LIKE '«0|a1»%' «|AND qty > 0»", LARGE, "threads-64"),
     "divided_for_aggregate": Shape("SELECT «tag, |»count(*), max(md5(code)) FROM «$events|$returns» GROUP BY ALL", LARGE, "threads-64"),
     "struct_leaves": Shape(f"SELECT «buyer.home.city|labels['os']|lines[2].sku», count(«buyer|buyer.home|labels»), max(«buyer.home.area|buyer.age|buyer.visits[2]») FROM $baskets {WHERE} GROUP BY 1"),

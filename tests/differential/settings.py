@@ -17,6 +17,7 @@ class Setting:
     format: str = "parquet"
     passes: int = 1
     repeats: int = 1
+    is_in_memory: bool = False
     is_in_store: bool = False
     is_on_cluster: bool = False
     # Whether a LIMIT without ORDER BY takes the first rows of the first files.
@@ -29,8 +30,11 @@ class Setting:
         return f"{self.name} ({'; '.join([self.flags, *self.statements])})"
 
 
-# Small tables then take the paths of large ones: several tasks, divided files and many batches.
+# Small tables then take the paths of large ones: the same rules, several tasks, divided files and many batches.
 LOW_THRESHOLDS = (
+    "SET swath.threshold_divisor = 200",
+    "SET datafusion.optimizer.hash_join_single_partition_threshold = 10000",
+    "SET datafusion.optimizer.hash_join_single_partition_threshold_rows = 500",
     "SET swath.single_task_bytes = 0",
     "SET datafusion.optimizer.repartition_file_min_size = 0",
     "SET datafusion.execution.batch_size = 200",
@@ -42,7 +46,7 @@ LOCAL = [
     Setting("threads-8", 1, "--threads 8 --no-cache"),
     Setting("threads-64", 1, "--threads 64 --no-cache"),
     Setting("small-batches", 2, "--threads 2 --no-cache", ("SET datafusion.execution.batch_size = 1000",)),
-    Setting("low-thresholds", 1, "--threads 3 --no-cache", LOW_THRESHOLDS),
+    Setting("low-thresholds", 3, "--threads 3 --no-cache", LOW_THRESHOLDS),
 ]
 # and under one of these, which add to that plan.
 SPECIAL = [
@@ -51,6 +55,7 @@ SPECIAL = [
     Setting("csv", 2, "--threads 3", format="csv"),
     Setting("csv-low-thresholds", 1, "--threads 3", LOW_THRESHOLDS, format="csv"),
     Setting("csv-cached", 1, "--threads 2", format="csv", repeats=3),
+    Setting("memory-tables", 1, "--threads 3 --no-cache", LOW_THRESHOLDS, is_in_memory=True),
     Setting("delta", 3, "--threads 2", format="delta", has_file_order=False),
     Setting("reuse", 2, "--threads 2 --reuse", passes=2),
     Setting("store", 2, "--threads 2", is_in_store=True),

@@ -69,7 +69,7 @@ def write_parquet(duck: Duck, rng: random.Random, name: str, directory: pathlib.
             data_page_size=rng.choice([2_000, 1 << 20]),
             data_page_version=rng.choice(["1.0", "2.0"]),
             compression=rng.choice(["snappy", "snappy", "zstd", "none"]),
-            use_dictionary=rng.random() < 0.8,
+            use_dictionary=rng.random() < 0.8 or table.name == "readings",
             dictionary_pagesize_limit=rng.choice([10_000, 1 << 20]),
             # Rules that need estimates would never fire if any table could lack statistics.
             write_statistics=not name.endswith("events") or rng.random() < 0.7,

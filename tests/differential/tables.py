@@ -31,6 +31,11 @@ EDGES = (
 NEAR_EDGE = f"{EDGES}[r(16) + 1] + to_minutes(r(432) * 10 - 1800)"
 
 
+def in_runs(count: int, length: int) -> str:
+    """A number below `count` that alternates between runs and random values, which Parquet stores as packed codes."""
+    return f"CASE WHEN i // {length} % 3 = 0 THEN r({count}) ELSE i // {length} * 7 % {count} END"
+
+
 def definitions(size: Size) -> dict[str, tuple[str, int, str | None, str]]:
     """By name: kind, distinct values, domain, and the value in row i of n. r(k) is a random number below k."""
     customers, items, codes = size.scale(13_000), size.scale(2_100), size.scale(2_500)
@@ -61,6 +66,9 @@ def definitions(size: Size) -> dict[str, tuple[str, int, str | None, str]]:
         "buyer": ("nested", 1_000, None, "CASE WHEN r(9) > 0 THEN {'age': nullif(r(60), 7), 'home': CASE WHEN r(7) > 0 THEN {'city': 'c' || nullif(r(30), 3), 'area': r(900) / 4} END, 'visits': [r(5), r(9)][1:r(3)]} END"),
         "lines": ("nested", 1_000, None, "CASE WHEN r(9) > 0 THEN [{'sku': 'k' || r(50), 'units': nullif(r(9), 0), 'sizes': [r(4), NULL][1:r(3)]}, CASE WHEN r(5) > 0 THEN {'sku': 'a longer name ' || r(9), 'units': r(9), 'sizes': NULL} END][1:r(3)] END"),
         "labels": ("nested", 100, None, "CASE WHEN r(9) > 0 THEN MAP {'os': 'v' || nullif(r(6), 0), 'k' || r(3): 'x'} END"),
+        "sensor": ("int", 5, None, f"({in_runs(5, 1_100)})::INTEGER"),
+        "level": ("int", 300, None, f"CASE WHEN {in_runs(4, 450)} > 0 THEN {in_runs(300, 70)} END"),
+        "state": ("text", 11, "tag", f"{TAGS}[{in_runs(12, 37)} + 1]"),
         "year": ("int", 3, "year", "2022 + r(3)"),
         "region": ("text", 4, "tag", "['a', 'ab', 'zebra', NULL][r(4) + 1]"),
     }  # fmt: skip
@@ -89,6 +97,7 @@ TABLES = [
     Table("items", 2_000, 2, Column("item", "int", domain="item"), "i::INTEGER", "store qty price weight wide odd tag code zip bytes spot parts"),
     Table("rates", 6_400, 1, Column("clock", "timestamp", domain="calendar"), RATE_TIME, "store price odd"),
     Table("baskets", 40_000, 0, ID, "i", "qty buyer lines labels"),
+    Table("readings", 100_000, 0, ID, "i", "sensor level state tag code qty day price odd"),
     Table("formatted", 30_000, 0, ID, "i", "price qty item"),
     Table("stores", 10, 1, Column("store", "int", domain="store"), "(i - 1)::SMALLINT", "qty day due tag flag year"),
 ]  # fmt: skip

@@ -43,10 +43,13 @@ class Workspace:
         """The statements that define, in swath, the tables which some SQL names."""
         statements = [f"CREATE TABLE {samples.NAME} AS {self._samples}"] if samples.NAME in sql else []
         for name in tables.named_in(sql):
-            query = self._write(name, "formatted" if name.endswith("formatted") else setting.format)
+            is_formatted = name.endswith("formatted")
+            query = self._write(name, "formatted" if is_formatted else setting.format)
             if setting.is_in_store:
                 query = query.replace(f"'{setting.format}/", f"'s3://{setting.format}/")
-            statements.append(f"CREATE VIEW {name} AS {query}")
+            # A table would hold formatted numbers as strings.
+            kind = "TABLE" if setting.is_in_memory and not is_formatted else "VIEW"
+            statements.append(f"CREATE {kind} {name} AS {query}")
         return statements
 
     def _write(self, name: str, format: str) -> str:
