@@ -68,22 +68,6 @@ impl Default for Settings {
     }
 }
 
-const NAMES: [&str; 13] = [
-    "swath.reuse",
-    "swath.column_cache",
-    "swath.frugal",
-    "swath.repeatable",
-    "swath.planning_limit",
-    "swath.max_scan_bytes",
-    "swath.default_order",
-    "swath.default_null_order",
-    "swath.trace",
-    "swath.embed_json",
-    "swath.immediate_file_writes",
-    "swath.single_task_bytes",
-    "swath.threshold_divisor",
-];
-
 impl Settings {
     /// The settings of a new session.
     pub(crate) fn new(engine: &Inner) -> Self {
@@ -166,16 +150,14 @@ impl ExtensionOptions for Settings {
                 }
             },
             _ => {
-                let keys = NAMES.map(|name| name.trim_start_matches("swath."));
+                let names = Vec::from_iter(self.entries().into_iter().map(|entry| entry.key));
+                let keys = names.iter().map(|name| name.trim_start_matches("swath."));
                 let hint = match nearest(key, keys) {
                     Some(key) => format!("did you mean swath.{key}?"),
-                    None => format!("valid settings: {}", NAMES.join(", ")),
+                    None => format!("valid settings: {}", names.join(", ")),
                 };
-                return fail(
-                    Error::sql(format!("setting `swath.{key}` does not exist"))
-                        .with_code(ErrorCode::UndefinedObject)
-                        .hint(hint),
-                );
+                let error = Error::sql(format!("setting `swath.{key}` does not exist"));
+                return fail(error.with_code(ErrorCode::UndefinedObject).hint(hint));
             }
         }
         Ok(())
@@ -183,10 +165,23 @@ impl ExtensionOptions for Settings {
 
     fn entries(&self) -> Vec<ConfigEntry> {
         let switch = |is_on| if is_on { "on" } else { "off" }.to_string();
-        let planning_limit = self
-            .planning_limit
-            .map_or("off".to_string(), |limit| format!("{}ms", limit.as_millis()));
-        let max_scan_bytes = self.max_scan_bytes.map_or("off".to_string(), |len| len.to_string());
+        let limit = |value: Option<String>| value.unwrap_or_else(|| switch(false));
+        let direction = if self.default_order.is_descending { "desc" } else { "asc" };
+        let values = [
+            ("reuse", switch(self.reuse)),
+            ("column_cache", switch(self.column_cache)),
+            ("frugal", switch(self.low_memory)),
+            ("repeatable", switch(self.repeatable)),
+            ("planning_limit", limit(self.planning_limit.map(|t| format!("{}ms", t.as_millis())))),
+            ("max_scan_bytes", limit(self.max_scan_bytes.map(|len| len.to_string()))),
+            ("default_order", direction.to_string()),
+            ("default_null_order", self.default_order.nulls.name().to_string()),
+            ("trace", switch(self.trace)),
+            ("embed_json", switch(self.embed_json)),
+            ("immediate_file_writes", switch(self.immediate_file_writes)),
+            ("single_task_bytes", self.single_task_bytes.to_string()),
+            ("threshold_divisor", self.threshold_divisor.to_string()),
+        ];
         let descriptions = [
             "Cache the partial aggregates of files, and read only new or changed files",
             "Keep file metadata, and columns that are read more than once, in memory",
@@ -202,21 +197,10 @@ impl ExtensionOptions for Settings {
             "Input size below which a statement whose row order is visible runs as one task",
             "For tests: divide the input sizes at which optimizer rules choose another plan",
         ];
-        let switches =
-            [self.reuse, self.column_cache, self.low_memory, self.repeatable].map(switch);
-        let direction = if self.default_order.is_descending { "desc" } else { "asc" };
-        let order = [direction, self.default_order.nulls.name()].map(String::from);
-        let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
-        let more = [self.trace, self.embed_json, self.immediate_file_writes].map(switch);
-        let sizes = [self.single_task_bytes.to_string(), self.threshold_divisor.to_string()];
-        let entries = NAMES.into_iter().zip(values.chain(more).chain(sizes)).zip(descriptions);
-        entries
-            .map(|((key, value), description)| ConfigEntry {
-                key: key.to_string(),
-                value: Some(value),
-                description,
-            })
-            .collect()
+        let entries = values.into_iter().zip(descriptions).map(|((name, value), description)| {
+            ConfigEntry { key: format!("swath.{name}"), value: Some(value), description }
+        });
+        entries.collect()
     }
 }
 
