@@ -6,12 +6,16 @@
 //! array that it derives has none. The registry is sharded by address, so threads that work on
 //! different arrays rarely use the same lock.
 //!
+//! A source that would have to compute codes first finds out, with a [`Demand`], whether any
+//! operator looks for them.
+//!
 //! The strings in nested columns are `Utf8`. Their codes are registered under the address of their
 //! bytes, which slices share, and are found only by [`cast_to_views`] and [`take_utf8_with_codes`].
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray, UInt32Array};
 use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
@@ -51,8 +55,30 @@ pub struct Codes {
     pub rows: ScalarBuffer<u32>,
 }
 
+/// Records whether an operator has looked for the codes of some arrays that have none.
+#[derive(Debug, Clone, Default)]
+pub struct Demand(Arc<AtomicBool>);
+
+impl Demand {
+    /// Returns the same array, for which [`Codes::find`] sets this demand.
+    pub fn watch(&self, array: ArrayRef) -> ArrayRef {
+        Attachment::Demand(self.clone()).attach(array)
+    }
+
+    /// Whether codes would be used.
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+#[derive(Clone)]
+enum Attachment {
+    Codes(Codes),
+    Demand(Demand),
+}
+
 struct Registered {
-    codes: Codes,
+    attachment: Attachment,
     nulls: Option<NullBuffer>,
     /// Those of a `Utf8` array.
     offsets: Option<ScalarBuffer<i32>>,
@@ -75,22 +101,22 @@ impl Drop for Owner {
     }
 }
 
-impl Codes {
-    /// The codes of an array, if it has some.
-    pub fn find(array: &dyn Array) -> Option<Codes> {
+impl Attachment {
+    fn find(array: &dyn Array) -> Option<Attachment> {
         let strings = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)?;
         let address = strings.views().as_ptr().addr();
         let entries = shard(address).read();
-        let Registered { codes, nulls, .. } = entries.get(&address)?;
+        let Registered { attachment, nulls, .. } = entries.get(&address)?;
         let has_same_nulls = match (nulls, strings.nulls()) {
             (Some(known), Some(found)) => known.inner().ptr_eq(found.inner()),
             (known, found) => known.is_none() && found.is_none(),
         };
-        (has_same_nulls && codes.rows.len() == strings.len()).then(|| codes.clone())
+        let is_slice =
+            matches!(attachment, Attachment::Codes(it) if it.rows.len() != strings.len());
+        (has_same_nulls && !is_slice).then(|| attachment.clone())
     }
 
-    /// Attaches the codes to `array`, which must have the values that they encode.
-    pub fn attach(self, array: ArrayRef) -> ArrayRef {
+    fn attach(self, array: ArrayRef) -> ArrayRef {
         let Some(strings) = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)
         else {
             return array;
@@ -98,13 +124,31 @@ impl Codes {
         let (views, buffers, nulls) = strings.clone().into_parts();
         let address = views.as_ptr().addr();
         let views = Buffer::from(bytes::Bytes::from_owner(Owner(views.into_inner())));
-        let registered = Registered { codes: self, nulls: nulls.clone(), offsets: None };
+        let registered = Registered { attachment: self, nulls: nulls.clone(), offsets: None };
         let _replaced = { shard(address).write().insert(address, registered) };
         #[expect(unsafe_code, reason = "validating each string again costs more than codes save")]
         // SAFETY: these are the parts of a valid array.
         let strings: datafusion::arrow::array::StringViewArray =
             unsafe { array_from_valid_views(views.into(), buffers, nulls) };
         Arc::new(strings)
+    }
+}
+
+impl Codes {
+    /// The codes of an array, if it has some.
+    pub fn find(array: &dyn Array) -> Option<Codes> {
+        match Attachment::find(array)? {
+            Attachment::Codes(codes) => Some(codes),
+            Attachment::Demand(demand) => {
+                demand.0.store(true, Ordering::Relaxed);
+                None
+            }
+        }
+    }
+
+    /// Attaches the codes to `array`, which must have the values that they encode.
+    pub fn attach(self, array: ArrayRef) -> ArrayRef {
+        Attachment::Codes(self).attach(array)
     }
 
     /// Like [`Codes::attach`]. The dictionary has string views.
@@ -116,7 +160,7 @@ impl Codes {
         let address = values.as_ptr().addr();
         let values = Buffer::from(bytes::Bytes::from_owner(Owner(values)));
         let registered = Registered {
-            codes: self,
+            attachment: Attachment::Codes(self),
             nulls: nulls.clone(),
             offsets: Some(offsets.inner().clone()),
         };
@@ -132,7 +176,8 @@ impl Codes {
     fn find_utf8(strings: &StringArray) -> Option<Codes> {
         let (address, len) = (strings.values().as_ptr().addr(), strings.len());
         let entries = shard(address).read();
-        let Registered { codes, nulls, offsets } = entries.get(&address)?;
+        let Registered { attachment, nulls, offsets } = entries.get(&address)?;
+        let Attachment::Codes(codes) = attachment else { return None };
         let first = offsets.as_ref()?.as_ptr().addr();
         let start = strings.value_offsets().as_ptr().addr().checked_sub(first)? / size_of::<i32>();
         let rows = (start + len <= codes.rows.len()).then(|| codes.rows.slice(start, len))?;
@@ -192,8 +237,10 @@ pub fn take_with_codes(
 ) -> Result<ArrayRef, ArrowError> {
     let taken = finish(take(array, indices, None)?);
     let is_worth_it = indices.null_count() == 0 && indices.len() >= ROWS_MIN;
-    let Some(Codes { dictionary, rows }) = is_worth_it.then(|| Codes::find(array)).flatten() else {
-        return Ok(taken);
+    let Codes { dictionary, rows } = match is_worth_it.then(|| Attachment::find(array)).flatten() {
+        Some(Attachment::Codes(codes)) => codes,
+        Some(Attachment::Demand(demand)) => return Ok(demand.watch(taken)),
+        None => return Ok(taken),
     };
     let rows: Vec<u32> = indices.values().iter().map(|idx| rows[*idx as usize]).collect();
     Ok(Codes { dictionary, rows: rows.into() }.attach(taken))
@@ -260,6 +307,17 @@ mod tests {
             &codes.into_array().expect("takes"),
             &take(&views, &indices, None).expect("takes")
         );
+    }
+
+    #[test]
+    fn a_search_for_codes_sets_the_demand_and_taking_rows_passes_it_on() {
+        let demand = Demand::default();
+        let array = demand.watch(Arc::new(StringViewArray::from(vec!["a"; 200])));
+        let indices = UInt32Array::from_iter_values(0..100);
+        let taken = take_with_codes(&array, &indices, |it| it).expect("takes");
+        assert!(!demand.is_set());
+        assert!(Codes::find(&taken).is_none());
+        assert!(demand.is_set());
     }
 
     #[test]

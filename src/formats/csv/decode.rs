@@ -22,6 +22,7 @@ use swath_common::logical_type::LogicalType;
 use swath_common::sql_type::sql_type_name;
 use swath_common::time_zone::local_to_utc;
 use swath_common::units::quote_literal;
+use swath_common::values::dictionary_codes::{Codes, Demand};
 use swath_common::values::parse;
 use swath_common::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros, Notation};
 use swath_common::values::rounding;
@@ -242,6 +243,8 @@ pub struct ColumnBuilder {
     local_zone: Option<Zone>,
     labels: Option<HashSet<Vec<u8>>>,
     rejects_period: bool,
+    /// Set if strings get dictionary codes once an operator looks for them.
+    demand: Option<Demand>,
 }
 
 enum Values {
@@ -315,6 +318,7 @@ impl ColumnBuilder {
             local_zone,
             labels,
             rejects_period: false,
+            demand: None,
         }
     }
 
@@ -579,6 +583,13 @@ impl ColumnBuilder {
         true
     }
 
+    /// If an operator looks for the dictionary codes of the next arrays, later ones will have them.
+    pub(crate) fn offer_codes(&mut self) {
+        if self.spec.data_type == DataType::Utf8View && !self.has_rules {
+            self.demand.get_or_insert_default();
+        }
+    }
+
     /// Discards all values since the last call of `finish`.
     pub(crate) fn clear(&mut self) {
         let rejects_period = self.rejects_period;
@@ -602,7 +613,17 @@ impl ColumnBuilder {
                     ticks.to_data().into_builder().data_type(wanted.clone()).build()?,
                 ));
             }
-            Values::Text(builder) | Values::Cast(builder) => Arc::new(builder.finish()),
+            Values::Text(builder) | Values::Cast(builder) => {
+                let codes = builder.take_codes();
+                let strings: ArrayRef = Arc::new(builder.finish());
+                match (codes, &self.demand) {
+                    (Some((dictionary, rows)), _) => {
+                        Codes { dictionary, rows: rows.into() }.attach(strings)
+                    }
+                    (None, Some(demand)) if !demand.is_set() => demand.watch(strings),
+                    (None, _) => strings,
+                }
+            }
         };
         if array.data_type() == wanted { Ok(array) } else { convert(&array, &self.spec) }
     }

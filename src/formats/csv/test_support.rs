@@ -8,6 +8,7 @@ use datafusion::arrow::array::{AsArray, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::binary;
+use swath_common::values::dictionary_codes::Codes;
 
 use super::decode::ColumnSpec;
 use super::dialect::{Dialect, Ragged};
@@ -75,7 +76,7 @@ fn request(mode: ReadMode, batch_rows: usize) -> ReadRequest {
 }
 
 /// Reads columns `a` (BIGINT), `b` (VARCHAR) and `c` (DOUBLE), `step` bytes at a time.
-fn batches(text: &[u8], step: usize, end: u64, mode: ReadMode) -> (Rows, Arc<Rejects>) {
+pub(super) fn batches(text: &[u8], step: usize, end: u64, mode: ReadMode) -> (Rows, Arc<Rejects>) {
     // Covers both many small batches and full strides.
     let request = request(mode, [3, 100][text.len() % 2]);
     let input = Input {
@@ -115,6 +116,9 @@ pub fn read(
     for batch in batches {
         match batch {
             Ok(batch) => {
+                if let Some(codes) = Codes::find(batch.column(1)) {
+                    assert_eq!(&codes.into_array().expect("strings"), batch.column(1));
+                }
                 let keys = batch.column(0).as_primitive::<Int64Type>().iter();
                 let rest = batch
                     .column(1)

@@ -41,6 +41,11 @@ impl ColumnBuilder {
         fields: &ColumnFields<'_>,
         stops_at_error: bool,
     ) -> Vec<(ValueIssue, Field, usize)> {
+        if let (Values::Text(builder), Some(demand)) = (&mut self.values, &self.demand)
+            && demand.is_set()
+        {
+            builder.collect_codes();
+        }
         let (mut issues, mut spans) = (Vec::new(), [Span::default(); STRIDE]);
         let (mut bare, mut plain) = (spans, [[0; LEN_MAX]; STRIDE + 1]);
         let mut parsed =

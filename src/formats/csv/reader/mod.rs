@@ -227,6 +227,11 @@ impl CsvReader {
             return Ok(None);
         }
         let schema = Arc::clone(&self.request.schema);
+        for column in &mut self.columns[..schema.fields().len()] {
+            if !is_finished && let Column::Field { builder, .. } = column {
+                builder.offer_codes();
+            }
+        }
         let arrays = self.finish_columns(&schema, row_count)?;
         let options = RecordBatchOptions::new().with_row_count(Some(row_count));
         let mut batch =

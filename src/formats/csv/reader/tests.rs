@@ -1,8 +1,10 @@
 //! Differential tests: buffering, the scanner and the prefilter never change what is read.
 
+use swath_common::values::dictionary_codes::Codes;
+
 use crate::csv::dialect::Ragged;
 use crate::csv::reject::OnError;
-use crate::csv::test_support::{ReadMode, read};
+use crate::csv::test_support::{ReadMode, batches, read};
 
 /// Generates inputs with more and more irregular lines, each with an end offset and options.
 fn for_random_inputs(mut check: impl FnMut(&str, u64, ReadMode)) {
@@ -96,4 +98,21 @@ fn prefilter_keeps_all_matching_rows() {
         }
     });
     assert!(dropped_count > 0, "the filter was tried");
+}
+
+#[test]
+fn strings_have_codes_once_an_operator_has_looked_for_them() {
+    let lines = "1,ä,1\n2,,2\n3,5\" pipe,3\n4,\"longer than a view\",4\n5,\"\",5\n";
+    // A text of odd length is read in batches of 100 rows.
+    let text = lines.repeat(100);
+    let text = text.trim_end().as_bytes();
+    let (ragged, on_error) = (Ragged::Error, OnError::Error);
+    let mode = ReadMode { ragged, on_error, with_scanner: true, with_prefilter: false };
+    let later = batches(text, usize::MAX, u64::MAX, mode).0.skip(2);
+    let found = later.map(|batch| Codes::find(batch.expect("well-formed").column(1)).is_some());
+    assert_eq!(Vec::from_iter(found), [false, true, true]);
+    let expected = read(text, usize::MAX, u64::MAX, ReadMode { with_scanner: false, ..mode });
+    for step in [7, 64, usize::MAX] {
+        assert_eq!(read(text, step, u64::MAX, mode), expected, "by {step}");
+    }
 }

@@ -11,6 +11,7 @@
 //! in real files, handles that record. (Bitmasks and prefix XOR as in Langdale and Lemire, "Parsing
 //! Gigabytes of JSON per Second", VLDB Journal 28, 2019.)
 
+mod dictionary;
 pub(crate) mod fields;
 pub(crate) mod numbers;
 pub(crate) mod stems;

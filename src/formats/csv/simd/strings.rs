@@ -2,36 +2,39 @@
 //! buffers.
 //!
 //! Arrow's builder makes a call to copy each string and then scans it again. This one copies 16 or
-//! 64 bytes at once, whatever the length, and records the true length in the view. While there are
-//! few distinct long strings, each keeps the same view across arrays, so that grouping by them does
-//! not need to read their bytes.
+//! 64 bytes at once, whatever the length, and records the true length in the view. A column with
+//! few distinct strings goes through a [`Dictionary`] if they are long or not ASCII, or if their
+//! codes are wanted.
 
-use datafusion::arrow::array::{MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray};
-use datafusion::arrow::buffer::Buffer;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray,
+};
+use datafusion::arrow::buffer::{Buffer, NullBuffer};
 use swath_common::cpu::with_best_instructions;
-use swath_common::hash_index::HASH_FACTOR;
 use swath_common::values::parse::DUMP_NULL;
 use swath_common::values::parse::digits::HIGHEST_BITS;
 
 use super::ESCAPE;
+use super::dictionary::{Dictionary, NULL_CODE};
 use super::fields::{Lanes, STRIDE, Span, each_lane, strip_quotes};
 use crate::csv::tokenizer::Tokenizer;
 
 const VIEW_LEN: usize = size_of::<u128>();
-const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;
+pub(super) const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;
 /// The position of the buffer offset in a view.
-const OFFSET_SHIFT: u32 = u64::BITS + u32::BITS;
+pub(super) const OFFSET_SHIFT: u32 = u64::BITS + u32::BITS;
 /// Strings up to this length are copied with one copy of exactly this length.
 const COPY_LEN: usize = 4 * VIEW_LEN;
 const BLOCK_LEN_MIN: usize = 8 * 1024;
 const BLOCK_LEN_MAX: usize = 2 * 1024 * 1024;
 
-/// The number of slots in a dictionary, most of which stay empty.
-const SLOT_COUNT: usize = 1 << 14;
-/// The number of slots that are probed for a string.
-const PROBES_MAX: usize = 8;
-/// The limit on the total length of a dictionary's strings, because each array retains them all.
-const DICTIONARY_LEN_MAX: usize = 48 * 1024;
+/// A dictionary is faster than validation if one of this many short strings is not ASCII.
+const ROWS_PER_NON_ASCII: usize = 16;
+/// Operators start again with each version of a dictionary. So while it grows, an array has codes
+/// only if it has this many rows for each value.
+const ROWS_PER_VALUE_MIN: usize = 8;
 /// After a dictionary overflows, this many arrays are built without one.
 const DICTIONARY_PAUSE: usize = 64;
 
@@ -47,133 +50,20 @@ pub(crate) struct ViewBuilder {
     last_len: usize,
     /// Its strings are the first buffer of the array.
     dictionary: Option<Dictionary>,
+    /// The code of each row, if they are collected. They are invalid once the dictionary is full.
+    codes: Option<Vec<u32>>,
+    /// The values of the dictionary that the last codes refer to.
+    values: Option<ArrayRef>,
+    /// The number of values in the dictionary before this array.
+    known_count: usize,
+    /// The short strings of this array that were validated as UTF-8.
+    non_ascii_count: usize,
     /// The number of arrays until a dictionary is tried again.
     pause: usize,
     /// Whether the last field was in double quotes, so that the next ones probably are.
     has_quotes: bool,
     /// Room for an unescaped value.
     unescaped: Vec<u8>,
-}
-
-/// A set of distinct long strings.
-#[derive(Debug)]
-struct Dictionary {
-    /// Indices into `entries`, whose first entry marks an empty slot.
-    slots: Box<[u16; SLOT_COUNT]>,
-    entries: Vec<Entry>,
-    strings: Vec<u8>,
-    /// The copy of the strings that the last array refers to.
-    shared: Buffer,
-    has_overflowed: bool,
-    /// Whether one of the strings could be mistaken for the escaped form of another.
-    has_escapes: bool,
-}
-
-#[derive(Debug, Default)]
-struct Entry {
-    /// The first and the last eight bytes.
-    ends: [u64; 2],
-    view: u128,
-}
-
-impl Dictionary {
-    fn new() -> Self {
-        Dictionary {
-            slots: Box::new([0; SLOT_COUNT]),
-            entries: vec![Entry::default()],
-            strings: Vec::new(),
-            shared: Buffer::default(),
-            has_overflowed: false,
-            has_escapes: false,
-        }
-    }
-
-    /// Sets the views of the unquoted fields that are in the dictionary, and returns the others.
-    #[inline(never)]
-    fn known_views(
-        &self,
-        text: &[u8],
-        spans: &[Span],
-        quote: Option<u8>,
-        lanes: Lanes,
-        views: &mut [u128; STRIDE],
-    ) -> Lanes {
-        let mut others = 0;
-        for lane in each_lane(lanes) {
-            let field = &text[spans[lane].range()];
-            if field.len() > INLINE_LEN_MAX
-                && Some(field[0]) != quote
-                && let Ok(view) = self.find(field)
-            {
-                views[lane] = view;
-            } else {
-                others |= 1 << lane;
-            }
-        }
-        others
-    }
-
-    /// The view of a long string, which is added if it is new, is valid UTF-8 and fits.
-    #[inline(always)]
-    fn view(&mut self, text: &[u8]) -> Option<u128> {
-        match self.find(text) {
-            Ok(view) => Some(view),
-            Err(slot) => self.add(text, slot?),
-        }
-    }
-
-    /// The view of a long string, or else a free slot for it.
-    #[inline(always)]
-    fn find(&self, text: &[u8]) -> Result<u128, Option<usize>> {
-        let [first, last] = ends_of(text).ok_or(None)?;
-        let ends_cover_all = text.len() <= VIEW_LEN;
-        let mut mixed = first;
-        if !ends_cover_all {
-            for word in &text.as_chunks().0[1..] {
-                mixed = mixed.wrapping_mul(HASH_FACTOR).rotate_left(32) ^ u64::from_le_bytes(*word);
-            }
-        }
-        let product = u128::from(mixed ^ HASH_FACTOR) * u128::from(last ^ HASH_FACTOR.swap_bytes());
-        let home = (((product >> 64) ^ product) as u64 >> 32) as usize;
-        for probe in 0..PROBES_MAX {
-            let slot = (home ^ probe) % SLOT_COUNT;
-            let Entry { ends, view } = &self.entries[usize::from(self.slots[slot])];
-            if ends[0] == first
-                && ends[1] == last
-                && *view as u32 as usize == text.len()
-                && (ends_cover_all
-                    || self.strings[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
-            {
-                return Ok(*view);
-            }
-            if self.slots[slot] == 0 {
-                return Err(Some(slot));
-            }
-        }
-        Err(None)
-    }
-
-    #[cold]
-    fn add(&mut self, text: &[u8], slot: usize) -> Option<u128> {
-        self.has_overflowed |= self.strings.len() + text.len() > DICTIONARY_LEN_MAX;
-        if self.has_overflowed || std::str::from_utf8(text).is_err() {
-            return None;
-        }
-        let (ends, view) = (ends_of(text)?, long_view(text, 0, self.strings.len())?);
-        self.slots[slot] = u16::try_from(self.entries.len()).ok()?;
-        self.entries.push(Entry { ends, view });
-        self.has_escapes |= memchr::memchr2(b'"', ESCAPE, text).is_some();
-        self.strings.extend_from_slice(text);
-        Some(view)
-    }
-
-    /// The buffer of its strings, which is shared until more are added.
-    fn block(&mut self) -> Buffer {
-        if self.shared.len() != self.strings.len() {
-            self.shared = Buffer::from_slice_ref(&self.strings);
-        }
-        self.shared.clone()
-    }
 }
 
 impl ViewBuilder {
@@ -185,14 +75,34 @@ impl ViewBuilder {
             blocks: Vec::new(),
             last_len: 0,
             dictionary: None,
+            codes: None,
+            values: None,
+            known_count: 0,
+            non_ascii_count: 0,
             pause: 0,
             has_quotes: false,
             unescaped: Vec::new(),
         }
     }
 
+    /// Collects the codes of this array, unless it has rows already or a dictionary has overflowed.
+    pub(crate) fn collect_codes(&mut self) {
+        if self.views.is_empty() && self.pause == 0 {
+            self.dictionary.get_or_insert_with(Dictionary::new);
+            self.codes = Some(Vec::with_capacity(self.views.capacity()));
+        }
+    }
+
+    #[inline]
+    fn push(&mut self, view: u128, code: u32) {
+        self.views.push(view);
+        if let Some(codes) = &mut self.codes {
+            codes.push(code);
+        }
+    }
+
     pub(crate) fn append_null(&mut self) {
-        self.views.push(0);
+        self.push(0, NULL_CODE);
         self.nulls.append_null();
     }
 
@@ -204,8 +114,12 @@ impl ViewBuilder {
     /// The same for the first `len` of some bytes, which is faster if more bytes follow.
     #[inline]
     pub(crate) fn append_prefix(&mut self, bytes: &[u8], len: usize) -> bool {
-        let Some(view) = self.view(bytes, len) else { return false };
-        self.views.push(view);
+        let found = match len > INLINE_LEN_MAX || self.codes.is_some() {
+            true => self.encode(bytes, len),
+            false => self.view(bytes, len).map(|view| (view, NULL_CODE)),
+        };
+        let Some((view, code)) = found else { return false };
+        self.push(view, code);
         self.nulls.append_non_null();
         true
     }
@@ -219,7 +133,7 @@ impl ViewBuilder {
         tokenizer: &Tokenizer,
         mut dump_null_count: Option<&mut u64>,
     ) -> usize {
-        let (mut views, quote) = ([0; STRIDE], tokenizer.quote());
+        let (mut views, mut codes, quote) = ([0; STRIDE], [NULL_CODE; STRIDE], tokenizer.quote());
         let mut stripped;
         let bare = if self.has_quotes {
             stripped = [Span::default(); STRIDE];
@@ -230,28 +144,18 @@ impl ViewBuilder {
         } else {
             spans
         };
-        let mut others = with_best_instructions(
-            #[inline(always)]
-            || match self.has_quotes {
-                true => plain_views::<true>(text, bare, quote, &mut views),
-                false => plain_views::<false>(text, bare, quote, &mut views),
-            },
-        );
+        let others = match self.dictionary.as_mut().filter(|known| !known.is_full) {
+            Some(dictionary) => dictionary.find_fields(text, bare, quote, &mut views, &mut codes),
+            None => with_best_instructions(
+                #[inline(always)]
+                || match self.has_quotes {
+                    true => plain_views::<true>(text, bare, quote, &mut views),
+                    false => plain_views::<false>(text, bare, quote, &mut views),
+                },
+            ),
+        };
         self.has_quotes =
             quote == Some(b'"') && spans.last().and_then(|last| last.front(text)) == Some(b"\"");
-        let is_long = |lane: usize| bare[lane].len() > MAX_INLINE_VIEW_LEN;
-        if self.dictionary.is_none()
-            && self.pause == 0
-            && self.views.is_empty()
-            && spans.len() == STRIDE
-            && each_lane(others).any(is_long)
-        {
-            self.dictionary = Some(Dictionary::new());
-        }
-        if let Some(dictionary) = self.dictionary.as_ref().filter(|known| !known.has_overflowed) {
-            let spans = if dictionary.has_escapes { spans } else { bare };
-            others = dictionary.known_views(text, spans, quote, others, &mut views);
-        }
         let (mut count, mut marked) = (spans.len().min(STRIDE), 0);
         for lane in each_lane(others) {
             let field = spans[lane].field(text, quote);
@@ -262,49 +166,57 @@ impl ViewBuilder {
                 *count += 1;
                 is_null = true;
             }
-            let view = if field.escaped && !is_null {
+            let found = if field.escaped && !is_null {
                 let mut value = std::mem::take(&mut self.unescaped);
                 let len = tokenizer.unescape(text, field, &mut value);
-                let view = self.view(&value, len);
+                let found = self.encode(&value, len);
                 self.unescaped = value;
-                view
+                found
             } else if !is_null {
-                self.view(&text[field.start..], field.end - field.start)
+                self.encode(&text[field.start..], field.end - field.start)
             } else {
                 self.nulls.append_n_non_nulls(lane - marked);
                 self.nulls.append_null();
                 marked = lane + 1;
-                Some(0)
+                Some((0, NULL_CODE))
             };
-            let Some(view) = view else {
+            let Some(found) = found else {
                 count = lane;
                 break;
             };
-            views[lane] = view;
+            (views[lane], codes[lane]) = found;
         }
         self.views.extend_from_slice(&views[..count]);
+        if let Some(all) = &mut self.codes {
+            all.extend_from_slice(&codes[..count]);
+        }
         self.nulls.append_n_non_nulls(count - marked);
         count
     }
 
-    /// The view of the first `len` of some bytes, if they are UTF-8.
+    /// The view of the first `len` of some bytes, if they are UTF-8, and any code that they have.
+    #[inline(always)]
+    fn encode(&mut self, bytes: &[u8], len: usize) -> Option<(u128, u32)> {
+        if let Some(dictionary) = &mut self.dictionary
+            && !dictionary.is_full
+            && let Some(found) = dictionary.find_or_add(bytes, len)
+        {
+            return Some(found);
+        }
+        Some((self.view(bytes, len)?, NULL_CODE))
+    }
+
+    /// The same without the dictionary.
     #[inline(always)]
     fn view(&mut self, bytes: &[u8], len: usize) -> Option<u128> {
         let text = &bytes[..len];
         if len <= INLINE_LEN_MAX {
-            let head = bytes
-                .first_chunk()
-                .map_or_else(|| load_padded(text), |head| u128::from_le_bytes(*head));
-            let masked = head & !(u128::MAX << (len * 8));
-            let is_ascii = (masked | masked >> 64) as u64 & HIGHEST_BITS == 0;
-            return (is_ascii || is_utf8(bytes, len))
-                .then_some((masked << u32::BITS) | len as u128);
-        }
-        if let Some(dictionary) = &mut self.dictionary
-            && !dictionary.has_overflowed
-            && let Some(view) = dictionary.view(text)
-        {
-            return Some(view);
+            let view = inline_view(bytes, len);
+            if (view | view >> 64) as u64 & HIGHEST_BITS == 0 {
+                return Some(view);
+            }
+            self.non_ascii_count += 1;
+            return is_utf8(bytes, len).then_some(view);
         }
         let is_ascii =
             len <= COPY_LEN && bytes.first_chunk::<COPY_LEN>().is_some_and(|head| head.is_ascii());
@@ -350,6 +262,23 @@ impl ViewBuilder {
         len
     }
 
+    /// The values of the dictionary and the code of each row, for the array that is finished next.
+    pub(crate) fn take_codes(&mut self) -> Option<(ArrayRef, Vec<u32>)> {
+        let codes = self.codes.take()?;
+        let dictionary = self.dictionary.as_mut().filter(|known| !known.is_full)?;
+        let count = dictionary.views().len();
+        if count > self.known_count && count * ROWS_PER_VALUE_MIN > codes.len() {
+            return None;
+        }
+        self.values.take_if(|values| values.len() < count);
+        let values = self.values.get_or_insert_with(|| {
+            let nulls: NullBuffer = (0..count).map(|code| code != NULL_CODE as usize).collect();
+            let blocks = vec![dictionary.block()];
+            Arc::new(build_array(dictionary.views().collect(), blocks, Some(nulls)))
+        });
+        Some((Arc::clone(values), codes))
+    }
+
     /// The array of all strings since the last call.
     pub(crate) fn finish(&mut self) -> StringViewArray {
         self.flush();
@@ -358,29 +287,43 @@ impl ViewBuilder {
         self.last_len = blocks.iter().map(Buffer::len).sum();
         self.views.reserve(views.len());
         self.pause = self.pause.saturating_sub(1);
+        let is_slow = self.last_len > 0 || self.non_ascii_count * ROWS_PER_NON_ASCII > views.len();
+        (self.codes, self.non_ascii_count) = (None, 0);
         if let Some(dictionary) = &mut self.dictionary {
             // A short array should not get its own copy of a large dictionary.
-            let len = dictionary.strings.len();
-            let is_wasteful = len != dictionary.shared.len() && len > (views.len() + 16) * COPY_LEN;
+            let is_wasteful = dictionary.unshared_len() > (views.len() + 16) * COPY_LEN;
             blocks.insert(0, dictionary.block());
-            if dictionary.has_overflowed || is_wasteful {
-                (self.dictionary, self.pause) = (None, DICTIONARY_PAUSE);
+            self.known_count = dictionary.views().len();
+            if dictionary.is_full || is_wasteful {
+                (self.dictionary, self.values) = (None, None);
+                (self.known_count, self.pause) = (0, DICTIONARY_PAUSE);
             }
-        } else if self.pause == 0 && self.last_len > 0 {
+        } else if self.pause == 0 && is_slow && views.len() >= STRIDE {
             self.dictionary = Some(Dictionary::new());
         }
-        if cfg!(any(debug_assertions, fuzzing)) {
-            return StringViewArray::new(views.into(), blocks, nulls);
-        }
-        #[expect(unsafe_code, reason = "validation would scan each string a second time")]
-        // SAFETY: every view was built from bytes that were checked to be ASCII (`plain_views`) or
-        // UTF-8 (`view`). It has their length, and either all the bytes padded with zeros, or the
-        // first four and the location of a copy. Copied bytes are never modified, and a dictionary
-        // is added or removed only between arrays. Tests and fuzzing take the branch above, in
-        // which Arrow validates every view.
-        unsafe {
-            StringViewArray::new_unchecked(views.into(), blocks, nulls)
-        }
+        build_array(views, blocks, nulls)
+    }
+}
+
+/// The array of the views that a builder or its dictionary has made.
+fn build_array(
+    views: Vec<u128>,
+    mut blocks: Vec<Buffer>,
+    nulls: Option<NullBuffer>,
+) -> StringViewArray {
+    // Arrow compares and sorts faster if an array has no buffers.
+    blocks.pop_if(|block| block.is_empty());
+    if cfg!(any(debug_assertions, fuzzing)) {
+        return StringViewArray::new(views.into(), blocks, nulls);
+    }
+    #[expect(unsafe_code, reason = "validation would scan each string a second time")]
+    // SAFETY: every view was built from bytes that were checked to be ASCII (`plain_views`) or
+    // UTF-8 (`view`, `Dictionary::add`). It has their length, and either all the bytes padded with
+    // zeros, or the first four and the location of a copy. Copied bytes are never modified, and a
+    // dictionary is added or removed only between arrays. Tests and fuzzing take the branch above,
+    // in which Arrow validates every view.
+    unsafe {
+        StringViewArray::new_unchecked(views.into(), blocks, nulls)
     }
 }
 
@@ -441,14 +384,17 @@ fn has_escape(word: u64) -> bool {
     differs(b'"') & differs(ESCAPE) & HIGHEST_BITS != HIGHEST_BITS
 }
 
+/// The view that holds the first `len` of some bytes, which are at most [`INLINE_LEN_MAX`].
 #[inline(always)]
-fn ends_of(text: &[u8]) -> Option<[u64; 2]> {
-    Some([u64::from_le_bytes(*text.first_chunk()?), u64::from_le_bytes(*text.last_chunk()?)])
+pub(super) fn inline_view(bytes: &[u8], len: usize) -> u128 {
+    let head =
+        bytes.first_chunk().map_or_else(|| load_padded(bytes), |it| u128::from_le_bytes(*it));
+    ((head & !(u128::MAX << (len * 8))) << u32::BITS) | len as u128
 }
 
 /// The view of a long string that is stored in a buffer.
 #[inline(always)]
-fn long_view(text: &[u8], block: usize, offset: usize) -> Option<u128> {
+pub(super) fn long_view(text: &[u8], block: usize, offset: usize) -> Option<u128> {
     let (len, head) = (u32::try_from(text.len()).ok()?, u32::from_le_bytes(*text.first_chunk()?));
     let location = ((block as u128) << u64::BITS) | ((offset as u128) << OFFSET_SHIFT);
     Some(u128::from(len) | (u128::from(head) << u32::BITS) | location)
@@ -465,9 +411,10 @@ fn load_padded(part: &[u8]) -> u128 {
 
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::array::Array;
+    use datafusion::arrow::array::cast::AsArray;
 
     use super::*;
+    use crate::csv::dialect::Dialect;
 
     /// Fields as they are written, with their values.
     fn fields(round: usize) -> Vec<(String, Option<String>)> {
@@ -507,6 +454,11 @@ mod tests {
         for (len, at) in (1..80).flat_map(|len| [(len, 0), (len, len / 2), (len, len - 1)]) {
             let mut fields = [vec![b'a'; len], vec![b'a'; len], vec![b'a'; 80]];
             fields[1][at] = 0xc3;
+            if at == 0 {
+                builder = ViewBuilder::new();
+            } else {
+                builder.collect_codes();
+            }
             let (text, spans) = Span::joined(&fields);
             assert_eq!(builder.append_fields(&text, &spans, &tokenizer, None), 1);
             assert!(!builder.append(&fields[1]));
@@ -514,15 +466,63 @@ mod tests {
         }
     }
 
-    #[test]
-    fn an_escaped_field_is_not_taken_for_a_known_string() {
-        let (mut builder, tokenizer) = (ViewBuilder::new(), Tokenizer::new(&Default::default()));
-        let values = ["a long \"\" string", "a long \" string", "a\"b", "ab", ""].repeat(50);
-        let quoted = values.iter().map(|value| format!("\"{}\"", value.replace('"', "\"\"")));
-        let (text, spans) = Span::joined(&Vec::from_iter(quoted));
+    /// Builds an array, checks it and any codes against `expected`, and returns their dictionary.
+    fn check_codes(
+        builder: &mut ViewBuilder,
+        quote: u8,
+        written: &[String],
+        expected: &[Option<String>],
+    ) -> Option<ArrayRef> {
+        let tokenizer = Tokenizer::new(&Dialect { quote: Some(quote), ..Dialect::default() });
+        let (text, spans) = Span::joined(written);
+        builder.collect_codes();
         for spans in spans.chunks(STRIDE) {
-            builder.append_fields(&text, spans, &tokenizer, None);
+            assert_eq!(builder.append_fields(&text, spans, &tokenizer, Some(&mut 0)), spans.len());
         }
-        assert_eq!(builder.finish(), StringViewArray::from(values));
+        builder.append_null();
+        assert!(builder.append(b"last"));
+        let expected = expected.iter().map(Option::as_deref).chain([None, Some("last")]);
+        let (expected, codes) = (Vec::from_iter(expected), builder.take_codes());
+        assert_eq!(Vec::from_iter(&builder.finish()), expected);
+        let (dictionary, codes) = codes?;
+        let values = Vec::from_iter(dictionary.as_string_view());
+        assert_eq!(Vec::from_iter(codes.iter().map(|code| values[*code as usize])), expected);
+        Some(dictionary)
+    }
+
+    #[test]
+    fn a_null_quoted_or_escaped_field_is_not_taken_for_a_known_string() {
+        for (quote, len) in ["\"", "'", "~"].into_iter().flat_map(|it| [1, 13, 40].map(|n| (it, n)))
+        {
+            let word = "a".repeat(len);
+            let values = ["w", "QwQ", "wQ", "wQQ", "", "QQ", DUMP_NULL]
+                .map(|form| form.replace('Q', quote).replace('w', &word));
+            let quoted = values.map(|value| {
+                (format!("{quote}{}{quote}", value.replace(quote, &quote.repeat(2))), Some(value))
+            });
+            let bare =
+                [(word.clone(), Some(word)), (String::new(), None), (DUMP_NULL.into(), None)];
+            let (written, expected): (Vec<_>, Vec<_>) =
+                quoted.into_iter().chain(bare).cycle().take(6 * STRIDE).unzip();
+            let quote = quote.as_bytes()[0];
+            assert!(check_codes(&mut ViewBuilder::new(), quote, &written, &expected).is_some());
+        }
+    }
+
+    #[test]
+    fn arrays_share_a_dictionary_until_it_grows_or_overflows() {
+        let mut builder = ViewBuilder::new();
+        let mut check = |count: usize, len: usize| {
+            let written = Vec::from_iter((0..200).map(|row| format!("ä{:0len$}", row % count)));
+            let expected = Vec::from_iter(written.iter().cloned().map(Some));
+            check_codes(&mut builder, b'"', &written, &expected)
+        };
+        let first = check(5, 3).expect("codes");
+        assert!(Arc::ptr_eq(&first, &check(4, 3).expect("codes")));
+        assert!(!Arc::ptr_eq(&first, &check(5, 20).expect("codes")));
+        assert!(check(100, 3).is_none() && check(99, 3).is_some());
+        assert!(check(200, 300).is_none());
+        assert!((0..DICTIONARY_PAUSE).all(|_| check(2, 1).is_none()));
+        assert!(check(2, 1).is_some());
     }
 }
