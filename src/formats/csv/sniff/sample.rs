@@ -12,7 +12,7 @@ use super::grid::Grid;
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::csv::shape::row_filter::RowFilter;
 use crate::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
-use crate::text::type_inference::{Evidence, Quoting, ValueKind};
+use crate::text::type_inference::{ColumnObserver, Evidence, Quoting, ValueKind};
 
 /// Collects evidence from a sample in the middle or at the end of a file.
 ///
@@ -208,18 +208,27 @@ pub(super) fn gather_evidence(
     width: usize,
     options: &CsvOptions,
 ) -> Vec<Evidence> {
-    let mut evidence: Vec<Evidence> = (0..width).map(|_| Evidence::default()).collect();
     let has_quotes = records.iter().any(|record| !record.quoted.is_empty());
     let unquoted = if has_quotes { Quoting::Unquoted } else { Quoting::Unused };
-    for record in records {
-        let mut quoted = record.quoted.iter().peekable();
-        for (idx, (column, value)) in evidence.iter_mut().zip(&record.values).enumerate() {
-            let quoting = quoted.next_if(|at| **at == idx).map_or(unquoted, |_| Quoting::Quoted);
-            observe(column, value, quoting, options);
+    let (mut rows, mut text) = (Vec::from_iter(records), String::new());
+    let mut evidence = Vec::with_capacity(width);
+    for idx in 0..width {
+        rows.retain(|row| idx < row.values.len());
+        // The observer loads whole vectors, so it is fast only where more text follows a value.
+        text.clear();
+        text.extend(rows.iter().map(|row| &*row.values[idx]));
+        let (mut observer, mut end) = (ColumnObserver::new(&options.notation, has_quotes), 0_usize);
+        for row in &rows {
+            let (value, start) = (&row.values[idx], end);
+            end += value.len();
+            if !is_null_word(value, options) {
+                let quoting = row.quoted.binary_search(&idx).map_or(unquoted, |_| Quoting::Quoted);
+                observer.observe(&text, start..end, quoting);
+            }
         }
-    }
-    for (idx, column) in evidence.iter_mut().enumerate() {
+        let mut column = observer.finish();
         column.compare_fractions(values_of(records, idx));
+        evidence.push(column);
     }
     if options.all_varchar {
         evidence.iter_mut().for_each(Evidence::force_text);
@@ -257,4 +266,43 @@ pub(crate) fn is_text_value(value: &str) -> bool {
 
 pub(crate) fn is_text(evidence: &Evidence) -> bool {
     evidence.is_text()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::parquet::decode::fuzzing::sample::Random;
+
+    /// `#` is any digit.
+    const FORMS: &str = "#|###|-##|####|#.#|-#.##|#.###|###.###|####.###|#,#|-#,#|##,##|#,###|\
+        ####,####|#######.#######|.#|,#|#E#|$#|NA||word|t|202#-0#-2#|2#2#-01-1# 1#:00:0#|\
+        2024-01-0#T0#:00:00.##0Z|2024-01-01 00:00:0#+0#:00|1#:3#";
+
+    #[test]
+    fn columns_give_the_evidence_of_single_fields() {
+        let dialect = Dialect { delimiter: Some(b';'), ..Dialect::default() };
+        let forms = Vec::from_iter(FORMS.split('|'));
+        for seed in 0..2000 {
+            let (mut random, mut options) = (Random::new(seed), CsvOptions::default());
+            options.notation.decimal = random.pick(b"..,");
+            let (usual, rare) = (random.pick(&forms), random.pick(&forms));
+            let has_quotes = seed % 3 == 0;
+            let unquoted = if has_quotes { Quoting::Unquoted } else { Quoting::Unused };
+            let (mut text, mut expected) = ("short\n".to_string(), Evidence::default());
+            for row in 0..80 {
+                let form = random.pick(&[usual, usual, rare]);
+                let fill =
+                    |it: char| if it == '#' { char::from(random.pick(b"01259")) } else { it };
+                let value: String = form.chars().map(fill).collect();
+                let is_quoted = has_quotes && row % 4 == 1;
+                let (quote, quoting) =
+                    if is_quoted { ("\"", Quoting::Quoted) } else { ("", unquoted) };
+                text += &format!("a;{quote}{value}{quote}\n");
+                observe(&mut expected, &value, quoting, &options);
+            }
+            let records = read_records(&dialect, text.as_bytes(), false, usize::MAX);
+            expected.compare_fractions(values_of(&records, 1));
+            assert_eq!(gather_evidence(&records, 2, &options)[1], expected, "{usual} and {rare}");
+        }
+    }
 }

@@ -130,8 +130,11 @@ impl<'a> ColumnObserver<'a> {
         evidence.observe_field(value, quoting, self.notation);
         let after = evidence.numbers.counters().map(|count| *count);
         let is_decided = form & COMMA == 0 || string_count == 0 && evidence.numbers.has_no_lists();
+        // Among many strings, a number with a thousands separator is no longer parsed.
+        let is_grouped = self.notation.decimal != b'.' && value.contains('.');
         if self.is_plain
             && is_decided
+            && !is_grouped
             && evidence.string_count == string_count
             && after != before
             && let Ok(slot) = u8::try_from(self.repeats.len() + 1)
