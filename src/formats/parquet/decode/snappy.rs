@@ -5,8 +5,10 @@
 //! both kinds alike: it selects a source address and copies a fixed number of bytes. A fuzz
 //! target compares it with the `snap` crate.
 //!
-//! The time of a suite with this decoder, over that with `snap`, is 0.94 for `telemetry`, 0.95 for
-//! `h2o`, 0.97 for `tpch-1` and 1.00 for `clickbench`.
+//! Where an element starts depends on the one before, so the processor would wait for each tag to
+//! be parsed. A [`Window`] parses every byte as if it were a tag, which leaves one load in that
+//! chain. Decoding several pages in one loop would hide the wait too, but most large pages are a
+//! dictionary or alone in their column chunk.
 #![expect(unsafe_code, reason = "copies past the end of an element, into uninitialized memory")]
 
 use std::hint::select_unpredictable;
@@ -20,25 +22,8 @@ const MARGIN: usize = STEP + 16;
 
 /// [`decode_pairs`] earns a credit for each byte and pays this much each time it stops. It is not
 /// tried again once its credit is used up, as happens early in text.
-const PAIR_EXIT_BYTES: usize = 48;
+const PAIR_EXIT_BYTES: usize = 400;
 const PAIR_CREDIT_MAX: usize = 4096;
-
-/// For each tag, the length of its element and the part of the offset that the tag holds. A literal
-/// has an offset that no length exceeds, and a long element a length that no offset reaches.
-static ELEMENTS: [(u32, u32); 256] = {
-    let mut elements = [(0, 0); 256];
-    let mut tag = 0;
-    while tag < 256 {
-        elements[tag as usize] = match tag & 3 {
-            0 if tag >> 2 < 60 => ((tag >> 2) + 1, STEP as u32),
-            1 => ((tag >> 2 & 7) + 4, (tag >> 5) << 8),
-            2 => ((tag >> 2) + 1, 0),
-            _ => (u32::MAX, 0),
-        };
-        tag += 1;
-    }
-    elements
-};
 
 /// Replaces the content of `output` by the `len` bytes that `input` decompresses to. Returns `None`
 /// if the input is malformed or has another length.
@@ -53,16 +38,69 @@ pub(super) fn decompress(input: &[u8], output: &mut Vec<u8>, len: usize) -> Opti
     }
     output.reserve(len);
     let mut pair_credit = PAIR_CREDIT_MAX / 4;
+    let mut window = Window::new();
     with_best_instructions(
         #[inline(always)]
         || {
             while !input.is_empty() {
-                input = decode_short_elements(input, output, len, &mut pair_credit);
+                input = decode_short_elements(input, output, len, &mut pair_credit, &mut window);
                 input = decode_element(input, output, len)?;
             }
             (output.len() == len).then_some(())
         },
     )
+}
+
+/// Whether an element is a literal of over 60 bytes, or a copy with an offset of four bytes.
+#[inline(always)]
+fn is_long(tag: u8) -> bool {
+    (tag & 3 == 3) | (tag & 0xf3 == 0xf0)
+}
+
+/// The bytes that an element gives, unless it [`is_long`].
+#[inline(always)]
+fn short_count(tag: u8) -> u8 {
+    select_unpredictable(tag & 3 == 1, (tag >> 2 & 7) + 4, (tag >> 2) + 1)
+}
+
+/// The bytes of input that are parsed at once. A short element that starts in them ends before 256.
+const WINDOW: usize = 192;
+
+/// For each byte of a part of the input, the element that would start there.
+struct Window {
+    /// Where the next element starts.
+    ends: [u8; WINDOW],
+    /// The bytes that the element gives, or zero if it is long or overlaps its source.
+    counts: [u8; WINDOW],
+    /// The offset of a copy, or zero for a literal.
+    offsets: [u16; WINDOW],
+}
+
+impl Window {
+    fn new() -> Self {
+        Self { ends: [0; WINDOW], counts: [0; WINDOW], offsets: [0; WINDOW] }
+    }
+
+    /// The compiler turns these loops into vector instructions.
+    #[inline(always)]
+    fn parse(&mut self, bytes: &[u8; WINDOW + MARGIN]) {
+        let mut low_bytes = [0; WINDOW];
+        let mut high_bytes = [0; WINDOW];
+        for at in 0..WINDOW {
+            let (tag, first, second) = (bytes[at], bytes[at + 1], bytes[at + 2]);
+            let (kind, count) = (tag & 3, short_count(tag));
+            let high = select_unpredictable(kind == 1, tag >> 5, second);
+            let overlaps = (kind != 0) & (high == 0) & (first < count);
+            let trailer_len = select_unpredictable(kind == 0, count, kind);
+            self.ends[at] = (at as u8).wrapping_add(1).wrapping_add(trailer_len);
+            self.counts[at] = select_unpredictable(is_long(tag) | overlaps, 0, count);
+            low_bytes[at] = select_unpredictable(kind == 0, 0, first);
+            high_bytes[at] = select_unpredictable(kind == 0, 0, high);
+        }
+        for at in 0..WINDOW {
+            self.offsets[at] = u16::from(high_bytes[at]) << 8 | u16::from(low_bytes[at]);
+        }
+    }
 }
 
 /// Decodes elements up to one that is long, invalid or near the end. Returns the rest of the input,
@@ -73,6 +111,7 @@ fn decode_short_elements<'a>(
     output: &mut Vec<u8>,
     len: usize,
     pair_credit: &mut usize,
+    window: &mut Window,
 ) -> &'a [u8] {
     assert!(len <= output.capacity());
     let (read_end, write_end) = (input.len().saturating_sub(MARGIN), len.saturating_sub(MARGIN));
@@ -91,39 +130,56 @@ fn decode_short_elements<'a>(
                 break;
             }
         }
-        // SAFETY: `MARGIN` bytes follow `read`.
-        let (tag, trailer) = unsafe {
-            (usize::from(*source.add(read)), source.add(read).add(1).cast::<u16>().read_unaligned())
+        if is_long(input[read]) {
+            break;
+        }
+        let rest = &input[read..];
+        let mut padded;
+        let bytes = match rest.first_chunk() {
+            Some(bytes) => bytes,
+            None => {
+                padded = [0; WINDOW + MARGIN];
+                padded[..rest.len()].copy_from_slice(rest);
+                &padded
+            }
         };
-        let (kind, is_literal) = (tag & 3, tag & 3 == 0);
-        let (count, offset_base) = ELEMENTS[tag];
-        let mask = (0x0000_ffff_00ff_0000_u64 >> (kind << 4)) as u16;
-        let (count, offset) = (count as usize, usize::from(u16::from_le(trailer) & mask));
-        let offset = offset.wrapping_add(offset_base as usize);
-        let distance = select_unpredictable(is_literal, 0, offset);
-        if (offset < count) | (distance > written) {
-            if count > STEP || offset == 0 || offset > written {
+        window.parse(bytes);
+        let (mut at, end) = (0, WINDOW.min(read_end - read));
+        while at < end && written < write_end {
+            let mut count = usize::from(window.counts[at]);
+            let offset = usize::from(window.offsets[at]);
+            if offset > written {
                 break;
             }
-            // SAFETY: `offset` bytes are written, and `MARGIN` more fit.
-            unsafe { repeat(target.add(written), offset, count) };
-        } else {
-            let literal = source.wrapping_add(read).wrapping_add(1);
-            let copied = target.wrapping_add(written).wrapping_sub(distance).cast_const();
-            let from = select_unpredictable(is_literal, literal, copied);
-            // SAFETY: `STEP` bytes at either source and at the target lie within their
-            // allocations. The first `count` of them are initialized, because `count <= offset`.
-            unsafe {
-                std::ptr::copy(from, target.add(written), STEP / 2);
-                if count > STEP / 2 {
-                    std::ptr::copy(from.add(STEP / 2), target.add(written).add(STEP / 2), STEP / 2);
+            if count == 0 {
+                if is_long(bytes[at]) || offset == 0 {
+                    break;
+                }
+                count = usize::from(short_count(bytes[at]));
+                // SAFETY: `offset` bytes are written, and `MARGIN` more fit.
+                unsafe { repeat(target.add(written), offset, count) };
+            } else {
+                let literal = bytes.as_ptr().wrapping_add(at + 1);
+                let copied = target.wrapping_add(written).wrapping_sub(offset).cast_const();
+                let from = select_unpredictable(offset == 0, literal, copied);
+                // SAFETY: `STEP` bytes at either source and at the target lie within their
+                // allocations. The first `count` of them are initialized, because the element does
+                // not overlap its source.
+                unsafe {
+                    let to = target.add(written);
+                    std::ptr::copy(from, to, STEP / 2);
+                    if count > STEP / 2 {
+                        std::ptr::copy(from.add(STEP / 2), to.add(STEP / 2), STEP / 2);
+                    }
                 }
             }
+            written = written.wrapping_add(count);
+            at = usize::from(window.ends[at]);
         }
-        written = written.wrapping_add(count);
-        let literal_len = (tag >> 2).wrapping_add(1);
-        read =
-            read.wrapping_add(1).wrapping_add(select_unpredictable(is_literal, literal_len, kind));
+        read += at;
+        if at < end {
+            break;
+        }
     }
     // SAFETY: each element has initialized its bytes, and the last one ends before `len`.
     unsafe { output.set_len(written) };
