@@ -6,7 +6,7 @@ use swath::{Engine, EngineBuilder, Session};
 /// One setting under which every file must give the same answers.
 type Setting = (&'static str, fn(EngineBuilder) -> EngineBuilder);
 
-const SETTINGS: [Setting; 8] = [
+const SETTINGS: [Setting; 9] = [
     ("defaults", |builder| builder),
     ("one thread", |builder| builder.threads(1)),
     ("16 tasks", |builder| builder.threads(16)),
@@ -17,7 +17,11 @@ const SETTINGS: [Setting; 8] = [
     }),
     (FROM_A_STORE, crate::stores::objects::with_store),
     (FRUGAL, |builder| builder.threads(3)),
+    (ALL_RULES, |builder| builder),
 ];
+
+/// The setting in which each query is also planned without the triggers of optimizer rules.
+const ALL_RULES: &str = "all rules";
 
 /// The setting in which plans are those for little memory.
 const FRUGAL: &str = "frugal plans";
@@ -28,6 +32,31 @@ const FROM_A_STORE: &str = "files in a store";
 struct Database {
     session: Session,
     from_a_store: bool,
+    compares_plans: bool,
+}
+
+impl Database {
+    /// The logical and the physical plan, or `None` if the statement has none.
+    fn explain(&self, sql: &str, runs_all_rules: bool) -> Option<String> {
+        let set = |is_on: bool| {
+            let sql = format!("SET datafusion.optimizer.skip_failed_rules = {is_on}");
+            self.session.query(&sql).expect("a setting");
+        };
+        set(runs_all_rules);
+        let answer = self.session.query(&format!("EXPLAIN FORMAT INDENT {sql}"));
+        set(false);
+        Some(rows(&answer.ok()?).concat().join("\n"))
+    }
+
+    fn compare_plans(&self, sql: &str) -> Result<(), Failed> {
+        let (expected, found) = (self.explain(sql, true), self.explain(sql, false));
+        // Some plans differ each time, such as those with the current time.
+        if found == expected || (0..8).any(|_| self.explain(sql, true) != expected) {
+            return Ok(());
+        }
+        let [expected, found] = [expected, found].map(Option::unwrap_or_default);
+        Err(Failed(format!("with all rules:\n{expected}\nwith triggers:\n{found}")))
+    }
 }
 
 /// An error as people see it.
@@ -59,6 +88,9 @@ impl DB for Database {
         let answer = answer.map_err(|error| Failed(as_here(error.to_string())))?;
         if answer.kind() == swath::AnswerKind::Done {
             return Ok(DBOutput::StatementComplete(0));
+        }
+        if self.compares_plans && ["SELECT", "WITH", "FROM"].iter().any(|it| sql.starts_with(*it)) {
+            self.compare_plans(sql)?;
         }
         let types = vec![DefaultColumnType::Any; answer.schema().fields().len()];
         let rows = rows(&answer).into_iter();
@@ -128,7 +160,8 @@ fn check(setting: usize) {
             if name == FRUGAL {
                 session.query("SET swath.frugal = on").expect("a setting");
             }
-            async move { Ok(Database { session, from_a_store: name == FROM_A_STORE }) }
+            let (from_a_store, compares_plans) = (name == FROM_A_STORE, name == ALL_RULES);
+            async move { Ok(Database { session, from_a_store, compares_plans }) }
         });
         runner.with_column_validator(|_, _| true);
         // `skipif a_cluster` says what Ballista cannot run yet.
@@ -187,4 +220,10 @@ fn from_a_store() {
 #[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
 fn frugal_plans() {
     check(7);
+}
+
+#[test]
+#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
+fn triggers_change_no_plan() {
+    check(8);
 }

@@ -36,7 +36,7 @@ use super::workarounds::{
     aggregate_dynamic_filter, cast_statistics, join_key_names, unmet_distribution,
     window_string_view,
 };
-use super::{PlanTarget, cardinality, size_checks, trace};
+use super::{PlanTarget, cardinality, driver, size_checks, trace};
 
 type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
@@ -124,7 +124,7 @@ impl Passes {
 
     /// Runs the analyzer and the logical rules on a bound plan.
     pub(crate) fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
-        state.optimize(&self.prune_columns(bound)?)
+        driver::analyze_and_optimize(state, self.prune_columns(bound)?)
     }
 
     /// Like [`Passes::optimize`], without the logical rules.
@@ -270,13 +270,13 @@ impl Passes {
         let logical = self.share(state, logical, &finest, shared_count).await?;
         if !finest.is_empty() {
             trace::record_rule("grouping_sets");
-            state.optimize(&logical)
+            driver::analyze_and_optimize(state, logical)
         } else if repeated.iter().all(common_subplan::is_wide) {
             // All columns of a wide aggregate are used, so there is nothing to prune.
             Ok(logical)
         } else {
             // There are no new expressions for the analyzer.
-            state.optimizer().optimize(logical, state, |_, _| {})
+            driver::optimize(state, logical)
         }
     }
 

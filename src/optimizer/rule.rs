@@ -14,15 +14,15 @@ use datafusion::physical_plan::ExecutionPlan;
 
 use super::tree::{Plan, replace_operators, rewrite_exprs};
 
+/// Applies a rule where that is safe.
+pub(super) type Guard =
+    fn(&dyn OptimizerRule, LogicalPlan, &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>>;
+
 /// One of DataFusion's logical rules, wrapped so that it skips plans that it would break.
 #[derive(Debug)]
 pub(super) struct GuardedRule {
     pub(super) rule: Arc<dyn OptimizerRule + Send + Sync>,
-    pub(super) rewrite: fn(
-        &dyn OptimizerRule,
-        LogicalPlan,
-        &dyn OptimizerConfig,
-    ) -> Result<Transformed<LogicalPlan>>,
+    pub(super) rewrite: Guard,
 }
 
 impl OptimizerRule for GuardedRule {

@@ -1,5 +1,6 @@
 //! Plan and expression traversal helpers that the rules share.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
@@ -8,12 +9,82 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::{Cast, TryCast};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
+use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
-use swath_plan::inspect::{any_expr, schema_within};
+use swath_plan::inspect::{any_expr, any_node, schema_within};
 
 pub(super) type Plan = Arc<dyn ExecutionPlan>;
+
+/// The remaining stack size at which the stack grows, and by how much.
+pub(super) const STACK_RED_ZONE_BYTES: usize = 128 * 1024;
+pub(super) const STACK_GROWTH_BYTES: usize = 2 * 1024 * 1024;
+
+pub(super) fn is_subquery(expr: &Expr) -> bool {
+    use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
+    matches!(expr, Exists(_) | InSubquery(_) | ScalarSubquery(_) | SetComparison(_))
+}
+
+/// Whether an expression of one plan node has a subquery.
+pub(super) fn has_subquery(node: &LogicalPlan) -> Result<bool> {
+    any_expr(node, |part| Ok(is_subquery(part)))
+}
+
+/// Rewrites each node outside subqueries, and returns whether a change was reported. As in
+/// DataFusion's optimizer, a node gets a new schema if that of an input has changed.
+pub(super) fn rewrite_in_place(
+    plan: &mut LogicalPlan,
+    order: ApplyOrder,
+    rewrite: &mut dyn FnMut(LogicalPlan) -> Result<Transformed<LogicalPlan>>,
+) -> Result<bool> {
+    let (mut is_changed, mut is_stale) = (false, false);
+    if order == ApplyOrder::TopDown {
+        let new = rewrite(take(plan))?;
+        (*plan, is_changed) = (new.data, new.transformed);
+    }
+    stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || {
+        for_each_input(plan, |input| {
+            let schema = Arc::clone(input.schema());
+            if rewrite_in_place(input, order, rewrite)? {
+                is_changed = true;
+                is_stale |= schema != *input.schema();
+            }
+            Ok(())
+        })
+    })?;
+    if is_stale {
+        *plan = take(plan).recompute_schema()?;
+    }
+    if order == ApplyOrder::BottomUp {
+        let new = rewrite(take(plan))?;
+        (*plan, is_changed) = (new.data, is_changed || new.transformed);
+    }
+    Ok(is_changed)
+}
+
+/// `map_children` allocates each input again, so the most frequent nodes avoid it.
+fn for_each_input(
+    plan: &mut LogicalPlan,
+    mut change: impl FnMut(&mut LogicalPlan) -> Result<()>,
+) -> Result<()> {
+    let last = match plan {
+        LogicalPlan::TableScan(_) => return Ok(()),
+        LogicalPlan::Projection(node) => &mut node.input,
+        LogicalPlan::Filter(node) => &mut node.input,
+        LogicalPlan::SubqueryAlias(node) => &mut node.input,
+        LogicalPlan::Join(join) => {
+            change(Arc::make_mut(&mut join.left))?;
+            &mut join.right
+        }
+        _ => {
+            let map = |mut input: LogicalPlan| change(&mut input).map(|()| Transformed::yes(input));
+            *plan = take(plan).map_children(map)?.data;
+            return Ok(());
+        }
+    };
+    change(Arc::make_mut(last))
+}
 
 /// Whether a plan computes window functions.
 pub(super) fn has_windows(plan: &Plan) -> Result<bool> {
@@ -80,6 +151,10 @@ pub(super) fn rewrite_exprs(
     is_wanted: fn(&Expr) -> bool,
     change: impl Fn(Expr, &DFSchema) -> Result<Transformed<Expr>>,
 ) -> Result<LogicalPlan> {
+    // A search costs less than a rewrite, which moves every node.
+    if !any_node(&plan, |node| any_expr(node, |expr| Ok(is_wanted(expr))))? {
+        return Ok(plan);
+    }
     plan.transform_up_deep(|plan| {
         if !any_expr(&plan, |expr| Ok(is_wanted(expr)))? {
             return Ok(Transformed::no(plan));

@@ -26,19 +26,21 @@ use swath_common::units::HIDDEN;
 use super::builders::{column, columns_of, projected};
 use super::inspect::any_node;
 
+/// Whether DataFusion may have derived wrong dependencies for a node.
+pub fn may_be_wrong(node: &LogicalPlan) -> Result<bool> {
+    if let LogicalPlan::Unnest(unnest) = node {
+        return Ok(!unnest.input.schema().functional_dependencies().is_empty());
+    }
+    let LogicalPlan::Aggregate(aggregate) = node else { return Ok(false) };
+    let key_count = aggregate.group_expr_len()?;
+    let mut known = aggregate.schema.functional_dependencies().iter();
+    Ok(known.any(|known| known.source_indices.len() < key_count)
+        || aggregate.group_expr.iter().any(|key| is_mistaken(key, aggregate.input.schema())))
+}
+
 /// Recomputes the dependencies of a plan if any of them may be wrong.
 pub fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    let is_unsound = |node: &LogicalPlan| {
-        if let LogicalPlan::Unnest(unnest) = node {
-            return Ok(!unnest.input.schema().functional_dependencies().is_empty());
-        }
-        let LogicalPlan::Aggregate(aggregate) = node else { return Ok(false) };
-        let key_count = aggregate.group_expr_len()?;
-        let mut known = aggregate.schema.functional_dependencies().iter();
-        Ok(known.any(|known| known.source_indices.len() < key_count)
-            || aggregate.group_expr.iter().any(|key| is_mistaken(key, aggregate.input.schema())))
-    };
-    match any_node(&plan, is_unsound)? {
+    match any_node(&plan, may_be_wrong)? {
         true => with_own_keys(plan),
         false => Ok(Transformed::no(plan)),
     }

@@ -53,7 +53,7 @@ impl Resolver<'_> {
         if any_node(&plan, |node| any_expr(node, |expr| Ok(varies(expr))))? {
             return Err(not_constant());
         }
-        let optimized = state.optimize(&plan)?;
+        let optimized = swath_optimizer::analyze_and_optimize(state, plan)?;
         let (expressions, inputs) = (optimized.expressions(), optimized.inputs());
         let ([value], [LogicalPlan::EmptyRelation(_)]) = (&expressions[..], &inputs[..]) else {
             return Err(not_constant());

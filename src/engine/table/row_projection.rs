@@ -34,7 +34,7 @@ impl RowProjection {
         let Some(plan) = context.declared(table, kind).await? else { return Ok(None) };
         let mut compiled = RowProjection { used_columns: Vec::new(), projections: Vec::new() };
         let state = context.executor().bounds.apply(context.catalog().context().state());
-        compiled.add_plan(&state.optimize(&plan)?, &state)?;
+        compiled.add_plan(&swath_optimizer::analyze_and_optimize(&state, plan)?, &state)?;
         if kind == Declared::Generated {
             let inputs = table.assignable_columns();
             compiled.used_columns.iter_mut().for_each(|idx| *idx = inputs[*idx]);

@@ -21,13 +21,10 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use swath_common::traverse::Traverse;
 
-use crate::tree::map_named_expressions;
+use crate::tree::{STACK_GROWTH_BYTES, STACK_RED_ZONE_BYTES, map_named_expressions};
 
 /// The name of the identity function, which appears in no executed plan.
 const NAME: &str = "swath_apart";
-/// The remaining stack size at which the stack grows, and by how much.
-const STACK_RED_ZONE_BYTES: usize = 128 * 1024;
-const STACK_GROWTH_BYTES: usize = 2 * 1024 * 1024;
 
 static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
     let signature = Signature::any(2, Volatility::Immutable);

@@ -6,10 +6,15 @@
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use swath_common::traverse::TraverseSubqueries;
-use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::inspect::any_node;
+
+use crate::tree::has_subquery;
+
+/// Begins the name of the column that DataFusion makes of a field access.
+pub(crate) const EXTRACTED_PREFIX: &str = "__datafusion_extracted";
 
 /// The rule. It runs right after `push_down_leaf_projections`.
 #[derive(Debug)]
@@ -40,12 +45,5 @@ impl OptimizerRule for StaleSchemas {
 
 fn reads_extracted_field(node: &LogicalPlan) -> bool {
     let mut fields = node.inputs().into_iter().flat_map(|input| input.schema().fields());
-    fields.any(|field| field.name().starts_with("__datafusion_extracted"))
-}
-
-fn has_subquery(node: &LogicalPlan) -> Result<bool> {
-    use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
-    any_expr(node, |part| {
-        Ok(matches!(part, Exists(_) | InSubquery(_) | ScalarSubquery(_) | SetComparison(_)))
-    })
+    fields.any(|field| field.name().starts_with(EXTRACTED_PREFIX))
 }

@@ -82,8 +82,8 @@ pub fn optimize(
         let statement = extractor.analyze(statement)?;
         let mut statement = match statement {
             // Only this records the plans that EXPLAIN VERBOSE shows.
-            LogicalPlan::Explain(_) => state.optimize(&statement)?,
-            _ => state.optimizer().optimize(statement, state, |_, _| {})?,
+            LogicalPlan::Explain(_) => crate::analyze_and_optimize(state, statement)?,
+            _ => crate::driver::optimize(state, statement)?,
         };
         let (mut scans, mut shared) = (Vec::new(), Vec::<SharedCte>::new());
         let rejected_count = rejected.len();
@@ -283,7 +283,7 @@ impl Extractor<'_> {
         may_be_rescanned: bool,
     ) -> Result<Option<LogicalPlan>> {
         let state = self.state;
-        let plan = state.optimizer().optimize(analyzed.clone(), state, |_, _| {})?;
+        let plan = crate::driver::optimize(state, analyzed.clone())?;
         let is_shared = match marker.sharing {
             Sharing::Required | Sharing::Dependent => true,
             Sharing::Requested => !cost::may_be_endless(&plan)?,

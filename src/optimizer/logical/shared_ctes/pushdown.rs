@@ -102,7 +102,7 @@ pub(super) fn with_filters(
     let column = |idx: &usize| Column::new(Some(cte.name.clone()), column_name(*idx));
     let plan = projected(rows, columns.iter().map(column).map(Expr::Column).collect())?;
     // There are no new expressions for the analyzer.
-    state.optimizer().optimize(plan, state, |_, _| {})
+    crate::driver::optimize(state, plan)
 }
 
 /// Conditions that hold for every row that any of the scans keeps. Each is a filter of all scans,
