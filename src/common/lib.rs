@@ -26,6 +26,7 @@ pub mod replaced;
 pub mod row_edits;
 pub mod scan_budget;
 pub mod secrets;
+pub mod selection;
 pub mod sql_type;
 pub mod string_store;
 pub mod string_view;

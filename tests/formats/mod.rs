@@ -9,6 +9,7 @@ mod csv_totals;
 pub(crate) mod json;
 mod notation;
 pub(crate) mod oracle;
+mod parquet_filters;
 mod parquet_statistics;
 mod parquet_types;
 mod parquet_writers;

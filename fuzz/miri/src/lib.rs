@@ -38,9 +38,11 @@ mod formats {
 
     mod parquet {
         mod decode {
+            mod code_set;
             mod null_codes;
             mod snappy;
             mod unpack;
+            mod validity;
             use crate::stubs as plain;
 
             mod fuzzing {

@@ -14,8 +14,8 @@ use datafusion::physical_expr::{conjunction, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::{
     snapshot_generation, snapshot_physical_expr,
 };
-use swath_common::cpu::with_best_instructions;
-use swath_formats::parquet::decode::{Decoded, Dictionary};
+use swath_common::selection::set_indices;
+use swath_formats::parquet::decode::{CodeSet, Decoded, Dictionary};
 
 use super::program::Program;
 use crate::expr::conjunction::{Cost, cost, holds};
@@ -63,8 +63,8 @@ struct DictionaryResult {
     dictionary: Arc<Dictionary>,
     /// The rows that were evaluated one by one; `None` if the predicate fails on the dictionary.
     row_count: Option<usize>,
-    /// For each code, whether it passes; empty until that is computed.
-    passes: Vec<bool>,
+    /// The codes that pass, once they are computed.
+    passes: Option<CodeSet>,
 }
 
 impl Filters {
@@ -165,13 +165,13 @@ impl Predicate {
         columns: &[&Decoded],
         row_count: usize,
     ) -> Result<Option<Vec<u32>>> {
-        let kept = match self.evaluate_codes(columns) {
-            Some(kept) => Some(kept),
+        let passes = match self.evaluate_codes(columns) {
+            Some(passes) => passes,
             None => {
                 let arrays =
                     columns.iter().map(|column| column.to_array()).collect::<Result<_, _>>()?;
                 match self.evaluate_values(arrays, row_count) {
-                    Ok(passes) => true_indices(&passes),
+                    Ok(passes) => passes,
                     Err(error) if self.origin.is_none() => return Err(error),
                     // It may have seen a row that a required predicate is meant to keep from it.
                     Err(_) => {
@@ -181,13 +181,14 @@ impl Predicate {
                 }
             }
         };
-        let kept = kept.filter(|kept| kept.len() < row_count);
-        self.selectivity.record(
-            row_count,
-            kept.as_ref().map_or(row_count, Vec::len),
-            self.origin.is_some(),
-        );
-        Ok(kept)
+        let kept_count = passes.count_set_bits();
+        self.record(row_count, kept_count);
+        Ok((kept_count < row_count).then(|| set_indices(&passes)))
+    }
+
+    /// Counts rows that were tested, and those of them that passed.
+    pub(super) fn record(&mut self, row_count: usize, kept_count: usize) {
+        self.selectivity.record(row_count, kept_count, self.origin.is_some());
     }
 
     fn evaluate_values(&self, arrays: Vec<ArrayRef>, row_count: usize) -> Result<BooleanBuffer> {
@@ -199,34 +200,42 @@ impl Predicate {
     }
 
     /// Looks up the result for each code; `None` if the dictionary is not evaluated.
-    fn evaluate_codes(&mut self, columns: &[&Decoded]) -> Option<Vec<u32>> {
+    fn evaluate_codes(&mut self, columns: &[&Decoded]) -> Option<BooleanBuffer> {
         let [Decoded::Codes { dictionary, codes, .. }] = columns else { return None };
+        if let Some(set) = self.passing_codes(dictionary, codes.len()) {
+            return Some(set.test(codes));
+        }
+        *self.on_dictionary.as_mut()?.row_count.as_mut()? += codes.len();
+        None
+    }
+
+    /// The codes of the only input that pass; `None` if the next `row_count` rows are to be
+    /// evaluated one by one.
+    pub(super) fn passing_codes(
+        &mut self,
+        dictionary: &Arc<Dictionary>,
+        row_count: usize,
+    ) -> Option<&CodeSet> {
         let known =
             self.on_dictionary.take().filter(|known| Arc::ptr_eq(&known.dictionary, dictionary));
         let mut known = known.unwrap_or_else(|| DictionaryResult {
             dictionary: Arc::clone(dictionary),
             row_count: Some(0),
-            passes: Vec::new(),
+            passes: None,
         });
-        known.row_count = known.row_count.map(|count| count + codes.len());
         let values = &dictionary.values;
-        if known.passes.is_empty()
-            && known.row_count.is_some_and(|count| is_dictionary_due(count, values.len()))
+        if known.passes.is_none()
+            && known
+                .row_count
+                .is_some_and(|count| is_dictionary_due(count + row_count, values.len()))
         {
             match self.evaluate_values(vec![Arc::clone(values)], values.len()) {
-                Ok(passes) => known.passes = unpack_bits(&passes),
+                Ok(passes) => known.passes = Some(CodeSet::new(&passes)),
                 // No selected row may have the value that it fails on.
                 Err(_) => known.row_count = None,
             }
         }
-        let passes = &self.on_dictionary.insert(known).passes[..];
-        if passes.is_empty() {
-            return None;
-        }
-        Some(with_best_instructions(
-            #[inline(always)]
-            || passing_rows(codes, passes),
-        ))
+        self.on_dictionary.insert(known).passes.as_ref()
     }
 }
 
@@ -241,74 +250,6 @@ impl Selectivity {
         if is_optional && self.kept_share > KEPT_SHARE_MAX {
             self.paused_rows = self.next_pause_rows;
             self.next_pause_rows = self.next_pause_rows.saturating_mul(2);
-        }
-    }
-}
-
-/// For each byte, the indices of its set bits.
-static SET_BITS: [[u32; 8]; 256] = {
-    let (mut indices, mut byte) = ([[0; 8]; 256], 0_usize);
-    while byte < 256 {
-        let (mut rest, mut count) = (byte, 0);
-        while rest != 0 {
-            indices[byte][count] = rest.trailing_zeros();
-            rest &= rest - 1;
-            count += 1;
-        }
-        byte += 1;
-    }
-    indices
-};
-
-/// The rows whose code passes. They are collected in a small block, so that the memory of the
-/// result is touched only for the rows that are kept.
-#[inline(always)]
-fn passing_rows(codes: &[u32], passes: &[bool]) -> Vec<u32> {
-    const BLOCK_ROWS: usize = 1024;
-    let (mut kept, mut block) = (Vec::with_capacity(codes.len()), [0_u32; BLOCK_ROWS + 8]);
-    let mut row = 0_u32;
-    for groups in codes.as_chunks::<8>().0.chunks(BLOCK_ROWS / 8) {
-        let mut count = 0_usize;
-        for group in groups {
-            let mut byte = 0_usize;
-            for code in group.iter().rev() {
-                byte = (byte << 1) | usize::from(passes[*code as usize]);
-            }
-            for (slot, bit) in block[count % BLOCK_ROWS..][..8].iter_mut().zip(&SET_BITS[byte]) {
-                *slot = row.wrapping_add(*bit);
-            }
-            row = row.wrapping_add(8);
-            count = count.wrapping_add(byte.count_ones() as usize);
-        }
-        kept.extend_from_slice(&block[..count]);
-    }
-    kept.extend((row..codes.len() as u32).filter(|row| passes[codes[*row as usize] as usize]));
-    kept
-}
-
-fn unpack_bits(bits: &BooleanBuffer) -> Vec<bool> {
-    let mut values = vec![false; bits.len()];
-    bits.set_indices().for_each(|idx| values[idx] = true);
-    values
-}
-
-/// The indices of the set bits; `None` if all are set.
-fn true_indices(bits: &BooleanBuffer) -> Option<Vec<u32>> {
-    (bits.count_set_bits() < bits.len()).then(|| crate::set_indices(bits))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn passing_rows_are_found_across_blocks() {
-        for len in [0_u32, 1, 1024, 1025, 3000] {
-            let codes: Vec<u32> = (0..len).map(|row| row % 3).collect();
-            for passes in [[true; 3], [false; 3], [false, true, false]] {
-                let expected: Vec<u32> = (0..len).filter(|row| passes[*row as usize % 3]).collect();
-                assert_eq!(passing_rows(&codes, &passes), expected);
-            }
         }
     }
 }

@@ -1,114 +1,42 @@
 //! The reader of one column chunk: maps selected rows to the values of pages.
 //!
 //! Rows are read in ascending order. A page without a selected row is never decompressed, and the
-//! dictionary is not decoded until a page needs it.
+//! dictionary is not read until a page needs it. Numbers that are rarely used are taken straight
+//! from the dictionary page.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, NullBufferBuilder, UInt32Array, make_array,
-    new_empty_array,
-};
-use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
-use datafusion::arrow::compute::{concat, nullif, take};
-use datafusion::arrow::error::ArrowError;
+use datafusion::arrow::array::{NullBufferBuilder, new_empty_array};
+use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
+use datafusion::arrow::compute::concat;
 use parquet::file::metadata::RowGroupMetaData;
 use swath_common::cpu::with_best_instructions;
-use swath_common::error::Result;
-use swath_common::values::dictionary_codes::Codes;
+use swath_common::selection::set_indices;
 
+use super::code_set::{CodeSet, greatest_code};
 use super::convert::convert;
+use super::decoded::{Decoded, Dictionary, Matches};
 use super::hybrid::{HybridDecoder, read_bits};
 use super::levels::{Levels, at_least, count_at_least};
-use super::null_codes::{find_null_codes, insert_null_codes};
+use super::null_codes::insert_null_codes;
 use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
-use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
+use super::validity::Validity;
+use super::{Decoding, Failure, FlatColumn, INVALID_CODE, Storage, TRUNCATED};
 use crate::parquet::int96;
 
-/// If fewer than one in this many codes is selected, they are unpacked one by one.
-const SPARSE_RATIO: usize = 12;
-
-/// The distinct values of a column chunk. The last code represents NULL.
-#[derive(Debug)]
-pub struct Dictionary {
-    /// The value of each code.
-    pub values: ArrayRef,
-    /// The same with strings as views.
-    views: ArrayRef,
-    /// These with an arbitrary value in place of NULL, which is faster to gather from.
-    without_null: ArrayRef,
-}
-
-/// Some rows of a column.
-#[derive(Debug, Clone)]
-pub enum Decoded {
-    Values(ArrayRef),
-    Codes { dictionary: Arc<Dictionary>, codes: ScalarBuffer<u32>, may_have_nulls: bool },
-}
-
-impl Decoded {
-    /// The rows at these indices.
-    pub fn take(&self, indices: &UInt32Array) -> Result<Decoded, ArrowError> {
-        Ok(match self {
-            Decoded::Values(values) => Decoded::Values(take(values, indices, None)?),
-            Decoded::Codes { dictionary, codes, may_have_nulls } => Decoded::Codes {
-                dictionary: Arc::clone(dictionary),
-                codes: indices
-                    .values()
-                    .iter()
-                    .map(|idx| codes[*idx as usize])
-                    .collect::<Vec<_>>()
-                    .into(),
-                may_have_nulls: *may_have_nulls,
-            },
-        })
-    }
-
-    /// The values, and for strings their dictionary codes. `finish` must not change the values.
-    pub fn to_array_with_codes(
-        &self,
-        finish: fn(ArrayRef) -> ArrayRef,
-    ) -> Result<ArrayRef, ArrowError> {
-        let array = finish(self.to_array()?);
-        let Decoded::Codes { dictionary, codes, .. } = self else { return Ok(array) };
-        let codes = Codes { dictionary: Arc::clone(&dictionary.views), rows: codes.clone() };
-        Ok(match array.as_string_opt::<i32>() {
-            Some(strings) => Arc::new(codes.attach_to_utf8(strings)),
-            None => codes.attach(array),
-        })
-    }
-
-    pub fn to_array(&self) -> Result<ArrayRef, ArrowError> {
-        let (dictionary, codes, may_have_nulls) = match self {
-            Decoded::Values(values) => return Ok(Arc::clone(values)),
-            Decoded::Codes { dictionary, codes, may_have_nulls } => {
-                (dictionary, codes, may_have_nulls)
-            }
-        };
-        let values = take(&dictionary.without_null, &UInt32Array::new(codes.clone(), None), None)?;
-        let data_type = dictionary.values.data_type();
-        if !may_have_nulls {
-            return convert(values, data_type);
-        }
-        let null_code = dictionary.values.len() as u32 - 1;
-        let is_null = find_null_codes(codes, null_code);
-        match is_null.count_set_bits() {
-            0 => convert(values, data_type),
-            _ => convert(nullif(&values, &BooleanArray::new(is_null, None))?, data_type),
-        }
-    }
-}
+/// A dictionary of fixed-width values is decoded if each is expected to be read this many times.
+const READS_PER_VALUE_MIN: usize = 2;
 
 /// A decompressed data page. For a list, its rows are the entries of the column.
 struct Page {
     levels: Levels,
     /// The rows of the row group that were not consumed yet.
     rows: Range<usize>,
-    /// Which of the page's rows are not NULL, and the first of these rows.
-    validity: Option<(BooleanBuffer, usize)>,
+    /// Set if the page may have NULLs.
+    validity: Option<Validity>,
     values: PlainValues,
     /// Set if the values are dictionary codes.
     codes: Option<HybridDecoder>,
@@ -122,13 +50,16 @@ pub(super) struct ColumnReader {
     /// The first row of the page whose header is read next.
     next_row: usize,
     dictionary_header: Option<PageHeader>,
+    /// The body of the dictionary page, until it is decoded.
+    dictionary_page: Option<Buffer>,
     dictionary: Option<Arc<Dictionary>>,
+    /// How many rows of the chunk are read if all calls select the same share as the current one.
+    expected_reads: usize,
     /// The rows that the current call has collected, as values or as codes.
     plain: Box<dyn PlainDecoder>,
     codes: Vec<u32>,
     nulls: NullBufferBuilder,
     has_codes: Option<bool>,
-    scratch: Vec<u32>,
     /// For a list, the rows whose first entry was consumed.
     started_rows: usize,
     /// The definition level of the last entry of the page that was loaded last.
@@ -149,12 +80,13 @@ impl ColumnReader {
             page: None,
             next_row: 0,
             dictionary_header: None,
+            dictionary_page: None,
             dictionary: None,
+            expected_reads: 0,
             plain: decoder_for(column),
             codes: Vec::new(),
             nulls: NullBufferBuilder::new(0),
             has_codes: None,
-            scratch: Vec::new(),
             started_rows: 0,
             last_definition: 0,
             levels: Levels::default(),
@@ -168,11 +100,71 @@ impl ColumnReader {
         rows: Range<usize>,
         selected: Option<&[u32]>,
     ) -> Decoding<(Decoded, Levels)> {
+        let selected_count = selected.map_or(rows.len(), <[u32]>::len);
+        self.expected_reads = self.row_count.saturating_mul(selected_count) / rows.len().max(1);
         let values = match self.column.is_repeated() {
             true => self.read_lists(source, rows, selected)?,
             false => self.read_rows(source, rows, selected)?,
         };
         Ok((values, std::mem::take(&mut self.levels)))
+    }
+
+    /// See [`super::ShapeReader::dictionary_at`].
+    pub(super) fn dictionary_at(
+        &mut self,
+        source: &mut dyn ByteSource,
+        row: usize,
+    ) -> Decoding<Option<Arc<Dictionary>>> {
+        if self.column.is_repeated() || self.column.keeps_levels {
+            return Ok(None);
+        }
+        let page = self.seek(source, row)?;
+        match self.page.insert(page).codes.is_some() {
+            true => self.dictionary_for(self.row_count),
+            false => Ok(None),
+        }
+    }
+
+    /// See [`super::ShapeReader::read_matching`].
+    pub(super) fn read_matching(
+        &mut self,
+        source: &mut dyn ByteSource,
+        rows: Range<usize>,
+        set: &CodeSet,
+        needs_values: bool,
+    ) -> Decoding<Matches> {
+        let (mut next, mut selected) = (rows.start, Vec::new());
+        while next < rows.end {
+            let mut page = self.seek(source, next)?;
+            // A copy of the decoder tests the codes, so that the page can still read the matches.
+            let Some(mut tester) = page.codes else {
+                self.page = Some(page);
+                break;
+            };
+            let part = next..page.rows.end.min(rows.end);
+            let count = page.count_values(&part);
+            let bits = tester.test(&page.values.bytes, count, set)?;
+            let found = match &page.validity {
+                Some(validity) => set_indices(&validity.spread(&part, &bits, set.has_null())),
+                None => set_indices(&bits),
+            };
+            if needs_values && !found.is_empty() {
+                if page.validity.is_some() && !set.has_null() {
+                    self.nulls.append_n_non_nulls(found.len());
+                    self.read_values(&mut page, count, Some(&set_indices(&bits)))?;
+                } else {
+                    self.consume(&mut page, part.len(), Some(&found))?;
+                }
+            }
+            match (next - rows.start) as u32 {
+                0 => selected = found,
+                offset => selected.extend(found.iter().map(|row| row.wrapping_add(offset))),
+            }
+            (page.codes, page.rows.start, next) = (Some(tester), part.end, part.end);
+            self.page = Some(page);
+        }
+        let values = needs_values.then(|| self.finish(true)).transpose()?;
+        Ok(Matches { rows: rows.start..next, selected, values })
     }
 
     fn read_rows(
@@ -307,8 +299,7 @@ impl ColumnReader {
                 self.load_page(source, row, body.unwrap_or_default())?
             }
         };
-        let skipped = page.rows.start..row;
-        let count = page.validity_of(&skipped).map_or(skipped.len(), |bits| bits.count_set_bits());
+        let count = page.count_values(&(page.rows.start..row));
         self.skip_values(&mut page, count)?;
         page.rows.start = row;
         Ok(page)
@@ -353,8 +344,8 @@ impl ColumnReader {
             }
         };
         let has_codes = matches!(header.encoding, PLAIN_DICTIONARY | RLE_DICTIONARY);
-        if has_codes && self.dictionary.is_none() {
-            self.dictionary = Some(Arc::new(self.load_dictionary(source)?));
+        if has_codes && self.dictionary.is_none() && self.dictionary_page.is_none() {
+            self.dictionary_page = Some(self.read_dictionary_page(source)?);
         }
         let rows = self.next_row - header.value_count..self.next_row;
         let raw = self.pages.read_body(source, &header, &mut body)?;
@@ -371,7 +362,8 @@ impl ColumnReader {
             PageKind::DataV2 => (read_bits(&raw[header.level_lens[0]..], rows.len())?, 0),
             _ => read_leading_levels(&header, &body)?,
         };
-        let count = validity.as_ref().map_or(rows.len(), BooleanBuffer::count_set_bits);
+        let validity = validity.map(|bits| Validity::new(&bits, rows.start));
+        let count = validity.as_ref().map_or(rows.len(), |it| it.count_values(&rows));
         let (mut position, mut codes) = (start, None);
         if has_codes {
             // A page of NULLs may have no bytes at all.
@@ -385,7 +377,7 @@ impl ColumnReader {
             self.check_values(source, &body[start..], count);
         }
         let values = PlainValues { bytes: Buffer::from_vec(body), position };
-        Ok(Page { levels, validity: validity.map(|bits| (bits, rows.start)), rows, values, codes })
+        Ok(Page { levels, validity, rows, values, codes })
     }
 
     /// Shows the source the `count` PLAIN values of a page, if they may need a note.
@@ -396,7 +388,7 @@ impl ColumnReader {
         }
     }
 
-    fn load_dictionary(&mut self, source: &mut dyn ByteSource) -> Decoding<Dictionary> {
+    fn read_dictionary_page(&mut self, source: &mut dyn ByteSource) -> Decoding<Buffer> {
         let header = self.dictionary_header.as_ref();
         let header = header
             .filter(|header| matches!(header.encoding, PLAIN | PLAIN_DICTIONARY))
@@ -404,27 +396,27 @@ impl ColumnReader {
         let (mut body, count) = (Vec::new(), header.value_count);
         self.pages.read_body(source, header, &mut body)?;
         self.check_values(source, &body, count);
-        // The column's own decoder may hold values of the current call.
-        let mut decoder = decoder_for(&self.column);
-        decoder.read(
-            &mut PlainValues { bytes: Buffer::from_vec(body), position: 0 },
-            count,
-            None,
-        )?;
-        let mut nulls = NullBufferBuilder::new_with_len(count);
-        nulls.append_null();
-        let values = decoder.finish(&self.column.value_type, nulls.finish())?;
-        let (without_null, views) = (without_nulls(&values), Arc::clone(&values));
-        Ok(Dictionary { values: convert(values, &self.column.data_type)?, views, without_null })
+        Ok(Buffer::from_vec(body))
+    }
+
+    fn dictionary_len(&self) -> usize {
+        self.dictionary_header.as_ref().map_or(0, |header| header.value_count)
+    }
+
+    /// The dictionary, unless this many values are cheaper to take from its page.
+    fn dictionary_for(&mut self, read_count: usize) -> Decoding<Option<Arc<Dictionary>>> {
+        let len = self.dictionary_len();
+        let is_due =
+            self.column.storage == Storage::ByteArray || read_count / READS_PER_VALUE_MIN >= len;
+        if let Some(bytes) = self.dictionary_page.take_if(|_| is_due) {
+            self.dictionary = Some(Arc::new(Dictionary::decode(&self.column, bytes, len)?));
+        }
+        Ok(self.dictionary.clone())
     }
 
     /// Consumes `count` rows of a page, and collects the selected ones.
-    fn consume(
-        &mut self,
-        page: &mut Page,
-        mut count: usize,
-        selected: Option<&[u32]>,
-    ) -> Decoding<()> {
+    fn consume(&mut self, page: &mut Page, count: usize, selected: Option<&[u32]>) -> Decoding<()> {
+        let selected = selected.filter(|rows| rows.len() < count);
         if self.column.keeps_levels && self.column.nesting.defined > 0 {
             let (all, kept) = (&page.levels.definitions, &mut self.levels.definitions);
             let consumed = &all[all.len() - page.rows.len()..][..count];
@@ -436,20 +428,19 @@ impl ColumnReader {
         let rows = page.rows.start..page.rows.start + count;
         page.rows.start = rows.end;
         let mut selected_values = None;
-        match (page.validity_of(&rows), selected) {
+        let value_count = page.count_values(&rows);
+        match (page.validity.as_ref().filter(|_| value_count < count), selected) {
             (None, _) => self.nulls.append_n_non_nulls(selected.map_or(count, <[u32]>::len)),
             (Some(validity), None) => {
-                let nulls = NullBuffer::new(validity);
-                count -= nulls.null_count();
-                self.nulls.append_buffer(&nulls);
+                self.nulls.append_buffer(&NullBuffer::new(validity.slice(&rows)));
             }
-            (Some(validity), Some(rows)) => {
-                let (nulls, values) = select_values(&validity, rows);
+            (Some(validity), Some(offsets)) => {
+                let (nulls, values) = validity.select(rows.start, offsets);
                 self.nulls.append_buffer(&nulls);
-                (count, selected_values) = (validity.count_set_bits(), Some(values));
+                selected_values = Some(values);
             }
         }
-        self.read_values(page, count, selected_values.as_deref().or(selected))
+        self.read_values(page, value_count, selected_values.as_deref().or(selected))
     }
 
     /// Consumes `count` values of a page, and collects the selected ones.
@@ -459,6 +450,7 @@ impl ColumnReader {
         count: usize,
         selected: Option<&[u32]>,
     ) -> Decoding<()> {
+        let selected = selected.filter(|values| values.len() < count);
         let Some(decoder) = &mut page.codes else {
             return self.plain.read(&mut page.values, count, selected);
         };
@@ -469,52 +461,39 @@ impl ColumnReader {
                 self.codes.extend((0..count).map(|_| 0_u32));
                 decoder.read(bytes, &mut self.codes[known..])
             }
-            Some(selected) if selected.len() * SPARSE_RATIO < count => {
-                decoder.read_selected(bytes, count, selected, &mut self.codes)
-            }
-            Some(selected) => {
-                self.scratch.resize(self.scratch.len().max(count), 0);
-                let all = &mut self.scratch[..count];
-                decoder.read(bytes, all)?;
-                self.codes.extend(selected.iter().map(|idx| all[*idx as usize]));
-                Ok(())
-            }
+            Some(selected) => decoder.read_selected(bytes, count, selected, &mut self.codes),
         }
     }
 
     /// The rows that were collected.
     fn finish(&mut self, has_codes: bool) -> Decoding<Decoded> {
         let nulls = self.nulls.finish().filter(|nulls| nulls.null_count() > 0);
-        let Some(dictionary) = self.dictionary.clone().filter(|_| has_codes) else {
-            let values = self.plain.finish(&self.column.value_type, nulls)?;
-            return Ok(Decoded::Values(convert(values, &self.column.data_type)?));
-        };
-        let (codes, null_code) =
-            (std::mem::take(&mut self.codes), dictionary.values.len() as u32 - 1);
-        let greatest = with_best_instructions(
-            #[inline(always)]
-            || codes.iter().fold(0, |greatest, code| greatest.max(*code)),
-        );
-        if greatest >= null_code && !codes.is_empty() {
-            return Err(Failure::Malformed("a dictionary code is out of range"));
+        if has_codes {
+            let (codes, len) = (std::mem::take(&mut self.codes), self.dictionary_len());
+            let greatest = with_best_instructions(
+                #[inline(always)]
+                || greatest_code(&codes),
+            );
+            if greatest as usize >= len && !codes.is_empty() {
+                return Err(INVALID_CODE);
+            }
+            if let Some(dictionary) = self.dictionary_for(self.expected_reads)? {
+                let codes = insert_null_codes(codes, nulls.as_ref(), len as u32).into();
+                return Ok(Decoded::Codes { dictionary, codes, may_have_nulls: nulls.is_some() });
+            }
+            let bytes = self.dictionary_page.clone().expect("it is read before a page of codes");
+            self.plain.read(&mut PlainValues { bytes, position: 0 }, len, Some(&codes))?;
         }
-        let codes = insert_null_codes(codes, nulls.as_ref(), null_code).into();
-        Ok(Decoded::Codes { dictionary, codes, may_have_nulls: nulls.is_some() })
+        let values = self.plain.finish(&self.column.value_type, nulls)?;
+        Ok(Decoded::Values(convert(values, &self.column.data_type)?))
     }
 }
 
 impl Page {
-    fn validity_of(&self, rows: &Range<usize>) -> Option<BooleanBuffer> {
-        self.validity.as_ref().map(|(bits, first)| bits.slice(rows.start - first, rows.len()))
+    /// How many of some rows are not NULL.
+    fn count_values(&self, rows: &Range<usize>) -> usize {
+        self.validity.as_ref().map_or(rows.len(), |validity| validity.count_values(rows))
     }
-}
-
-/// The same values, with NULLs replaced by whatever their slots hold.
-fn without_nulls(array: &ArrayRef) -> ArrayRef {
-    let data = array.to_data().into_builder().nulls(None);
-    #[expect(unsafe_code, reason = "validating each string again costs more than decoding it")]
-    // SAFETY: the data is valid, and the decoders fill the slot of a NULL with a valid value.
-    make_array(unsafe { data.build_unchecked() })
 }
 
 /// The definition levels at the start of a version 1 page, and their length in bytes.
@@ -537,34 +516,4 @@ fn read_leading_levels(
         }
         _ => Err(Failure::Malformed("a page has an unsupported level encoding")),
     }
-}
-
-/// The validity of the selected rows, and the indices of the valid ones among all valid rows.
-fn select_values(validity: &BooleanBuffer, rows: &[u32]) -> (NullBuffer, Vec<u32>) {
-    with_best_instructions(
-        #[inline(always)]
-        || {
-            let (mut words, mut before) = (Vec::with_capacity(validity.len() / 64 + 1), 0_u32);
-            for word in validity.bit_chunks().iter_padded() {
-                words.push((word, before));
-                before = before.wrapping_add(word.count_ones());
-            }
-            let (mut values, mut count) = (vec![0; rows.len()], 0_usize);
-            let mut bits = Vec::with_capacity(rows.len().div_ceil(64));
-            for chunk in rows.chunks(64) {
-                let mut selected_bits = 0;
-                for (bit, row) in chunk.iter().enumerate() {
-                    let (word, before) = words[*row as usize / 64];
-                    let is_valid = word >> (row % 64) & 1;
-                    values[count] =
-                        before.wrapping_add((word & !(u64::MAX << (row % 64))).count_ones());
-                    count = count.wrapping_add(is_valid as usize);
-                    selected_bits |= is_valid << (bit % 64);
-                }
-                bits.push(selected_bits.to_le());
-            }
-            values.truncate(count);
-            (NullBuffer::new(BooleanBuffer::new(Buffer::from_vec(bits), 0, rows.len())), values)
-        },
-    )
 }

@@ -4,14 +4,20 @@
 use datafusion::arrow::buffer::BooleanBuffer;
 use swath_common::cpu::with_best_instructions;
 
-use super::unpack::{unpack, value_at};
-use super::{Decoding, Failure, TRUNCATED, read_varint};
+use super::code_set::{CodeSet, FLAG_BLOCK_LEN, pack_flags};
+use super::unpack::{unpack, value_at, word_at};
+use super::{Decoding, Failure, INVALID_CODE, TRUNCATED, read_varint};
 
 /// A repeated value is written this many times at once, so that no branch depends on the length of
 /// a short run. The next runs overwrite the excess.
 const FILL_LEN: usize = 32;
+/// If fewer than one in this many values is selected, they are unpacked one by one.
+const SPARSE_RATIO: usize = 8;
+/// The values that are unpacked at a time to be tested or selected. They stay in the L1 cache.
+const BLOCK_LEN: usize = 2048;
 
 /// A position in encoded values. The bytes are passed to each call.
+#[derive(Clone, Copy)]
 pub(super) struct HybridDecoder {
     width: u32,
     /// The offset of the next run.
@@ -39,13 +45,27 @@ impl HybridDecoder {
         Ok(HybridDecoder { width: width.into(), position, run: Run::Repeated(0), remaining: 0 })
     }
 
+    /// Runs a loop with the best instructions on a copy of the position, which stays in registers.
+    #[inline(always)]
+    fn advance<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        with_best_instructions(
+            #[inline(always)]
+            || {
+                let mut decoder = *self;
+                let result = work(&mut decoder);
+                *self = decoder;
+                result
+            },
+        )
+    }
+
     /// Consumes the next run if it repeats a value at most `count_max` times and has a header of
     /// one byte, and returns the value and its count. Clustered columns consist of such runs.
     #[inline(always)]
     fn next_short_repeat(&mut self, bytes: &[u8], count_max: usize) -> Option<(u32, usize)> {
         let word = u64::from_le_bytes(*bytes.get(self.position..)?.first_chunk()?);
         let count = usize::from(word as u8 / 2);
-        if self.remaining != 0 || word & 0x81 != 0 || count == 0 || count > count_max {
+        if self.remaining != 0 || word & 0x81 != 0 || count.wrapping_sub(1) >= count_max {
             return None;
         }
         let len = self.width.div_ceil(8) % 8;
@@ -72,7 +92,8 @@ impl HybridDecoder {
 
     #[inline(always)]
     fn start_run(&mut self, bytes: &[u8]) -> Decoding<()> {
-        let header = read_varint(bytes, &mut self.position)?;
+        let mut position = self.position;
+        let header = read_varint(bytes, &mut position)?;
         // A run has fewer than 2^31 values, and a packed run counts them in groups of eight.
         if header >> (32 - 3 * (header & 1)) != 0 {
             return Err(Failure::Malformed("a run of values is too long"));
@@ -82,7 +103,7 @@ impl HybridDecoder {
             return Err(TRUNCATED);
         }
         let count = (header >> 1) as usize;
-        let (start, width) = (self.position, self.width as usize);
+        let (start, width) = (position, self.width as usize);
         if header & 1 == 0 {
             self.position = start.wrapping_add(width.div_ceil(8));
             if self.position > bytes.len() {
@@ -92,7 +113,7 @@ impl HybridDecoder {
             (self.run, self.remaining) = (Run::Repeated(value), count);
         } else {
             let (len, available) = (count.saturating_mul(width), bytes.len() - start);
-            self.position += len.min(available);
+            self.position = start + len.min(available);
             // Some writers do not pad the last run.
             self.remaining =
                 if len <= available { count.saturating_mul(8) } else { available * 8 / width };
@@ -102,17 +123,29 @@ impl HybridDecoder {
     }
 
     pub(super) fn skip(&mut self, bytes: &[u8], mut count: usize) -> Decoding<()> {
+        let mut decoder = *self;
         while count > 0 {
-            count -= self.next(bytes, count)?.1;
+            count -= decoder.next(bytes, count)?.1;
+            count = decoder.skip_short_repeats(bytes, count);
         }
+        *self = decoder;
         Ok(())
+    }
+
+    /// Skips short repeated runs among the next `count` values, and returns how many are left.
+    #[inline(always)]
+    fn skip_short_repeats(&mut self, bytes: &[u8], mut count: usize) -> usize {
+        while let Some((_, len)) = self.next_short_repeat(bytes, count) {
+            count = count.wrapping_sub(len);
+        }
+        count
     }
 
     /// Fills `values` with the next values.
     pub(super) fn read(&mut self, bytes: &[u8], values: &mut [u32]) -> Decoding<()> {
-        with_best_instructions(
+        self.advance(
             #[inline(always)]
-            || self.read_runs(bytes, values),
+            |decoder| decoder.read_runs(bytes, values),
         )
     }
 
@@ -142,25 +175,119 @@ impl HybridDecoder {
         mut selected: &[u32],
         values: &mut Vec<u32>,
     ) -> Decoding<()> {
+        if selected.len() * SPARSE_RATIO < count {
+            let known = values.len();
+            values.resize(known + selected.len(), 0);
+            let done = self.advance(
+                #[inline(always)]
+                |decoder| decoder.read_sparse(bytes, count, selected, &mut values[known..]),
+            )?;
+            return self.skip(bytes, count - done);
+        }
         values.reserve(selected.len());
-        let mut done = 0;
-        while done < count {
-            let (run, len) = self.next(bytes, count - done)?;
-            let inside = selected.iter().take_while(|idx| (**idx as usize) < done + len).count();
-            let (in_run, rest) = selected.split_at(inside);
+        let (mut block, mut done) = ([0_u32; BLOCK_LEN], 0);
+        while let Some(&first) = selected.first() {
+            let is_inside = |idx: &u32| ((*idx - first) as usize) < BLOCK_LEN;
+            let (inside, rest) = selected.split_at(selected.partition_point(is_inside));
+            let len = (inside[inside.len() - 1] - first) as usize + 1;
+            self.skip(bytes, first as usize - done)?;
+            self.read(bytes, &mut block[..len])?;
+            let block = &block;
+            let value = move |idx: &u32| block[idx.wrapping_sub(first) as usize % BLOCK_LEN];
+            values.extend(inside.iter().map(value));
+            (selected, done) = (rest, first as usize + len);
+        }
+        self.skip(bytes, count - done)
+    }
+
+    /// Unpacks only the selected ones of `count` values. Returns how many values it consumed.
+    #[inline(always)]
+    fn read_sparse(
+        &mut self,
+        bytes: &[u8],
+        count: usize,
+        selected: &[u32],
+        values: &mut [u32],
+    ) -> Decoding<usize> {
+        let (values, width) = (&mut values[..selected.len()], self.width.min(32));
+        let (mut at, mut done) = (0, 0);
+        while at < selected.len() {
+            let wanted = selected[at] as usize;
+            let first = wanted - self.skip_short_repeats(bytes, wanted - done);
+            let (run, len) = self.next(bytes, count - first)?;
+            done = first + len;
             match run {
-                _ if in_run.is_empty() => {}
-                Run::Repeated(value) => values.extend(in_run.iter().map(|_| value)),
+                Run::Repeated(value) => {
+                    while at < selected.len() && (selected[at] as usize) < done {
+                        values[at] = value;
+                        at += 1;
+                    }
+                }
                 Run::Packed { start, next } => {
-                    let (bytes, width, shift) =
-                        (&bytes[start..], self.width, next.wrapping_sub(done));
-                    values.extend(in_run.iter().map(|idx| {
-                        let bit = (*idx as usize).wrapping_add(shift).wrapping_mul(width as usize);
-                        value_at(bytes, bit, width)
-                    }));
+                    let (packed, shift) = (&bytes[start..], next.wrapping_sub(first));
+                    while at < selected.len() && (selected[at] as usize) < done {
+                        let idx = (selected[at] as usize).wrapping_add(shift);
+                        values[at] = value_at(packed, idx.wrapping_mul(width as usize), width);
+                        at += 1;
+                    }
                 }
             }
-            (selected, done) = (rest, done + len);
+        }
+        Ok(done)
+    }
+
+    /// Consumes `count` dictionary codes, and returns for each whether it is in the set.
+    pub(super) fn test(
+        &mut self,
+        bytes: &[u8],
+        count: usize,
+        set: &CodeSet,
+    ) -> Decoding<BooleanBuffer> {
+        let mut words = Vec::with_capacity(count.div_ceil(64));
+        let (mut codes, mut flags) = ([0; BLOCK_LEN], [0; FLAG_BLOCK_LEN + 64]);
+        for start in (0..count).step_by(FLAG_BLOCK_LEN) {
+            let len = FLAG_BLOCK_LEN.min(count - start);
+            self.advance(
+                #[inline(always)]
+                |decoder| decoder.test_runs(bytes, len, set, &mut codes, &mut flags),
+            )?;
+            pack_flags(&flags, len, &mut words);
+        }
+        Ok(BooleanBuffer::new(words.into(), 0, count))
+    }
+
+    /// Writes the flags of `count` codes. `codes` is scratch space.
+    #[inline(always)]
+    fn test_runs(
+        &mut self,
+        bytes: &[u8],
+        count: usize,
+        set: &CodeSet,
+        codes: &mut [u32; BLOCK_LEN],
+        flags: &mut [u8; FLAG_BLOCK_LEN + 64],
+    ) -> Decoding<()> {
+        let (table, mut done) = (set.value_flags(), 0);
+        while done < count {
+            let (run, len) = self.next(bytes, BLOCK_LEN.min(count - done))?;
+            match run {
+                Run::Repeated(code) => {
+                    let Some(flag) = table.get(code as usize) else { return Err(INVALID_CODE) };
+                    flags[done..][..len].fill(*flag);
+                }
+                Run::Packed { start, next } => {
+                    unpack(&bytes[start..], self.width, next, &mut codes[..len]);
+                    if set.write_flags(&codes[..len], &mut flags[done..]) >= table.len() {
+                        return Err(INVALID_CODE);
+                    }
+                }
+            }
+            done += len;
+            while let Some((code, len)) = self.next_short_repeat(bytes, count.wrapping_sub(done)) {
+                let Some(flag) = table.get(code as usize) else { return Err(INVALID_CODE) };
+                // The run has fewer than 64 values. The next runs overwrite the excess.
+                flags[done % FLAG_BLOCK_LEN..][..64].fill(*flag);
+                done = done.wrapping_add(len);
+            }
         }
         Ok(())
     }
@@ -174,8 +301,16 @@ pub fn read_hybrid(bytes: &[u8], width: u8, count: usize) -> Option<Vec<u32>> {
 
 /// Decodes `count` values of one bit; `None` if all are set.
 pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBuffer>> {
+    with_best_instructions(
+        #[inline(always)]
+        || read_bit_runs(bytes, count),
+    )
+}
+
+#[inline(always)]
+fn read_bit_runs(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBuffer>> {
     let mut decoder = HybridDecoder::new(1, 0)?;
-    let (mut words, mut done) = (Vec::<u64>::new(), 0);
+    let (mut words, mut done, mut cleared) = (Vec::<u64>::new(), 0, 0_u64);
     while done < count {
         let (run, len) = decoder.next(bytes, count - done)?;
         match run {
@@ -184,31 +319,96 @@ pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBu
             _ if done == 0 => words.resize(count / 64 + 2, u64::MAX),
             _ => {}
         }
-        // All bits start out set. At most 32 are cleared at a time, which lie in two words.
-        let mut offset = if matches!(run, Run::Repeated(1)) { len } else { 0 };
-        while offset < len {
-            let width = len.wrapping_sub(offset).min(32) as u32;
-            let bits = match run {
-                Run::Repeated(_) => 0,
-                Run::Packed { start, next } => {
-                    value_at(&bytes[start..], next.wrapping_add(offset), width)
-                }
+        // All bits start out set. Runs clear them 64 at a time.
+        if !matches!(run, Run::Repeated(1)) {
+            let (packed, mut bit) = match run {
+                Run::Repeated(_) => (&bytes[..0], 0),
+                Run::Packed { start, next } => (&bytes[start..], next),
             };
-            let at = done.wrapping_add(offset);
-            let zeros = u128::from(!(u64::from(bits) | (u64::MAX << width))) << (at % 64);
-            words[at / 64] ^= (zeros as u64).to_le();
-            words[at / 64 + 1] ^= ((zeros >> 64) as u64).to_le();
-            offset = offset.wrapping_add(32);
+            let (first, end) = (done / 64, done / 64 + len.div_ceil(64));
+            let (mut left, mut carry) = (len, 0_u64);
+            for word in &mut words[first..end] {
+                let zeros = !(word_at(packed, bit) | u64::MAX.unbounded_shl(left as u32));
+                let shifted = u128::from(zeros) << (done % 64);
+                *word ^= (shifted as u64 | carry).to_le();
+                (carry, cleared) = ((shifted >> 64) as u64, cleared | zeros);
+                (bit, left) = (bit.wrapping_add(64), left.wrapping_sub(64));
+            }
+            words[end] ^= carry.to_le();
         }
         done += len;
     }
-    Ok(Some(BooleanBuffer::new(words.into(), 0, count))
-        .filter(|bits| bits.count_set_bits() < count))
+    Ok((cleared != 0).then(|| BooleanBuffer::new(words.into(), 0, count)))
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::fuzzing::sample::Random;
     use super::*;
+
+    /// Runs of both kinds and many lengths, and their values, which are below `end`.
+    fn random_runs(random: &mut Random, width: usize, end: usize) -> (Vec<u8>, Vec<u32>) {
+        let (mut bytes, mut values) = (Vec::<u8>::new(), Vec::<u32>::new());
+        while values.len() < 20_000 {
+            let (len, is_packed) = (random.pick(&[1, 2, 9, 32, 63, 64, 300]), random.below(4) == 0);
+            match len * 2 + usize::from(is_packed) {
+                header @ ..128 => bytes.push(header as u8),
+                header => bytes.extend([header as u8 | 0x80, (header >> 7) as u8]),
+            }
+            if is_packed {
+                let run: Vec<u32> = (0..len * 8).map(|_| random.below(end) as u32).collect();
+                let bit = |at: usize| (run[at / width] >> (at % width)) & 1 == 1;
+                let packed = BooleanBuffer::collect_bool(run.len() * width, bit);
+                bytes.extend_from_slice(&packed.values()[..len * width]);
+                values.extend(run);
+            } else {
+                let value = random.below(end) as u32;
+                bytes.extend_from_slice(&value.to_le_bytes()[..width.div_ceil(8)]);
+                values.resize(values.len() + len, value);
+            }
+        }
+        (bytes, values)
+    }
+
+    #[test]
+    fn runs_are_tested_and_selected_in_steps_of_any_length() {
+        let mut random = Random::new(1);
+        for width in 0..=32_usize {
+            let end = 1_usize << width.min(12);
+            let (bytes, values) = random_runs(&mut random, width, end);
+            let members = BooleanBuffer::collect_bool(end + 1, |_| random.below(2) == 0);
+            let set = CodeSet::new(&members);
+            for step in [61, 4096, 9001] {
+                let mut tester = HybridDecoder::new(width as u8, 0).expect("a valid width");
+                let mut reader = tester;
+                for part in values.chunks(step) {
+                    let bits = tester.test(&bytes, part.len(), &set).expect("valid runs");
+                    assert!(bits.iter().eq(part.iter().map(|code| members.value(*code as usize))));
+                    let (percent, mut found) = (random.pick(&[0, 1, 10, 30, 100]), Vec::new());
+                    let rows: Vec<u32> =
+                        (0..part.len() as u32).filter(|_| random.below(100) < percent).collect();
+                    reader.read_selected(&bytes, part.len(), &rows, &mut found).expect("valid");
+                    assert_eq!(found, Vec::from_iter(rows.iter().map(|row| part[*row as usize])));
+                }
+            }
+            if width == 1 {
+                let bits = read_bits(&bytes, values.len()).expect("valid runs").expect("zeros");
+                assert!(bits.iter().map(u32::from).eq(values));
+            }
+        }
+    }
+
+    #[test]
+    fn a_tested_code_must_be_in_the_dictionary() {
+        let set = CodeSet::new(&BooleanBuffer::new_set(4));
+        for code in [2_u8, 3, 4, 255] {
+            for runs in [vec![16, code], vec![8, 0, 8, code], vec![3, 0, code]] {
+                let bytes = [runs, vec![0; 16]].concat();
+                let tested = HybridDecoder::new(8, 0).expect("a width").test(&bytes, 8, &set);
+                assert_eq!(tested.is_ok(), code < 3, "{bytes:?}");
+            }
+        }
+    }
 
     #[test]
     fn repeated_runs_are_read_in_steps_of_any_length() {

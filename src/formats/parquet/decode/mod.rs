@@ -4,6 +4,7 @@
 //! assemble (structs, lists, maps) <- column, for each leaf of the shape
 //! column (rows, NULLs) <- page (I/O, checksum, decompression)
 //!                      <- hybrid (dictionary codes, levels), plain (values), transcode (the rest)
+//!                      <- validity (rows to values and back), code_set (filters on codes)
 //! ```
 //!
 //! The `parquet` crate reads rare types, and is the reference in the tests.
@@ -12,8 +13,10 @@
 //! checked.
 
 mod assemble;
+mod code_set;
 mod column;
 mod convert;
+mod decoded;
 mod delta;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
@@ -26,6 +29,7 @@ mod shape;
 mod snappy;
 mod transcode;
 mod unpack;
+mod validity;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use parquet::basic::{Compression, Type as PhysicalType};
@@ -33,7 +37,8 @@ use parquet::file::metadata::ParquetMetaData;
 use swath_common::error::Error;
 
 pub use self::assemble::ShapeReader;
-pub use self::column::{Decoded, Dictionary};
+pub use self::code_set::CodeSet;
+pub use self::decoded::{Decoded, Dictionary, Matches};
 pub use self::hybrid::read_hybrid;
 use self::levels::Nesting;
 pub(crate) use self::page::ByteSource;
@@ -148,6 +153,7 @@ enum Failure {
 type Decoding<T> = Result<T, Failure>;
 
 const TRUNCATED: Failure = Failure::Malformed("a page has fewer values than it declares");
+const INVALID_CODE: Failure = Failure::Malformed("a dictionary code is out of range");
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {

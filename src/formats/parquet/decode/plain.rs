@@ -22,7 +22,8 @@ pub(super) struct PlainValues {
 
 /// Collects values without their NULLs.
 pub(super) trait PlainDecoder: Send {
-    /// Consumes `count` values. Keeps those at the ascending indices `selected`, or all of them.
+    /// Consumes `count` values. Keeps those at the indices `selected`, or all of them. For byte
+    /// arrays, the indices must ascend.
     fn read(
         &mut self,
         page: &mut PlainValues,

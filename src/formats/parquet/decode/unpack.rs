@@ -14,6 +14,17 @@ pub(super) fn value_at(bytes: &[u8], bit: usize, width: u32) -> u32 {
     (word >> (bit % 8) & !(u64::MAX << width)) as u32
 }
 
+/// The 64 bits from a bit offset on. Bits after the end are zero.
+#[inline(always)]
+pub(super) fn word_at(bytes: &[u8], bit: usize) -> u64 {
+    let rest = bytes.get(bit / 8..).unwrap_or_default();
+    let words = match rest.first_chunk() {
+        Some(words) => u128::from_le_bytes(*words),
+        None => rest.iter().rev().fold(0, |words, byte| (words << 8) | u128::from(*byte)),
+    };
+    (words >> (bit % 8)) as u64
+}
+
 /// Fills `values` from the packed ones, starting with the one at index `first`.
 pub(super) fn unpack(bytes: &[u8], width: u32, first: usize, values: &mut [u32]) {
     let unaligned = (first.next_multiple_of(8) - first).min(values.len());
@@ -84,7 +95,7 @@ mod neon {
 #[cfg(target_arch = "x86_64")]
 mod avx2 {
     use std::arch::x86_64::{
-        __m128i, _mm256_add_epi32, _mm256_and_si256, _mm256_mullo_epi32, _mm256_set_m128i,
+        _mm256_add_epi32, _mm256_and_si256, _mm256_loadu2_m128i, _mm256_mullo_epi32,
         _mm256_set1_epi32, _mm256_setr_epi32, _mm256_shuffle_epi8, _mm256_srli_epi32,
         _mm256_srlv_epi32, _mm256_sub_epi32,
     };
@@ -110,20 +121,20 @@ mod avx2 {
         );
         let shifts = _mm256_and_si256(bits, _mm256_set1_epi32(7));
         let mask = _mm256_set1_epi32((1 << width) - 1);
-        let (mut rest, mut done) = (bytes, 0_usize);
-        for group in values.as_chunks_mut::<8>().0 {
-            let Some(window) = rest.first_chunk::<32>() else { break };
-            let (Some(low), Some(high)) = (window.first_chunk(), window[half..].first_chunk())
-            else {
-                break;
-            };
-            let both =
-                _mm256_set_m128i(cast::<[u8; 16], __m128i>(*high), cast::<[u8; 16], _>(*low));
+        let (groups, _) = values.as_chunks_mut::<8>();
+        let Some(start_max) = bytes.len().checked_sub(half + 16) else { return 0 };
+        // Only the last run of a page needs the division.
+        let count = if groups.len() * step <= start_max { groups.len() } else { start_max / step };
+        let mut start = bytes.as_ptr();
+        for group in &mut groups[..count] {
+            #[expect(unsafe_code, reason = "a check for each group prevents unrolling")]
+            // SAFETY: no group starts after `start_max`, which `half + 16` bytes follow.
+            let both = unsafe { _mm256_loadu2_m128i(start.add(half).cast(), start.cast()) };
             let shifted = _mm256_srlv_epi32(_mm256_shuffle_epi8(both, sources), shifts);
             *group = cast(_mm256_and_si256(shifted, mask));
-            (rest, done) = (&rest[step..], done.wrapping_add(8));
+            start = start.wrapping_add(step);
         }
-        done
+        count * 8
     }
 }
 
