@@ -10,3 +10,4 @@ pub mod nested;
 pub mod parse;
 pub mod postgres;
 pub mod rounding;
+pub mod uuid_text;

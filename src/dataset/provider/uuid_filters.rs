@@ -15,7 +15,7 @@ use datafusion::logical_expr::Operator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
 use datafusion::physical_expr::expressions::{BinaryExpr, InListExpr, Literal, in_list};
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use swath_common::traverse::Traverse;
-use swath_common::values::json_blob::parse_json_blob;
+use swath_common::values::uuid_text::parse_uuid;
 use swath_formats::parquet::uuid;
 
 type ExprRef = Arc<dyn PhysicalExpr>;
@@ -49,9 +49,6 @@ fn stored_column(expr: &ExprRef) -> Option<ExprRef> {
 /// `None` for a string that a scan does not return, such as one in upper case.
 fn stored_literal(expr: &ExprRef) -> Option<ExprRef> {
     let text = expr.downcast_ref::<Literal>()?.value().try_as_str()??;
-    if !text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) {
-        return None;
-    }
-    let bytes = parse_json_blob(text.replace('-', "").as_bytes())?;
+    let bytes = parse_uuid(text).filter(|uuid| uuid.to_string() == text)?.as_bytes().to_vec();
     Some(Arc::new(Literal::new(ScalarValue::FixedSizeBinary(16, Some(bytes)))))
 }

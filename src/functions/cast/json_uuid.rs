@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 use serde::de::IgnoredAny;
 use swath_common::error::{Detail, Error, ErrorCode};
 use swath_common::nested_values::cast_values_at;
-use uuid::Uuid;
+use swath_common::values::uuid_text::parse_uuid;
 
 use super::nested_to_string;
 use crate::errors::quote_value;
@@ -43,13 +43,6 @@ pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
         let signature = Signature::variadic_any(Volatility::Immutable);
         ScalarUDF::new_from_impl(ValidatingCast { name, kind, on_invalid, signature })
     })
-}
-
-/// As in PostgreSQL and DuckDB, a UUID may have braces, and hyphens at any positions.
-pub fn parse_uuid(text: &str) -> Option<Uuid> {
-    let text = text.trim();
-    let digits = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
-    Uuid::try_parse(text).or_else(|_| Uuid::try_parse(&digits.replace('-', ""))).ok()
 }
 
 /// Casts strings to JSON, and returns them as views.

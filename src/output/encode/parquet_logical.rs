@@ -19,8 +19,8 @@ use swath_common::error::{Error, ErrorCode};
 use swath_common::logical_type::LogicalType;
 use swath_common::nested_values::map_values_at;
 use swath_common::units::quote_literal;
+use swath_common::values::uuid_text::parse_uuid;
 use swath_formats::parquet::LOGICAL_TYPES_KEY;
-use uuid::Uuid;
 
 use super::parquet_nodes::node_id;
 use super::parquet_template::ParquetTemplate;
@@ -145,7 +145,7 @@ fn encode_uuids(values: &ArrayRef, column: &str) -> Result<ArrayRef, Error> {
             uuids.append_null();
             continue;
         };
-        let uuid = Uuid::try_parse(text.trim()).map_err(|_| invalid_value(text, column, "UUID"))?;
+        let uuid = parse_uuid(text).ok_or_else(|| invalid_value(text, column, "UUID"))?;
         uuids.append_value(uuid.as_bytes())?;
     }
     Ok(Arc::new(uuids.finish()))

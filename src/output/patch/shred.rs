@@ -15,9 +15,9 @@ use parquet::schema::types::ColumnDescriptor;
 use serde::de::IgnoredAny;
 use swath_common::nested_types::list_item;
 use swath_common::sql_type::sql_type_name;
+use swath_common::values::uuid_text::parse_uuid;
 use swath_formats::convert::{LOCAL_TIMES, convert_column, convert_to_field};
 use swath_formats::parquet::original::value_field;
-use uuid::Uuid;
 
 use super::plan::{Column, Origin};
 use super::splice::Rows;
@@ -270,7 +270,7 @@ fn parse_uuids(strings: &ArrayRef) -> Result<ArrayRef> {
             uuids.append_null();
             continue;
         };
-        let uuid = Uuid::try_parse(text).ok().filter(|uuid| uuid.to_string() == text);
+        let uuid = parse_uuid(text).filter(|uuid| uuid.to_string() == text);
         let fail = || ParquetError::NYI(format!("'{text}' is not a lowercase UUID with hyphens"));
         uuids.append_value(uuid.ok_or_else(fail)?.as_bytes())?;
     }

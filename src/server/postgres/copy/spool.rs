@@ -20,10 +20,10 @@ use parking_lot::Mutex;
 use pgwire::api::Type;
 use serde::de::IgnoredAny;
 use swath_common::values::postgres::split_array;
+use swath_common::values::uuid_text::parse_uuid;
 use swath_common::zone::Zone;
 use swath_engine::{Description, Error, Param};
 use swath_functions::cast::from_string::cast_input;
-use swath_functions::cast::json_uuid::parse_uuid;
 
 use super::format::{CopyFormat, Kind};
 use super::records::{Record, malformed, read_binary_header};
