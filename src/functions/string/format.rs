@@ -24,14 +24,23 @@ use crate::errors::quote_value;
 /// Whether a call of `format` gives a DECIMAL a precision without a type, as `{:.2}` does.
 pub fn has_bare_decimal_precision(args: &[Expr], schema: &DFSchema) -> bool {
     let Some((Expr::Literal(template, _), values)) = args.split_first() else { return false };
-    let template = template.try_as_str().flatten().unwrap_or_default().replace("{{", "");
-    let mut fields =
-        template.split('{').skip(1).filter_map(|rest| rest.split('}').next()).enumerate();
-    fields.any(|(position, field)| {
-        let (index, options) = field.split_once(':').unwrap_or_default();
-        let value = values.get(index.parse::<usize>().unwrap_or(position));
-        options.rsplit_once('.').is_some_and(|(_, digits)| digits.parse::<usize>().is_ok())
-            && value.is_some_and(|value| value.get_type(schema).is_ok_and(|it| it.is_decimal()))
+    let template = template.try_as_str().flatten().unwrap_or_default();
+    let is_decimal = |value: &Expr| value.get_type(schema).is_ok_and(|it| it.is_decimal());
+    Style::Braces.find_placeholders(template).iter().any(|(idx, spec)| {
+        spec.precision.is_some() && spec.kind.is_none() && values.get(*idx).is_some_and(is_decimal)
+    })
+}
+
+/// Whether the template of a function prints the value at `position`, counted from 0, as a string
+/// and not in a numeric format such as `%02d` or `{:.2f}`.
+pub fn prints_as_string(function: &str, template: &str, position: usize) -> bool {
+    let style = match function {
+        "format" => Style::Braces,
+        "printf" => Style::Percent,
+        _ => return false,
+    };
+    style.find_placeholders(template).iter().any(|(idx, spec)| {
+        *idx == position && (spec.kind == Some('s') || *spec == FormatSpec::default())
     })
 }
 
@@ -47,6 +56,40 @@ pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
 enum Style {
     Braces,
     Percent,
+}
+
+/// Gives the text of a placeholder, from the index of its value and its format.
+type Show<'a> = dyn FnMut(usize, FormatSpec) -> Result<String, String> + 'a;
+
+impl Style {
+    fn fill(self, pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result<String, String> {
+        match self {
+            Style::Braces => format_braces(pattern, show, max_bytes),
+            Style::Percent => format_printf(pattern, show, max_bytes),
+        }
+    }
+
+    fn apply(
+        self,
+        pattern: &str,
+        values: &[Value<'_>],
+        max_bytes: usize,
+    ) -> Result<String, String> {
+        let mut show = |idx: usize, spec: FormatSpec| -> Result<String, String> {
+            spec.show(values.get(idx).ok_or_else(|| format!("no argument at index {idx}"))?)
+        };
+        self.fill(pattern, &mut show, max_bytes)
+    }
+
+    /// An invalid pattern has none, and is reported when it is applied.
+    fn find_placeholders(self, pattern: &str) -> Vec<(usize, FormatSpec)> {
+        let mut found = Vec::new();
+        let mut collect = |idx: usize, spec: FormatSpec| -> Result<String, String> {
+            found.push((idx, spec));
+            Ok(String::new())
+        };
+        if self.fill(pattern, &mut collect, usize::MAX).is_ok() { found } else { Vec::new() }
+    }
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -88,10 +131,7 @@ impl ScalarUDFImpl for Format {
             let values: Vec<Value<'_>> = columns.iter().map(|column| column.value(row)).collect();
             let pattern = pattern.value(row);
             let max_bytes = bounds.result_max_bytes() - len_bytes;
-            let filled = match self.style {
-                Style::Braces => format_braces(pattern, &values, max_bytes),
-                Style::Percent => format_printf(pattern, &values, max_bytes),
-            };
+            let filled = self.style.apply(pattern, &values, max_bytes);
             len_bytes += filled.as_ref().map_or(0, String::len);
             bounds.check_size(self.name(), len_bytes)?;
             built.append_value(filled.map_err(|what| {
@@ -162,7 +202,7 @@ enum Number {
 }
 
 /// How a placeholder formats its value.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 struct FormatSpec {
     fill: Option<char>,
     align: Option<char>,
@@ -399,7 +439,7 @@ fn group_thousands(digits: &str, separator: char) -> String {
 
 /// Fills `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces. A value can be used any number of
 /// times, so it stops filling once the text exceeds `max_bytes`.
-fn format_braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
+fn format_braces(pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result<String, String> {
     let (mut text, mut next, mut rest) = (String::new(), 0, pattern);
     while let Some(at) = rest.find(['{', '}'])
         && text.len() <= max_bytes
@@ -423,8 +463,7 @@ fn format_braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Resul
         };
         let spec = FormatSpec::parse(spec)
             .ok_or_else(|| format!("invalid placeholder {{{placeholder}}}"))?;
-        let value = values.get(idx).ok_or_else(|| format!("no argument at index {idx}"))?;
-        text.push_str(&spec.show(value)?);
+        text.push_str(&show(idx, spec)?);
         rest = after;
     }
     text.push_str(rest);
@@ -432,7 +471,7 @@ fn format_braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Resul
 }
 
 /// Fills `%s`, `%-5.2f` and `%2$d`; `%%` is a percent sign. It stops as [`format_braces`] does.
-fn format_printf(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
+fn format_printf(pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result<String, String> {
     let all: Vec<char> = pattern.chars().collect();
     let (mut text, mut next, mut rest) = (String::new(), 0, &all[..]);
     let mut are_numbered = None;
@@ -481,9 +520,8 @@ fn format_printf(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Resul
         }
         let [kind, tail @ ..] = rest else { return Err("incomplete % placeholder".to_string()) };
         (spec.kind, rest) = (Some(*kind), tail);
-        let value = values.get(next).ok_or_else(|| format!("no argument at index {next}"))?;
+        text.push_str(&show(next, spec)?);
         next += 1;
-        text.push_str(&spec.show(value)?);
     }
     Ok(text)
 }
@@ -500,10 +538,23 @@ mod tests {
     ];
 
     #[test]
+    fn numeric_formats_are_not_string_uses() {
+        let check = |function, template, expected: [bool; 2]| {
+            assert_eq!([0, 1].map(|idx| prints_as_string(function, template, idx)), expected);
+        };
+        check("printf", "%d%% %-5s", [false, true]);
+        check("format", "{{}} {}-{:02d}", [true, false]);
+        check("format", "{1} {0:.2f}", [false, true]);
+        check("printf", "%2$s %1$d", [false, true]);
+        check("upper", "%s {}", [false, false]);
+    }
+
+    #[test]
     fn braces_are_filled_in_order_or_by_number() {
         let check = |pattern: &str, expected: &str| {
-            let found =
-                format_braces(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
+            let found = Style::Braces
+                .apply(pattern, &VALUES, usize::MAX)
+                .unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("{} and {}", "ä and -1234567");
@@ -521,8 +572,9 @@ mod tests {
     #[test]
     fn percents_are_filled_as_c_does() {
         let check = |pattern: &str, expected: &str| {
-            let found =
-                format_printf(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
+            let found = Style::Percent
+                .apply(pattern, &VALUES, usize::MAX)
+                .unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("%s|%d|%.2f|%08.1f|%%", "ä|-1234567|2.50|000012.3|%");
