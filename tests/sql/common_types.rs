@@ -107,11 +107,14 @@ fn far_dates_meet_instants() {
     for zone in ZONES {
         let session =
             open(zone, "DATE '9999-12-31' AS d, TIMESTAMP '9999-12-31' AS ts, now() AS z");
-        for values in [["d", "z"], ["ts", "now()"], ["TIMESTAMP '9999-12-31'", "z"]] {
+        for values in [["d", "(SELECT now())"], ["ts", "now()"], ["TIMESTAMP '9999-12-31'", "z"]] {
             check(&session, EQUALITIES, values, "false");
             check(&session, RESULTS, values, "9999-12-31 00:00:00");
             check(&session, &["@ BETWEEN # AND DATE '3000-01-01'"], values, "false");
         }
+        check(&session, &EQUALITIES[..9], ["d", "z"], "false");
+        let sql = "WITH p AS (SELECT now() AS n) SELECT year(max(coalesce(d, n))) FROM t, p";
+        assert_eq!(run(&session, sql), "9999");
     }
 }
 
@@ -143,22 +146,26 @@ fn every_date_function_takes_far_dates() {
 }
 
 #[test]
-fn nanoseconds_are_kept_or_reported() {
+fn nanoseconds_are_kept() {
     let literal = "TIMESTAMP '2024-01-01 10:00:00.123456789'";
-    let columns = format!("{literal} AS ns, ns::TIMESTAMP AS ts, ns::TIMESTAMPTZ AS z");
+    let columns = format!(
+        "{literal} AS ns, ns::TIMESTAMP AS ts, ns::TIMESTAMPTZ AS z, ns::DATE AS d, ns::VARCHAR AS s"
+    );
     let session = open("UTC", &columns);
     check(&session, EQUALITIES, [literal, "ns"], "true");
     check(&session, EQUALITIES, [literal, "ts"], "true");
     check(&session, EQUALITIES, ["ts", literal], "true");
-    for other in ["ts::TIMESTAMPTZ", "DATE '2024-01-01'"] {
-        // The result of `lag` is no constant.
-        check(&session, &RESULTS[..8], ["z", other], "2024-01-01 10:00:00.123456789");
+    for other in ["ts", "d", "ts::TIMESTAMPTZ", "ts::TIMESTAMPTZ(6)", "DATE '2024-01-01'"] {
+        let union = "SELECT max(x) FROM (SELECT @ AS x FROM t UNION SELECT # FROM t)";
+        let places = [RESULTS, &[union, "#::TIMESTAMPTZ + (@ - #)"]].concat();
+        check(&session, &places, ["z", other], "2024-01-01 10:00:00.123456789");
+        check(&session, EQUALITIES, ["z", other], "false");
     }
-    check(&session, &EQUALITIES[..8], ["z", "ts"], "false");
-    for sql in RESULTS.iter().map(|place| select(place, ["z", "ts"])) {
-        let error = session.query(&sql).map(drop).expect_err(&sql);
-        assert!(error.to_string().contains("has nanoseconds"), "{sql}: {error}");
+    check(&session, &["coalesce(@, #)"], ["s", "now()"], "2024-01-01 10:00:00.123456789");
+    for other in ["d", "DATE '9999-12-31'"] {
+        check(&session, &["ts IN (@, #)", "ts BETWEEN @ AND #"], ["z", other], "false");
     }
+    check(&session, &["ts BETWEEN # AND @", "ts IN (@, #, ts::TIMESTAMPTZ)"], ["z", "d"], "true");
 }
 
 #[test]

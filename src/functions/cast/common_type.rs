@@ -25,7 +25,7 @@ pub enum Context {
     Arguments,
     /// They are results of CASE. Numbers, booleans and intervals become strings.
     Branches,
-    /// They are a column of a set operation. The other type becomes a string.
+    /// They are a column of a set operation. Dates become strings too, which may have a time.
     Rows,
 }
 
@@ -114,11 +114,12 @@ pub fn common_digits(left: &DataType, right: &DataType) -> (i16, i8) {
 /// The common type of a string and another type.
 fn common_type_with_string(other: &DataType, context: Context) -> DataType {
     match (with_128_bits(other), context) {
-        (DataType::Boolean | DataType::Interval(_) | DataType::Duration(_), Context::Branches) => {
-            DataType::Utf8View
-        }
-        (number, Context::Branches) if number.is_numeric() => DataType::Utf8View,
-        (scalar, Context::Rows) if !scalar.is_binary() => DataType::Utf8View,
+        (
+            DataType::Boolean | DataType::Interval(_) | DataType::Duration(_),
+            Context::Branches | Context::Rows,
+        ) => DataType::Utf8View,
+        (number, Context::Branches | Context::Rows) if number.is_numeric() => DataType::Utf8View,
+        (DataType::Date32 | DataType::Date64, Context::Rows) => DataType::Utf8View,
         (DataType::Date32 | DataType::Date64, Context::Comparison) => {
             DataType::Timestamp(TimeUnit::Microsecond, None)
         }

@@ -77,6 +77,21 @@ pub(super) fn clamp_to_nanos(values: &ArrayRef, target: &DataType) -> Result<Arr
     Ok(zip(&is_far, &ends.with_data_type(target.clone()), &near)?)
 }
 
+/// Casts nanoseconds to microseconds for a test of equality. A value that would lose digits becomes
+/// one that equals no other.
+pub(super) fn separate_from_micros(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+    /// An odd microsecond more than 100,000 years ago.
+    const UNMATCHED: i64 = i64::MIN / 2 + 1;
+    let nanos = values.as_primitive::<TimestampNanosecondType>();
+    let is_fine = BooleanArray::from_unary(nanos, |time| time % 1_000 != 0);
+    let unmatched = nanos.unary::<_, TimestampMicrosecondType>(|_| UNMATCHED);
+    Ok(zip(
+        &is_fine,
+        &unmatched.with_data_type(target.clone()),
+        &cast_array(values, target, false)?,
+    )?)
+}
+
 /// Makes the DOUBLE of each string compare with decimals of up to 15 digits as the string does. A
 /// longer number whose nearest DOUBLE is that of such a decimal gets the next one on its side.
 pub(super) fn separate_from_decimals(strings: &StringViewArray, doubles: ArrayRef) -> ArrayRef {

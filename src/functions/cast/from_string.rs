@@ -150,8 +150,9 @@ impl ScalarUDFImpl for StringCast {
         let ([column @ Expr::Column(_), ..], Some(value)) = (args, value.as_literal()) else {
             return Ok(PreimageResult::None);
         };
-        let (source, truncates) =
-            (info.get_data_type(column)?, !self.caster.has_mode(Mode::Lossless));
+        let source = info.get_data_type(column)?;
+        let truncates =
+            !self.caster.has_mode(Mode::Lossless) && !self.caster.has_mode(Mode::Compared);
         let Some((first, end)) = instants_cast_to(value, &source, truncates) else {
             return Ok(PreimageResult::None);
         };

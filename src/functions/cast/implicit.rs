@@ -18,8 +18,8 @@ pub enum Mode {
     Plain,
     /// A string keeps all parts of its time too, and a timestamp its nanoseconds.
     Lossless,
-    /// The result only has to compare like the value: with timestamps in nanoseconds, or with
-    /// decimals as a DOUBLE.
+    /// The result only has to compare like the value: with timestamps in nanoseconds, for
+    /// equality with those in microseconds, or with decimals as a DOUBLE.
     Compared,
     /// A number becomes a string only because a column of strings is beside it.
     Printed,
@@ -89,7 +89,9 @@ impl Modes {
             },
             Context::Comparison if !has_nanos(given) => Mode::Plain,
             // The common type was chosen for these.
-            _ if value.as_literal().is_some() || is_fine_literal(value) => Mode::Plain,
+            _ if is_fine_literal(value) => Mode::Plain,
+            _ if value.as_literal().is_some() && !has_nanos(given) => Mode::Plain,
+            Context::Comparison if extent_of(value) != Extent::Near => Mode::Compared,
             _ => Mode::Lossless,
         }
     }

@@ -48,6 +48,11 @@ impl Caster {
                 exact_values::check_no_nanos(values)?;
                 Caster::new(false).cast_any(values, target)
             }
+            (Timestamp(TimeUnit::Nanosecond, _), Timestamp(TimeUnit::Microsecond, _))
+                if self.has_mode(Mode::Compared) =>
+            {
+                exact_values::separate_from_micros(values, target)
+            }
             (source, _) if source.is_string() => self.cast(values, target),
             (
                 List(from) | LargeList(from) | FixedSizeList(from, _),

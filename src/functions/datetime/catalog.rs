@@ -272,10 +272,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              'timestamptz', TIMESTAMPTZ '2000-01-01 00:00:00+00', TIMESTAMP '2000-01-01') END)",
             "time_bucket(width, x, origin) AS swath_by_type(origin, 'interval', \
              time_bucket(width, x - origin) + origin, \
-             swath_by_type(origin, 'string column', time_bucket_in_zone(width, x, origin), \
-             date_bin(width, x, swath_by_type(x, 'timestamptz', origin, CAST(origin AS TIMESTAMP)))))",
-            "time_bucket_in_zone(width, x, zone) AS swath_zoned_bucket(width, x, zone, \
-             swath_by_type(x, 'timestamptz', true, false))",
+             swath_by_type(x, 'timestamptz', swath_by_type(origin, 'string column', \
+             time_bucket_in_zone(width, x, origin), date_bin(width, x, origin)), \
+             date_bin(width, x, CAST(origin AS TIMESTAMP))))",
+            "time_bucket_in_zone(width, x, zone) AS swath_zoned_bucket(width, x, zone)",
         ]),
     function("timezone(zone, timestamp) or timezone(timestamp)",
         "Works like AT TIME ZONE; with one argument, returns the offset from UTC in seconds.",

@@ -122,9 +122,9 @@ fn bin_timestamps(args: &ScalarFunctionArgs) -> Result<ArrayRef> {
 pub(crate) const ZONED_BUCKET: &str = "swath_zoned_bucket";
 
 /// `time_bucket(width, instant, zone)`. Days and months follow the local calendar, and shorter
-/// widths are elapsed time. If the fourth argument is true, the third may also be an origin.
+/// widths are elapsed time. The third argument may also be an origin.
 pub(crate) fn zoned_bucket() -> ScalarUDF {
-    polymorphic_udf(&[ZONED_BUCKET], &[4], |_, types| Ok(types[1].clone()), bin_in_zones)
+    polymorphic_udf(&[ZONED_BUCKET], &[3], |_, types| Ok(types[1].clone()), bin_in_zones)
 }
 
 #[derive(Clone)]
@@ -136,14 +136,13 @@ enum Start {
 fn bin_in_zones(call: &Call<'_>) -> Result<ArrayRef> {
     let (widths, times) = (cast_array(&call.array(0)?, &INTERVAL, false)?, call.array(1)?);
     let names = cast(&call.array(2)?, &DataType::Utf8View)?;
-    let takes_origin = call.array(3)?.as_boolean_opt().is_some_and(|it| it.true_count() > 0);
     let parse = |name: &str| -> Result<Start> {
         let error = match parse_zone(name) {
             Ok(zone) => return Ok(Start::Zone(ZoneOffsets::shared(canonical_name(name), zone))),
             Err(error) => error,
         };
         let origin = cast_constant(&ScalarValue::from(name), times.data_type());
-        let (origin, tick) = ticks_of(&origin.filter(|_| takes_origin).ok_or(error)?.to_array()?)?;
+        let (origin, tick) = ticks_of(&origin.ok_or(error)?.to_array()?)?;
         Ok(Start::Origin(i128::from(origin.value(0)) * tick))
     };
     let (names, mut known) = (names.as_string_view(), HashMap::<&str, Start>::new());

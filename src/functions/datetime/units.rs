@@ -1,8 +1,9 @@
 //! The unit of a timestamp result. Nanoseconds cover only the years 1677 to 2262, and periods of
 //! validity commonly end with `9999-12-31`.
 //!
-//! A TIMESTAMPTZ has either unit, so it gets microseconds if a value may lie outside those years. A
-//! TIMESTAMP_NS is a type of its own, which only a constant outside them turns into a TIMESTAMP.
+//! A TIMESTAMPTZ has either unit, so it gets microseconds if a value may lie outside those years
+//! and none can have nanoseconds. A TIMESTAMP_NS is a type of its own, which only a constant outside
+//! them turns into a TIMESTAMP.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::TimeUnit::{Microsecond, Nanosecond};
 use datafusion::arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
 use datafusion::common::{DFSchema, ScalarValue};
-use datafusion::logical_expr::{Cast, Expr, ExprSchemable, lit};
+use datafusion::logical_expr::{Cast, Expr, ExprSchemable, Operator, lit};
 use swath_common::nested_types::map_scalar_types;
 
 use super::to_timestamp::{far_epoch_micros, is_far_in_format};
@@ -25,7 +26,7 @@ const FINE_LITERAL: &str = "literal";
 
 /// What is known about points in time before they are computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Extent {
+pub enum Extent {
     /// Both units hold them.
     Near,
     /// They need nanoseconds.
@@ -35,7 +36,7 @@ pub(crate) enum Extent {
     Far,
 }
 
-pub(crate) fn extent_of(value: &Expr) -> Extent {
+pub fn extent_of(value: &Expr) -> Extent {
     fn widest<'e>(values: impl IntoIterator<Item = &'e Expr>) -> Extent {
         values.into_iter().map(extent_of).max().unwrap_or(Extent::Near)
     }
@@ -44,7 +45,9 @@ pub(crate) fn extent_of(value: &Expr) -> Extent {
         Expr::Alias(named) => extent_of(&named.expr),
         Expr::Cast(cast) => extent_of(&cast.expr),
         Expr::TryCast(cast) => extent_of(&cast.expr),
-        Expr::BinaryExpr(both) if both.op.is_numerical_operators() => {
+        Expr::BinaryExpr(both)
+            if both.op.is_numerical_operators() && both.op != Operator::Divide =>
+        {
             widest([both.left.as_ref(), both.right.as_ref()])
         }
         Expr::Case(case) => {
@@ -63,6 +66,9 @@ pub(crate) fn extent_of(value: &Expr) -> Extent {
 }
 
 fn literal_extent(value: &ScalarValue) -> Extent {
+    if let ScalarValue::IntervalMonthDayNano(Some(span)) = value {
+        return if span.nanoseconds % 1_000 == 0 { Extent::Near } else { Extent::Fine };
+    }
     let parse = |target: &DataType| match value.data_type() {
         DataType::Date32 | DataType::Date64 | DataType::Timestamp(..) => value.cast_to(target).ok(),
         text if text.is_string() => cast_constant(value, target),
@@ -90,7 +96,7 @@ pub fn is_far(text: &str) -> bool {
 }
 
 /// The type with microseconds instead of nanoseconds in its timestamps.
-pub(crate) fn in_micros(data_type: &DataType) -> DataType {
+pub fn in_micros(data_type: &DataType) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Timestamp(Nanosecond, zone) => DataType::Timestamp(Microsecond, zone.clone()),
         other => other.clone(),
@@ -121,15 +127,19 @@ pub fn is_coarse(data_type: &DataType) -> bool {
 }
 
 /// The cast of a constant that the usual unit of `target` does not hold: to a TIMESTAMPTZ outside
-/// the range of nanoseconds, or to a TIMESTAMP with more than six digits.
-pub fn cast_unusual_constant(value: &Expr, target: &DataType, has_unit: bool) -> Option<Expr> {
+/// the range of nanoseconds, or of a literal `TIMESTAMP '...'` with more than six digits.
+pub fn cast_unusual_constant(
+    value: &Expr,
+    target: &DataType,
+    is_timestamp_literal: bool,
+) -> Option<Expr> {
     let field = match target {
         DataType::Timestamp(Nanosecond, Some(_)) => {
             let literal = if let Expr::Cast(typed) = value { &*typed.expr } else { value };
             let is_far = literal_extent(literal.as_literal()?) == Extent::Far;
             is_far.then(|| Field::new("", in_micros(target), true))?
         }
-        DataType::Timestamp(Microsecond, None) if !has_unit => {
+        DataType::Timestamp(Microsecond, None) if is_timestamp_literal => {
             let text = value.as_literal().filter(|text| text.data_type().is_string())?;
             let is_fine = literal_extent(text) == Extent::Fine;
             is_fine.then(|| Field::new(FINE_LITERAL, TIMESTAMP_NS, true))?
@@ -142,6 +152,18 @@ pub fn cast_unusual_constant(value: &Expr, target: &DataType, has_unit: bool) ->
 /// Whether a value is written as a TIMESTAMP literal, and has nanoseconds.
 pub fn is_fine_literal(value: &Expr) -> bool {
     matches!(value, Expr::Cast(cast) if cast.field.name() == FINE_LITERAL)
+}
+
+/// Whether a value is computed from the start time of the statement, which both units hold.
+pub fn is_current_time(value: &Expr) -> bool {
+    match value {
+        Expr::ScalarFunction(call) if call.name() == "date_trunc" => {
+            call.args.last().is_some_and(is_current_time)
+        }
+        Expr::ScalarFunction(call) => call.name() == "now",
+        Expr::BinaryExpr(sum) => is_current_time(&sum.left) && extent_of(value) == Extent::Near,
+        _ => false,
+    }
 }
 
 /// The common type of `values` in the unit that holds them. `common` has the finest of their units.
@@ -169,6 +191,7 @@ pub fn choose_unit<'e>(
             Extent::Fine if is_string => fine = fine.max(Extent::Fine),
             // The strings may have nanoseconds, and a comparison clamps those that are far.
             _ if is_string && is_compared || !is_string && !is_typed => {}
+            Extent::Unknown if is_string => fine = fine.max(Extent::Unknown),
             extent if position == 0 => first = extent,
             extent => others = others.max(extent),
         }
@@ -180,7 +203,7 @@ pub fn choose_unit<'e>(
         // Clamping would make two far values equal.
         true if first.min(others) >= Extent::Unknown => true,
         true => coarse >= Extent::Unknown && fine == Extent::Near,
-        false if coarse == Extent::Unknown => !has_timestamp_ns && fine != Extent::Fine,
+        false if coarse == Extent::Unknown => !has_timestamp_ns && fine == Extent::Near,
         false => coarse == Extent::Far,
     };
     if needs_micros { in_micros(&common) } else { common }

@@ -15,7 +15,7 @@ use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, TableScan};
 use swath_common::nested_types::list_item;
 use swath_functions::cast::implicit::{self, Mode};
-use swath_functions::datetime::units::is_fine_literal;
+use swath_functions::datetime::units::{Extent, extent_of, is_current_time, is_fine_literal};
 use swath_functions::registry::{Property, has_property, written_name};
 
 pub use self::string_operands::{accepts_string, reads_as_string};
@@ -90,8 +90,8 @@ pub enum Source<'a> {
     Literal(&'a ScalarValue),
     /// A number that a CASE has turned into a string.
     PrintedNumber,
-    /// A TIMESTAMP literal with nanoseconds.
-    FineLiteral(&'a Expr),
+    /// A TIMESTAMP literal with nanoseconds, or the current time.
+    ConstantTime(&'a Expr),
     Computed,
 }
 
@@ -115,17 +115,18 @@ pub fn find_sources<'a>(
     search.found
 }
 
-/// A TIMESTAMP literal with nanoseconds that a value comes from, if it comes only from literals.
-pub fn find_fine_literal(value: &Expr, inputs: &[&LogicalPlan]) -> Option<Expr> {
-    let mut found = None;
-    for source in find_sources(value, inputs, &[]) {
-        match source {
-            Source::FineLiteral(literal) => found = Some(literal),
-            Source::Literal(_) => {}
-            _ => return None,
-        }
-    }
-    found.cloned()
+/// The constant that decides which unit a timestamp needs, if it comes only from constants.
+pub fn find_constant_time(value: &Expr, inputs: &[&LogicalPlan]) -> Option<Expr> {
+    let constants = find_sources(value, inputs, &[]).into_iter().map(|source| match source {
+        Source::ConstantTime(time) => Some(time.clone()),
+        Source::Literal(time) => Some(Expr::Literal(time.clone(), None)),
+        _ => None,
+    });
+    let constants = constants.collect::<Option<Vec<_>>>()?.into_iter();
+    // A number that is cast to a timestamp may count nanoseconds.
+    let is_number = |it: &Expr| it.as_literal().is_some_and(|it| it.data_type().is_numeric());
+    let rank = |it: &Expr| (is_number(it), is_fine_literal(it), extent_of(it) != Extent::Near);
+    constants.max_by_key(rank).filter(|it| !is_number(it))
 }
 
 struct Search<'a> {
@@ -153,7 +154,9 @@ impl<'a> Search<'a> {
             _ if Mode::from_cast(expr) == Some(Mode::Printed) => {
                 self.found.push(Source::PrintedNumber)
             }
-            _ if is_fine_literal(expr) => self.found.push(Source::FineLiteral(expr)),
+            _ if is_fine_literal(expr) || is_current_time(expr) => {
+                self.found.push(Source::ConstantTime(expr))
+            }
             Expr::Cast(cast) if cast.expr.as_literal().is_some() => {
                 self.visit_expr(&cast.expr, inputs);
             }

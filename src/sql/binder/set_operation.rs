@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::TimeUnit::Nanosecond;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::common::{NullEquality, ScalarValue, TableReference};
 use datafusion::logical_expr::{
@@ -113,7 +114,13 @@ impl Binder<'_> {
                     *value = cast(std::mem::take(value), DataType::Utf8View);
                 }
             } else if !is_compared {
-                self.unify_operands(&mut operands, Context::Rows, &purpose, &plans.each_ref())?;
+                // A date that an instant cannot hold is in no intersection with instants.
+                let is_instant =
+                    |it: &Operand| matches!(it.data_type, DataType::Timestamp(Nanosecond, Some(_)));
+                let clamps =
+                    operator == ast::SetOperator::Intersect && operands.iter().any(is_instant);
+                let context = if clamps { Context::Comparison } else { Context::Rows };
+                self.unify_operands(&mut operands, context, &purpose, &plans.each_ref())?;
             }
             let types = operands.each_ref().map(|operand| operand.logical_type.clone());
             let common = LogicalType::common_ignoring_nulls(&types, |side| {

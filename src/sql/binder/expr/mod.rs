@@ -139,12 +139,9 @@ impl Binder<'_> {
             Sql::CompoundFieldAccess { root, access_chain } => {
                 self.bind_access(root, access_chain, scope)
             }
-            Sql::TypedString(typed) => self.bind_cast(
-                &Sql::Value(typed.value.clone()),
-                &typed.data_type,
-                &ast::CastKind::Cast,
-                scope,
-            ),
+            Sql::TypedString(typed) => {
+                self.bind_cast(&Sql::Value(typed.value.clone()), &typed.data_type, None, scope)
+            }
             Sql::Value(_) | Sql::Interval(_) => self.bind_literal(syntax),
             Sql::UnaryOp { op: ast::UnaryOperator::Minus, expr }
                 if matches!(**expr, Sql::Value(_)) =>
@@ -153,7 +150,7 @@ impl Binder<'_> {
             }
             Sql::UnaryOp { op, expr } => self.bind_unary(*op, expr, scope),
             Sql::Cast { kind, expr, data_type, format: None, array: false } => {
-                self.bind_cast(expr, data_type, kind, scope)
+                self.bind_cast(expr, data_type, Some(kind), scope)
             }
             Sql::Function(call) => enums::in_enum_order(self.bind_call(call, scope)?, scope, Ok),
             Sql::Case { operand, conditions, else_result, .. } => {
@@ -201,24 +198,25 @@ impl Binder<'_> {
         Ok(self.state.create_logical_expr_from_sql_expr(literal, &DFSchema::empty())?)
     }
 
+    /// `kind` is `None` for a typed literal.
     fn bind_cast(
         &mut self,
         value: &ast::Expr,
         sql_type: &ast::DataType,
-        kind: &ast::CastKind,
+        kind: Option<&ast::CastKind>,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         let target = type_names::plan_type(sql_type.clone(), self.state)?;
         let value = self.bind_expr(value, scope)?;
         let value = self.quote_json_leaves(value, sql_type, scope)?;
-        let has_unit = !matches!(sql_type, ast::DataType::Timestamp(None, _));
-        if let Some(constant) = cast_unusual_constant(&value, &target, has_unit) {
+        let is_literal = kind.is_none() && matches!(sql_type, ast::DataType::Timestamp(None, _));
+        if let Some(constant) = cast_unusual_constant(&value, &target, is_literal) {
             return Ok(constant);
         }
         let logical = LogicalType::from_sql(sql_type);
         let value =
             scope.convert_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;
-        let is_try = matches!(kind, ast::CastKind::TryCast | ast::CastKind::SafeCast);
+        let is_try = matches!(kind, Some(ast::CastKind::TryCast | ast::CastKind::SafeCast));
         let target = with_dimensions(&value, target, scope.schema());
         if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {
             return Ok(bytea_call(value, &target, is_try)?);

@@ -11,6 +11,7 @@ use swath_common::nested_types::element_of;
 use swath_common::notes::Difference;
 use swath_functions::cast::common_type::Context;
 use swath_functions::cast::table::TypeClass;
+use swath_functions::datetime::units::has_nanos;
 use swath_functions::errors::wrong_argument_type;
 use swath_functions::operators::compares;
 
@@ -225,6 +226,14 @@ impl Binder<'_> {
                     self.bind_expr(low, scope)?,
                     self.bind_expr(high, scope)?,
                 ];
+                // No unit holds both the nanoseconds of one bound and the years of the other.
+                let is_fine = |it: &Expr| scope.type_of(it).is_ok_and(|it| has_nanos(&it));
+                if is_fine(&operands[1]) != is_fine(&operands[2]) && !is_fine(&operands[0]) {
+                    let ([value, low, high], op) = (operands, &ast::BinaryOperator::LtEq);
+                    let is_above = self.apply_operator(low, op, value.clone(), scope)?;
+                    let is_within = is_above.and(self.apply_operator(value, op, high, scope)?);
+                    return Ok(if *negated { !is_within } else { is_within });
+                }
                 self.unify_compared(&mut operands, scope)?;
                 let [value, low, high] = comparable(operands, scope);
                 if *negated { value.not_between(low, high) } else { value.between(low, high) }

@@ -20,7 +20,7 @@ use swath_functions::cast::implicit::{self, Mode, Modes};
 use swath_functions::cast::table::{TypeClass, decoded};
 use swath_functions::datetime::units::{choose_unit, has_nanos, is_far};
 use swath_functions::json::variant;
-use swath_plan::field_text::{Source, find_fine_literal, find_sources};
+use swath_plan::field_text::{Source, find_constant_time, find_sources};
 
 use super::field_text::string_literals;
 use crate::binder::plans::column_at;
@@ -274,7 +274,7 @@ impl Binder<'_> {
         }
         for (idx, it) in operands.iter_mut().enumerate().filter(|it| has_nanos(&it.1.data_type)) {
             let rows = Vec::from_iter(rows.get(idx).into_iter().chain(rows).copied());
-            it.definition = find_fine_literal(&it.value, &rows).or(it.definition.take());
+            it.definition = find_constant_time(&it.value, &rows).or(it.definition.take());
         }
         let common = find_common_type(operands, context)
             .map_err(|types| mismatch_error(types, operands, context, purpose))?;
