@@ -69,6 +69,7 @@ pub fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
         Arc::new(volatile_calls::VolatileCalls),
         Arc::new(ResolveGroupingFunction::new()),
         Arc::new(regex_match_all::RULE),
+        Arc::new(analyzer::coarse_timestamps::RULE),
         Arc::new(string_casts::EXPLICIT_RULE),
         Arc::new(workarounds::grouping_set_names::GroupingSetNames),
         Arc::new(range_frames::RangeFrames),

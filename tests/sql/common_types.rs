@@ -119,6 +119,34 @@ fn far_dates_meet_instants() {
 }
 
 #[test]
+fn intermediate_results_take_far_dates() {
+    let columns =
+        "DATE '9999-12-31' AS d, d::TIMESTAMP AS ts, d::TIMESTAMPTZ(6) AS far, now() AS z";
+    let parts = ["(@)::DATE", "(@)::TIMESTAMP", "year(@)", "last_day(@)"];
+    for zone in ZONES {
+        let session = open(zone, columns);
+        for value in [
+            "time_bucket(INTERVAL 1 DAY, d)",
+            "time_bucket('1 hour', ts)",
+            "d + TIME '10:00:00'",
+            "far AT TIME ZONE 'UTC'",
+        ] {
+            check(&session, &parts, [value, ""], "9999");
+            check(&session, &["@", "strftime(@, '%F')"], [value, ""], "9999-12-31");
+            for other in ["now()", "'9999-01-01'", "d - 1"] {
+                check(&session, &["(@) > #", "(@) NOT IN (#, #)"], [value, other], "true");
+            }
+        }
+        for value in ["coalesce(d, z)", "greatest(ts, z)", "if(yes, d, z)", "d + z::TIME"] {
+            check(&session, &parts, [value, ""], "9999");
+        }
+    }
+    let session = open("UTC", "DATE '1960-01-01' AS d, TIME '00:00:00.000000999' AS fine");
+    let places = ["@ > #", "(@)::TIMESTAMP = #", "nanosecond(@) = 999"];
+    check(&session, &places, ["d + fine", "d"], "true");
+}
+
+#[test]
 fn every_date_function_takes_far_dates() {
     let literal = regex::Regex::new("(DATE|TIMESTAMP|TIMESTAMPTZ) '[^']*'").expect("a pattern");
     for (zone, day) in ZONES.into_iter().zip(["0001-01-01", "9999-12-31"]) {

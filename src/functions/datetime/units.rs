@@ -43,6 +43,13 @@ pub fn extent_of(value: &Expr) -> Extent {
     match value {
         Expr::Literal(value, _) => literal_extent(value),
         Expr::Alias(named) => extent_of(&named.expr),
+        // The number may count nanoseconds.
+        Expr::Cast(cast)
+            if has_nanos(cast.field.data_type())
+                && cast.expr.as_literal().is_some_and(|it| it.data_type().is_numeric()) =>
+        {
+            Extent::Unknown
+        }
         Expr::Cast(cast) => extent_of(&cast.expr),
         Expr::TryCast(cast) => extent_of(&cast.expr),
         Expr::BinaryExpr(both)
@@ -96,7 +103,7 @@ pub fn is_far(text: &str) -> bool {
 }
 
 /// The type with microseconds instead of nanoseconds in its timestamps.
-pub fn in_micros(data_type: &DataType) -> DataType {
+pub(crate) fn in_micros(data_type: &DataType) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Timestamp(Nanosecond, zone) => DataType::Timestamp(Microsecond, zone.clone()),
         other => other.clone(),
