@@ -13,6 +13,7 @@ pub mod input_order;
 pub mod inspect;
 pub mod outer_refs;
 pub mod printed_numbers;
+pub mod recursive_types;
 pub mod repeatable;
 pub mod total_order;
 pub mod using_key;

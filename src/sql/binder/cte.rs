@@ -7,12 +7,13 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::{DFSchema, ScalarValue, TableReference};
+use datafusion::common::{DFSchema, TableReference};
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::Error;
 use swath_plan::cte_marker::{self, Marker, Sharing};
+use swath_plan::recursive_types::{find_literal_columns, find_shifted_dates, widen_decimal};
 use swath_plan::repeatable::{is_repeatable, is_volatile, make_repeatable};
 use swath_plan::work_table::{Iterations, WorkTable};
 
@@ -146,13 +147,14 @@ impl Binder<'_> {
         let shifted_dates = find_shifted_dates(&anchor.plan);
         let anchor = anchor.with_column_list(alias, self.state)?;
         let (columns, mut anchor) = (anchor.columns.clone(), term_rows(anchor, key)?);
+        let are_literals = find_literal_columns(&anchor);
         let relation = |plan| Relation { columns: columns.clone(), ..Relation::new(plan) };
         self.anchors.push((table.clone(), anchor.clone()));
         // Without a key, a table in a schema of that name takes precedence.
         let stored =
             self.environment.tables.get(&TableReference::partial(RECURRING, name.as_str()));
         let has_recurring = !key.is_empty() || !matches!(stored, Some(Ok(_)));
-        // Each round but the last widens a column, which happens at most once for each.
+        // Each round but the last widens a column, and each column has a widest type.
         loop {
             let scan = |which| scan_work_table(&table, anchor.schema(), which).map(relation);
             self.ctes.push(Cte {
@@ -183,12 +185,7 @@ impl Binder<'_> {
                         {
                             Some(next.clone())
                         }
-                        // A literal such as `0.0` has no room for a digit before the point.
-                        (first @ DataType::Decimal128(digits @ ..38, scale), next)
-                            if digits.cast_signed() == *scale && next != first =>
-                        {
-                            Some(DataType::Decimal128(38, *scale))
-                        }
+                        (first, next) if are_literals[position] => widen_decimal(first, next),
                         _ => None,
                     }
                 })
@@ -268,16 +265,4 @@ fn scan_work_table(name: &str, schema: &DFSchema, iterations: Iterations) -> Res
         Iterations::All => TableReference::partial(RECURRING, name),
     };
     Ok(LogicalPlanBuilder::scan(name, provider_as_source(Arc::new(table)), None)?.build()?)
-}
-
-/// The positions of the select items that add an interval to something. A date plus days is a DATE
-/// here but a TIMESTAMP elsewhere, so a recursion that starts from one may add hours to it.
-fn find_shifted_dates(plan: &LogicalPlan) -> Vec<usize> {
-    let LogicalPlan::Projection(projection) = plan else { return Vec::new() };
-    let is_interval =
-        |expr: &Expr| matches!(expr, Expr::Literal(ScalarValue::IntervalMonthDayNano(_), _));
-    let is_shifted = |expr: Expr| matches!(expr, Expr::BinaryExpr(sum) if is_interval(&sum.left) || is_interval(&sum.right));
-    (0..projection.expr.len())
-        .filter(|at| is_shifted(projection.expr[*at].clone().unalias()))
-        .collect()
 }
