@@ -56,6 +56,21 @@ def test_parquet(swath, file):
     assert swath.lines("SELECT typeof(v) LIKE 'STRUCT%' FROM 'd' LIMIT 1") == ["true"]
 
 
+@pytest.mark.parametrize("shape", ["@", "[@]", "{'b': @, 'a': 1}"])
+def test_equal_numbers_are_one_value(swath, shape):
+    numbers = ["2", "2.00", "2::DOUBLE", "2::REAL", "'2'", "2.5"]
+    rows = " UNION ALL ".join(f"SELECT ({shape.replace('@', it)})::VARIANT AS v" for it in numbers)
+    duckdb.execute(f"COPY ({rows}) TO '{swath.directory / 'a.parquet'}'")
+    for query in [
+        "SELECT v FROM t GROUP BY v",
+        "SELECT DISTINCT v FROM t",
+        f"FROM t UNION SELECT ({shape.replace('@', '2')})::VARIANT",
+        "FROM t QUALIFY row_number() OVER (PARTITION BY v) = 1",
+        "SELECT DISTINCT v FROM t JOIN t u USING (v)",
+    ]:
+        assert swath.lines(f"WITH t AS (FROM 'a.parquet') SELECT count(*) FROM ({query})") == ["3"], query
+
+
 @pytest.mark.parametrize("is_nested", [False, True])
 def test_iceberg(swath, file, is_nested):
     without_annotation(file, is_nested)

@@ -6,6 +6,7 @@ pub mod canonical_nan;
 pub mod dictionary_codes;
 pub mod display;
 pub mod json_blob;
+pub mod json_number;
 pub mod nested;
 pub mod parse;
 pub mod postgres;

@@ -16,6 +16,7 @@ use parquet_variant::{Variant, VariantMetadata};
 use parquet_variant_compute::{VariantArray, unshred_variant};
 use parquet_variant_json::VariantToJson;
 use swath_common::notes::{FileNote, NoteKind};
+use swath_common::values::json_number::Number;
 
 use super::raw_types::{children, map_children};
 
@@ -138,9 +139,12 @@ fn convert_to_json(stored: &ArrayRef, is_nullable: bool) -> Result<ArrayData, Ar
     Ok(strings.finish().into_data())
 }
 
+/// Writes the canonical form, in which equal values are equal strings and so form one group.
+///
 /// The library writes NaN and infinities as invalid JSON, and 1e300 with all its digits.
 fn write_json(value: &Variant<'_, '_>, json: &mut Vec<u8>) -> Result<(), ArrowError> {
     let failed = |error: serde_json::Error| malformed(error.to_string());
+    let start = json.len();
     match *value {
         Variant::Float(number) if number.is_finite() => {
             serde_json::to_writer(json, &number).map_err(failed)?
@@ -152,7 +156,9 @@ fn write_json(value: &Variant<'_, '_>, json: &mut Vec<u8>) -> Result<(), ArrowEr
         Variant::Double(number) => serde_json::to_writer(json, &number).map_err(failed)?,
         Variant::Object(ref object) => {
             json.push(b'{');
-            for (idx, (key, member)) in object.iter().enumerate() {
+            let mut members = Vec::from_iter(object.iter());
+            members.sort_by_key(|member| member.0);
+            for (idx, (key, member)) in members.into_iter().enumerate() {
                 json.extend((idx > 0).then_some(b','));
                 serde_json::to_writer(&mut *json, key).map_err(failed)?;
                 json.push(b':');
@@ -169,6 +175,13 @@ fn write_json(value: &Variant<'_, '_>, json: &mut Vec<u8>) -> Result<(), ArrowEr
             json.push(b']');
         }
         _ => value.to_json(json)?,
+    }
+    let written = &json[start..];
+    if matches!(written, [b'-' | b'0'..=b'9', ..]) && !written.iter().all(u8::is_ascii_digit) {
+        let mut canonical = String::new();
+        Number::parse(&String::from_utf8_lossy(written)).write(&mut canonical);
+        json.truncate(start);
+        json.extend(canonical.as_bytes());
     }
     Ok(())
 }

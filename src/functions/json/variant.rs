@@ -15,6 +15,7 @@ use datafusion::arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, ScalarUDF, lit};
 use swath_common::nested_values::map_values_at;
+use swath_common::values::json_number::Number;
 
 use super::arguments::with_stack;
 use super::unquote::field_names;
@@ -31,8 +32,6 @@ const SEPARATOR: char = '\0';
 /// Ends a string, an array or an object in a key, and sorts before their content.
 const END: char = '\u{1}';
 const ESCAPE: char = '\u{2}';
-/// Larger exponents are written out, so a DECIMAL never has one.
-const PLAIN_EXPONENT_MAX: i64 = 40;
 /// Makes every exponent a number of ten digits.
 const EXPONENT_BIAS: i64 = 5_000_000_000;
 
@@ -105,57 +104,15 @@ fn convert_all(values: &ArrayRef, function: &str) -> Result<ArrayRef> {
     Ok(cast(&converted.finish(), values.data_type())?)
 }
 
-/// The number `0.digits × 10^exponent`. Its first and last digits are not 0, and zero has none.
-struct Number {
-    is_negative: bool,
-    digits: String,
-    exponent: i64,
-}
-
-impl Number {
-    fn parse(text: &str) -> Self {
-        let unsigned = text.trim_start_matches('-');
-        let (mantissa, power) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
-        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        let all = [whole, fraction].concat();
-        let significant = all.trim_start_matches('0');
-        let extreme = if power.starts_with('-') { i32::MIN } else { i32::MAX };
-        let power = i64::from(power.parse::<i32>().unwrap_or(extreme));
-        Number {
-            is_negative: text.starts_with('-'),
-            digits: significant.trim_end_matches('0').to_string(),
-            exponent: power + significant.len() as i64 - fraction.len() as i64,
-        }
-    }
-
-    fn write(&self, out: &mut String) {
-        let (digits, places) = (self.digits.as_str(), self.exponent.unsigned_abs() as usize);
-        if digits.is_empty() {
-            return out.push('0');
-        }
-        out.extend(self.is_negative.then_some('-'));
-        let _ = if self.exponent.abs() > PLAIN_EXPONENT_MAX {
-            let point = if digits.len() > 1 { "." } else { "" };
-            write!(out, "{}{point}{}e{}", &digits[..1], &digits[1..], self.exponent - 1)
-        } else if self.exponent <= 0 {
-            write!(out, "0.{}{digits}", "0".repeat(places))
-        } else if places < digits.len() {
-            write!(out, "{}.{}", &digits[..places], &digits[places..])
-        } else {
-            write!(out, "{digits:0<places$}")
-        };
-    }
-
-    fn write_key(&self, out: &mut String) {
-        let _ = if self.digits.is_empty() {
-            out.write_char('e')
-        } else if self.is_negative {
-            let inverted = self.digits.bytes().map(|digit| char::from(b'9' - digit + b'0'));
-            write!(out, "d{}{}~", EXPONENT_BIAS - self.exponent, inverted.collect::<String>())
-        } else {
-            write!(out, "f{}{}{END}", EXPONENT_BIAS + self.exponent, self.digits)
-        };
-    }
+fn write_number_key(number: &Number, out: &mut String) {
+    let _ = if number.digits.is_empty() {
+        out.write_char('e')
+    } else if number.is_negative {
+        let inverted = number.digits.bytes().map(|digit| char::from(b'9' - digit + b'0'));
+        write!(out, "d{}{}~", EXPONENT_BIAS - number.exponent, inverted.collect::<String>())
+    } else {
+        write!(out, "f{}{}{END}", EXPONENT_BIAS + number.exponent, number.digits)
+    };
 }
 
 fn write_canonical(json: &Json<'_>, out: &mut String) {
@@ -184,7 +141,7 @@ fn write_key(json: &Json<'_>, out: &mut String) {
         Json::Bool(value) => out.push(if *value { 'b' } else { 'a' }),
         // Infinity and NaN, as strings, are already greater than all numbers.
         Json::String(text) if text == "-Infinity" => out.push('c'),
-        Json::Number(text) => Number::parse(text).write_key(out),
+        Json::Number(text) => write_number_key(&Number::parse(text), out),
         Json::String(text) => write_string_key(text, out),
         Json::Array(_) | Json::Object(_) => {
             out.push(if matches!(json, Json::Array(_)) { 't' } else { 'u' });
