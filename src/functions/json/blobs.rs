@@ -1,5 +1,5 @@
-//! BLOB values in JSON, which are strings of hexadecimal digits, or of Base64 in a VARIANT. Before
-//! a cast they are rewritten with the escapes that it reads, so `"6162"` becomes `"\\x61\\x62"`.
+//! BLOB values in a VARIANT, which are strings of Base64. Before a cast they are rewritten with the
+//! escapes that it reads, so `"YWI="` becomes `"\\x61\\x62"`.
 
 use std::fmt::Write;
 
@@ -12,7 +12,6 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, ScalarUDF, lit};
 use swath_common::nested_types::{element_of, fields_of};
 use swath_common::nested_values::map_values_at;
-use swath_common::values::json_blob::parse_json_blob;
 use swath_common::values::nested::find_field;
 
 use super::arguments::with_stack;
@@ -20,41 +19,32 @@ use super::unquote::field_names;
 use super::value::Json;
 use crate::polymorphic_function::polymorphic_udf;
 
-const HEX: &str = "swath_json_blobs";
-const BASE64: &str = "swath_variant_blobs";
-
 /// Prepares the documents at a path, as for [`map_values_at`], for a cast to `target`.
-pub fn call(value: Expr, path: &[&str], target: &DataType, is_variant: bool) -> Expr {
+pub fn call(value: Expr, path: &[&str], target: &DataType) -> Expr {
     let typed_null = lit(ScalarValue::try_from(target).unwrap_or(ScalarValue::Null));
     let args = [value, typed_null].into_iter().chain(path.iter().map(|name| lit(*name)));
-    function(if is_variant { BASE64 } else { HEX }).call(args.collect())
+    function().call(args.collect())
 }
 
-pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
-    [HEX, BASE64].into_iter().map(function)
-}
-
-fn function(name: &str) -> ScalarUDF {
+pub(super) fn function() -> ScalarUDF {
     polymorphic_udf(
-        &[name],
+        &["swath_variant_blobs"],
         &[],
         |_, types| Ok(types[0].clone()),
         |call| {
             let [_, target, path @ ..] = call.args else { return call.array(0) };
             let target = target.data_type();
-            let convert = |values: &ArrayRef| {
-                with_stack(|| rewrite_all(values, &target, call.name == BASE64))
-            };
+            let convert = |values: &ArrayRef| with_stack(|| rewrite_all(values, &target));
             map_values_at(&call.array(0)?, &field_names(path), &convert)
         },
     )
 }
 
-fn rewrite_all(values: &ArrayRef, target: &DataType, is_base64: bool) -> Result<ArrayRef> {
+fn rewrite_all(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
     let documents = cast(values, &DataType::Utf8View)?;
     let rewritten = documents.as_string_view().iter().map(|text| match Json::parse(text?) {
         Ok(mut json) if target.is_nested() || json.is_atom() => {
-            rewrite(&mut json, target, is_base64);
+            rewrite(&mut json, target);
             Some(json.to_string())
         }
         _ => text.map(str::to_string),
@@ -62,16 +52,16 @@ fn rewrite_all(values: &ArrayRef, target: &DataType, is_base64: bool) -> Result<
     Ok(cast(&rewritten.collect::<StringViewArray>(), values.data_type())?)
 }
 
-fn rewrite(json: &mut Json<'_>, target: &DataType, is_base64: bool) {
+fn rewrite(json: &mut Json<'_>, target: &DataType) {
     match json {
         Json::String(text) if target.is_binary() => {
-            if let Some(escaped) = to_escapes(text, is_base64) {
+            if let Some(escaped) = to_escapes(text) {
                 *text = escaped.into();
             }
         }
         Json::Array(items) => {
             if let Some(item_type) = element_of(target) {
-                items.iter_mut().for_each(|item| rewrite(item, item_type, is_base64));
+                items.iter_mut().for_each(|item| rewrite(item, item_type));
             }
         }
         Json::Object(members) => {
@@ -81,7 +71,7 @@ fn rewrite(json: &mut Json<'_>, target: &DataType, is_base64: bool) {
                     _ => Some(1),
                 };
                 if let Some(field) = position.and_then(|at| fields_of(target).get(at)) {
-                    rewrite(value, field.data_type(), is_base64);
+                    rewrite(value, field.data_type());
                 }
             }
         }
@@ -90,11 +80,8 @@ fn rewrite(json: &mut Json<'_>, target: &DataType, is_base64: bool) {
 }
 
 /// `None` if the string is not an encoded BLOB.
-pub(super) fn to_escapes(text: &str, is_base64: bool) -> Option<String> {
-    let bytes = match is_base64 {
-        true => STANDARD.decode(text).ok()?,
-        false => parse_json_blob(text.as_bytes())?,
-    };
+fn to_escapes(text: &str) -> Option<String> {
+    let bytes = STANDARD.decode(text).ok()?;
     let mut escaped = String::with_capacity(4 * bytes.len());
     for byte in bytes {
         write!(escaped, "\\x{byte:02X}").ok()?;

@@ -192,7 +192,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_json").properties(&[ReturnsJson]),
     unlisted("swath_json_array").properties(&[ReturnsJson]),
     unlisted("swath_json_at").properties(&[Expensive, ReturnsJson]),
-    unlisted("swath_json_blobs"),
     unlisted("swath_json_each"),
     unlisted("swath_json_extract").properties(&[Expensive, ReturnsJson]),
     unlisted("swath_json_extract_string").properties(&[Expensive]),

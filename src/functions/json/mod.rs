@@ -42,7 +42,7 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
         .chain(transform::functions())
         .chain(entries::functions())
         .chain(encode::functions())
-        .chain(blobs::functions())
+        .chain([blobs::function()])
         .chain(variant::functions())
         .chain([leaves::function(), unquote::function()])
 }

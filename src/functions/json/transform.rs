@@ -23,7 +23,6 @@ use swath_common::error::{Error, ErrorCode};
 use swath_common::sql_type::sql_type_name;
 
 use super::arguments::{json_strings, with_stack, wrong_arguments};
-use super::blobs::to_escapes;
 use super::projection::{self, Column};
 use super::structure::Shape;
 use super::value::{Json, excerpt};
@@ -292,9 +291,6 @@ fn scalar_text<'j>(value: &'j Json<'_>, target: &DataType) -> Option<Cow<'j, str
     let is_boolean = *target == DataType::Boolean;
     Some(match value {
         Json::Null => return None,
-        Json::String(text) if target.is_binary() => {
-            to_escapes(text, false).map_or(Cow::Borrowed(&**text), Cow::Owned)
-        }
         Json::String(text) => Cow::Borrowed(&**text),
         _ if target.is_string() => Cow::Owned(value.to_string()),
         Json::Bool(value) if is_boolean || target.is_numeric() => {

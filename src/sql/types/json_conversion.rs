@@ -25,6 +25,7 @@ impl<'a> SqlType<'a> {
     fn unquotes_json(self, is_variant: bool) -> bool {
         match TypeClass::from_type(self.arrow) {
             Some(TypeClass::String) => self.logical.map_or(is_variant, |it| !it.is_document()),
+            Some(TypeClass::Blob) => is_variant,
             None => false,
             Some(class) => !class.is_nested(),
         }
@@ -95,9 +96,9 @@ pub(crate) fn convert_from(
 pub(crate) fn unquote_for(value: &Expr, source: SqlType<'_>, target: SqlType<'_>) -> Option<Expr> {
     let mut converted = None;
     for (path, is_variant, to) in find_paths(source, target) {
-        if contains_type(to.arrow, DataType::is_binary) {
+        if is_variant && contains_type(to.arrow, DataType::is_binary) {
             let value = converted.unwrap_or_else(|| value.clone());
-            converted = Some(blobs::call(value, &path, to.arrow, is_variant));
+            converted = Some(blobs::call(value, &path, to.arrow));
         }
         if to.unquotes_json(is_variant) {
             converted = Some(unquote::call(converted.unwrap_or_else(|| value.clone()), &path));
