@@ -17,6 +17,7 @@ mod declared;
 pub mod delta;
 mod duplicates;
 pub mod earlier_loads;
+mod encoded_fields;
 pub mod field_text;
 mod file_notes;
 pub mod file_selection;

@@ -122,19 +122,57 @@ fn filters_on_stored_uuids_agree_with_those_on_strings() {
     }
 }
 
-#[test]
-fn a_blob_returns_from_json() {
+/// Exports values to a file, and loads that into each kind of table.
+fn check_loads(values: &str, file: &str, options: &str, loads: &[&str]) {
     let scratch = Scratch::new();
-    for (value, name) in [
-        ("'a\\xFF'::BLOB", "BLOB"),
-        ("[''::BLOB, 'ab'::BLOB]", "BLOB[]"),
-        ("{'b': 'ab'::BLOB, 's': 'ab'}", "STRUCT(b BLOB, s VARCHAR)"),
-        ("MAP {'ab': 'ab'::BLOB}", "MAP(VARCHAR, BLOB)"),
+    let rows = format!("CREATE TABLE s AS SELECT 1 AS n, unnest([{values}, NULL]) AS v");
+    scratch.run(&format!("{rows}; COPY s TO '@/{file}' {options}")).expect(values);
+    for (idx, load) in loads.iter().enumerate() {
+        for (table, create) in [
+            (format!("t{idx}"), "CREATE TABLE $t AS SELECT 0 AS n, v FROM s"),
+            (format!("'@/d{idx}/'"), "COPY (SELECT 0 AS n, v FROM s) TO $t"),
+        ] {
+            let list = |n: u8| format!("(SELECT list(v ORDER BY v) FROM $t WHERE n = {n})");
+            let sql =
+                format!("{create}; {load} $t FROM '@/{file}'; SELECT {} = {}", list(0), list(1));
+            // A table in memory has no load record.
+            if *load != "COPY INTO" || !table.starts_with('t') {
+                scratch.check(&format!("/* {values} */ {}", sql.replace("$t", &table)));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_blob_returns_from_text_files() {
+    for values in [
+        r"'a\xFF'::BLOB, ''::BLOB, '\x5Cx41'::BLOB",
+        "'12'::BLOB",
+        r"[''::BLOB, 'a,\x00'::BLOB]",
+        r"{'b': 'a\xFF'::BLOB, 's': 'ab'}",
+        r"MAP {'ab': 'a\xFF'::BLOB}",
     ] {
-        scratch.check(&format!(
-            "COPY (SELECT {value} AS v) TO '@/a.json'; CREATE OR REPLACE TABLE t (v {name}); \
-             COPY t FROM '@/a.json'; \
-             SELECT bool_and(v = {value}) FROM t"
-        ));
+        for file in ["a.json", "a.csv"] {
+            check_loads(values, file, "", &["INSERT INTO", "COPY", "COPY INTO"]);
+        }
+    }
+    Scratch::new().check(
+        "COPY (SELECT 'ab'::BLOB AS v) TO '@/a.json'; CREATE TABLE t (b BLOB, s VARCHAR); \
+         INSERT INTO t SELECT unhex(v), v FROM '@/a.json'; SELECT b = 'ab'::BLOB AND s = '6162' FROM t",
+    );
+}
+
+#[test]
+fn json_values_return_from_json_files() {
+    for values in [
+        "to_json('ab'), to_json('')",
+        "to_json(12)",
+        "to_json('ab'), to_json(1.5), to_json(true), to_json({'a': [1]})",
+        "{'j': [to_json('ab'), to_json(12)], 's': 'ab'}",
+        "'ab'::VARIANT, [1]::VARIANT",
+    ] {
+        for options in ["", "(EMBED_JSON)"] {
+            check_loads(values, "a.json", options, &["INSERT INTO", "COPY INTO"]);
+        }
     }
 }

@@ -2,10 +2,10 @@
 //!
 //! Nothing here knows a file or a plan.
 
+pub mod blob_text;
 pub mod canonical_nan;
 pub mod dictionary_codes;
 pub mod display;
-pub mod json_blob;
 pub mod json_number;
 pub mod nested;
 pub mod parse;

@@ -133,6 +133,7 @@ impl Column {
             self.adapt_to(counterpart, &mut spec);
         }
         spec.conversion.logical_type = options.logical_types.get(&lower).cloned().map(Box::new);
+        spec.is_typed_by_use = options.types_from_use.contains(&lower);
         if options.earlier_loads.is_some() {
             spec.seen_notation = self.evidence.seen_notation(&spec);
         }

@@ -4,6 +4,7 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::LogicalPlan;
+use swath_common::logical_type::LogicalType;
 use swath_common::values::rounding::may_round;
 use swath_formats::parquet::viewed;
 use swath_functions::cast::rounding_check::may_round_part;
@@ -15,6 +16,7 @@ use super::lineage::TextSource;
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
     pub(super) data_type: DataType,
+    pub(super) logical_type: Option<LogicalType>,
     pub(super) conversion: Conversion,
 }
 
@@ -30,8 +32,8 @@ pub(crate) enum Conversion {
 }
 
 impl Target {
-    pub(crate) fn new(data_type: &DataType, conversion: Conversion) -> Self {
-        Target { data_type: viewed(decoded(data_type)), conversion }
+    pub(crate) fn new(arrow: &DataType, logical: Option<LogicalType>, how: Conversion) -> Self {
+        Target { data_type: viewed(decoded(arrow)), logical_type: logical, conversion: how }
     }
 }
 
@@ -51,7 +53,7 @@ impl AssignedQuery {
         for (idx, (field, target)) in
             self.plan.schema().fields().iter().zip(&self.targets).enumerate()
         {
-            let Some(Target { data_type: to, conversion: Conversion::Cast }) = target else {
+            let Some(Target { data_type: to, conversion: Conversion::Cast, .. }) = target else {
                 continue;
             };
             let is_unreported = may_round_part(field.data_type(), to)

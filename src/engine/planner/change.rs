@@ -189,7 +189,7 @@ fn assigned_query(
     let targets = (0..plan.schema().fields().len()).map(|idx| {
         let column = &table.columns[(*columns.get(idx)?)?];
         let conversion = if column.is_inferred { Conversion::Lossless } else { conversion };
-        Some(Target::new(column.field.data_type(), conversion))
+        Some(Target::new(column.field.data_type(), column.logical_type.clone(), conversion))
     });
     AssignedQuery { plan: plan.clone(), targets: targets.collect() }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Field;
+use datafusion::arrow::datatypes::{Field, SchemaRef};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use swath_common::error::Result;
 use swath_output::OutputFormat;
@@ -15,13 +15,10 @@ use super::Target;
 use super::append_check::open_stored;
 use crate::planner::Planner;
 
-/// The converted rows. `types` become those with which they are written.
-pub(super) async fn assign_logical_types(
-    planner: &Planner<'_>,
-    target: &Target,
-    (plan, names): (LogicalPlan, &[String]),
-    types: &mut LogicalTypes,
-) -> Result<LogicalPlan> {
+type Stored = Option<(LogicalTypes, SchemaRef)>;
+
+/// The types of the table that the rows join, if its format keeps logical types.
+pub(super) async fn find_stored_types(planner: &Planner<'_>, target: &Target) -> Result<Stored> {
     let mut stored = None;
     #[cfg(feature = "delta")]
     if let Some(write) = target.as_delta().filter(|_| target.if_exists().keeps_existing_files()) {
@@ -33,6 +30,16 @@ pub(super) async fn assign_logical_types(
             .await
             .map(|it| (it.logical_types(), Arc::clone(&it.schema)));
     }
+    Ok(stored)
+}
+
+/// The converted rows. `types` become those with which they are written.
+pub(super) fn assign_logical_types(
+    planner: &Planner<'_>,
+    stored: Stored,
+    (plan, names): (LogicalPlan, &[String]),
+    types: &mut LogicalTypes,
+) -> Result<LogicalPlan> {
     let Some((stored, schema)) = stored else { return Ok(plan) };
     types.resize(names.len(), None);
     let mut values = Vec::from_iter(plan.schema().iter().map(Expr::from));

@@ -15,7 +15,7 @@ use swath_sql::types::assignment::TargetColumn;
 
 use super::Target;
 use super::append_check::check_appended_numbers;
-use super::logical_types::assign_logical_types;
+use super::logical_types::{assign_logical_types, find_stored_types};
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
 use crate::planner::assignment::{self, AssignedQuery, Conversion};
@@ -33,13 +33,16 @@ impl Target {
     ) -> Planning<(Arc<dyn ExecutionPlan>, SchemaRef)> {
         let query = planner.bind_plan(&bound.statement).await?;
         let mut names = bound.column_names(&query.plan);
-        let mut writes = Vec::new();
+        let (mut writes, stored) = (Vec::new(), find_stored_types(planner, self).await?);
         let load = self.load.as_ref().zip(planner.load.as_ref());
         if load.is_some() {
             let named = |name: &String| {
                 let found =
                     planner.expected_columns.iter().find(|it| it.name().eq_ignore_ascii_case(name));
-                found.map(|it| assignment::Target::new(it.data_type(), Conversion::Parse))
+                let logical = stored.as_ref().and_then(|(types, schema)| {
+                    types.get(schema.index_of(found?.name()).ok()?)?.clone()
+                });
+                found.map(|it| assignment::Target::new(it.data_type(), logical, Conversion::Parse))
             };
             writes.push(AssignedQuery {
                 plan: query.plan.clone(),
@@ -62,7 +65,7 @@ impl Target {
             let rows = Projection::new_from_schema(Arc::new(logical), schema);
             logical = fill_defaults(planner, rows, &names, defaults)?;
         }
-        logical = assign_logical_types(planner, self, (logical, &names[..]), &mut types).await?;
+        logical = assign_logical_types(planner, stored, (logical, &names[..]), &mut types)?;
         let mut logical =
             add_defaults(logical, &mut names, defaults, &planner.catalog.context().state())?;
         if let Some((columns, source)) = load {

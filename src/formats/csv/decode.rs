@@ -11,8 +11,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanBuilder, Date32Builder, Decimal128Builder,
-    Float64Builder, Int64Builder, IntervalMonthDayNanoArray, PrimitiveBuilder, StringArray,
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryArray, BooleanBuilder, Date32Builder,
+    Decimal128Builder, Float64Builder, Int64Builder, IntervalMonthDayNanoArray, PrimitiveBuilder,
+    StringArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
@@ -22,6 +23,7 @@ use swath_common::logical_type::LogicalType;
 use swath_common::sql_type::sql_type_name;
 use swath_common::time_zone::local_to_utc;
 use swath_common::units::quote_literal;
+use swath_common::values::blob_text::unescape_bytes;
 use swath_common::values::dictionary_codes::{Codes, Demand};
 use swath_common::values::parse;
 use swath_common::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros, Notation};
@@ -70,6 +72,8 @@ pub struct ColumnSpec {
     /// The type of the column that the statement assigns the values to, if that may round them. The
     /// reader reports such values, and rounds them itself if this is also `data_type`.
     pub assigned_type: Option<DataType>,
+    /// The type is that of a column or an operation in the statement, and not given by an option.
+    pub is_typed_by_use: bool,
     /// What the load record keeps of its notation. It is set only for the source of COPY INTO.
     pub seen_notation: SeenNotation,
     /// What a scan must check because files declare other types.
@@ -95,6 +99,7 @@ impl ColumnSpec {
             has_quoted_numbers: false,
             needs_all_spellings: false,
             assigned_type: None,
+            is_typed_by_use: false,
             seen_notation: SeenNotation::default(),
             drift: Drift::None,
         }
@@ -381,11 +386,11 @@ impl ColumnBuilder {
         }
     }
 
-    /// Appends one value. An empty field is NULL, and so is `""` except in a VARCHAR column.
+    /// Appends one value. An empty field is NULL, and so is `""` except as a VARCHAR or BLOB.
     #[inline]
     pub fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), ValueIssue> {
         let is_text = matches!(self.values, Values::Text(_));
-        if text.is_empty() && !(quoted && is_text) {
+        if text.is_empty() && !(quoted && (is_text || self.spec.data_type.is_binary())) {
             self.push_null();
             return Ok(());
         }
@@ -632,6 +637,11 @@ impl ColumnBuilder {
 /// Converts what a builder has collected to the type of its column.
 fn convert(array: &dyn Array, spec: &ColumnSpec) -> Result<ArrayRef, ArrowError> {
     use DataType::{FixedSizeList, LargeList, List, Map, Struct};
+    if spec.data_type.is_binary() {
+        let strings = strict_cast(array, &DataType::Utf8View)?;
+        let bytes = strings.as_string_view().iter().map(|text| text.map(unescape_bytes));
+        return strict_cast(&bytes.collect::<BinaryArray>(), &spec.data_type);
+    }
     if !matches!(spec.data_type, List(_) | LargeList(_) | FixedSizeList(..) | Struct(_) | Map(..)) {
         return strict_cast(array, &spec.data_type);
     }

@@ -19,7 +19,7 @@ use serde::de::IgnoredAny;
 use swath_common::logical_type::{LogicalType, VALUE};
 use swath_common::nested_types::contains_type;
 use swath_common::nested_values::build_maps;
-use swath_common::values::json_blob::parse_json_blob;
+use swath_common::values::blob_text::parse_json_blob;
 use swath_common::values::nested::entry_types;
 use swath_common::values::parse::Conversion;
 
@@ -77,9 +77,25 @@ pub(super) struct Decoder {
 enum Values {
     Scalar(Box<ColumnBuilder>),
     Json(Box<ColumnBuilder>),
+    /// JSON for a column of a table. Any string that is valid JSON is taken for an exported value,
+    /// which is doubtful if other values are embedded.
+    AssignedJson {
+        builder: Box<ColumnBuilder>,
+        has_quoted: bool,
+        has_embedded: bool,
+    },
     Blob(Box<BinaryBuilder>),
-    List { field: FieldRef, items: Box<Decoder>, offsets: Vec<i32>, nulls: NullBufferBuilder },
-    Struct { fields: Fields, members: Box<ObjectDecoder>, nulls: NullBufferBuilder },
+    List {
+        field: FieldRef,
+        items: Box<Decoder>,
+        offsets: Vec<i32>,
+        nulls: NullBufferBuilder,
+    },
+    Struct {
+        fields: Fields,
+        members: Box<ObjectDecoder>,
+        nulls: NullBufferBuilder,
+    },
     Map(Box<MapDecoder>),
 }
 
@@ -145,6 +161,9 @@ impl Decoder {
                 }
                 let builder = Box::new(ColumnBuilder::new(spec));
                 match logical_type {
+                    Some(LogicalType::Json) if builder.spec().is_typed_by_use => {
+                        Values::AssignedJson { builder, has_quoted: false, has_embedded: false }
+                    }
                     Some(LogicalType::Json | LogicalType::Variant) => Values::Json(builder),
                     _ => Values::Scalar(builder),
                 }
@@ -192,6 +211,21 @@ impl Decoder {
                 let is_pushed = builder.push(json, true).is_ok();
                 context.unescaper.has_replaced = false;
                 if is_quoted {
+                    let line = || records.line_in_record(value.offset());
+                    context.events.count(Event::QuotedJson, &self.path, line);
+                }
+                is_pushed
+            }
+            Values::AssignedJson { builder, has_quoted, has_embedded } => {
+                let is_quoted =
+                    kind == Kind::String && serde_json::from_slice::<IgnoredAny>(text).is_ok();
+                let is_pushed =
+                    builder.push(if is_quoted { text } else { value.json() }, true).is_ok();
+                context.unescaper.has_replaced = false;
+                let was_mixed = *has_quoted && *has_embedded;
+                *has_quoted |= is_quoted;
+                *has_embedded |= !is_quoted;
+                if *has_quoted && *has_embedded && (is_quoted || !was_mixed) {
                     let line = || records.line_in_record(value.offset());
                     context.events.count(Event::QuotedJson, &self.path, line);
                 }
@@ -277,7 +311,9 @@ impl Decoder {
 
     pub(super) fn push_null(&mut self) {
         match &mut self.values {
-            Values::Scalar(builder) | Values::Json(builder) => builder.push_null(),
+            Values::Scalar(builder)
+            | Values::Json(builder)
+            | Values::AssignedJson { builder, .. } => builder.push_null(),
             Values::Blob(builder) => builder.append_null(),
             Values::List { offsets, nulls, .. } => {
                 offsets.push(offsets[offsets.len() - 1]);
@@ -297,7 +333,9 @@ impl Decoder {
     /// The array of the values since the last call.
     pub(super) fn finish(&mut self, events: &mut Events) -> Result<ArrayRef, ArrowError> {
         match &mut self.values {
-            Values::Scalar(builder) | Values::Json(builder) => {
+            Values::Scalar(builder)
+            | Values::Json(builder)
+            | Values::AssignedJson { builder, .. } => {
                 events.count_rounded(&self.path, std::mem::take(&mut builder.rounded_count));
                 builder.finish()
             }

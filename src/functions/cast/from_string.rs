@@ -24,6 +24,7 @@ use datafusion::logical_expr::{
 use swath_common::error::{Error, ErrorCode};
 use swath_common::sql_type::sql_type_name;
 use swath_common::time_zone::{UTC, is_utc, ticks_per_second};
+use swath_common::values::blob_text::unescape_bytes;
 use swath_common::values::nested::NestedParser;
 use swath_common::values::parse::parse_interval;
 use swath_common::values::postgres::parse_bytea;
@@ -375,21 +376,6 @@ impl Caster {
 
 fn views(values: &ArrayRef) -> Result<StringViewArray> {
     Ok(cast(values, &DataType::Utf8View)?.as_string_view().clone())
-}
-
-/// Decodes a BLOB literal, in which `\x41` is one byte.
-fn unescape_bytes(text: &str) -> Vec<u8> {
-    let mut pieces = text.split("\\x");
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let digits =
-            piece.get(..2).filter(|pair| pair.bytes().all(|byte| byte.is_ascii_hexdigit()));
-        match digits.and_then(|pair| u8::from_str_radix(pair, 16).ok()) {
-            Some(byte) => bytes.extend([byte].iter().chain(&piece.as_bytes()[2..])),
-            None => bytes.extend(b"\\x".iter().chain(piece.as_bytes())),
-        }
-    }
-    bytes
 }
 
 /// Timestamps in the unit of `target`, if that is coarser. Arrow would divide toward zero, which

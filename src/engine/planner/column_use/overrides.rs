@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
+use swath_common::logical_type::LogicalType;
 use swath_dataset::options::{Counterpart, ReadOptions};
 
 /// How a column is read because of the statement.
@@ -19,6 +20,8 @@ pub(super) enum Override {
     Assumed { data_type: DataType, remaining: Vec<DataType> },
     /// With the type of the column that it is assigned to or compared with.
     Declared(DataType),
+    /// With the JSON values of such a column. This adds to `Declared`.
+    Logical(LogicalType),
     /// With regard to the digits of such a column. This adds to any other override.
     Counterpart(Counterpart),
 }
@@ -72,6 +75,8 @@ impl TypeOverrides {
                 if let Override::Assumed { data_type, .. } | Override::Declared(data_type) = how {
                     options.types.insert(name.clone(), data_type.clone());
                     options.types_from_use.insert(name.clone());
+                } else if let Override::Logical(logical_type) = how {
+                    options.logical_types.insert(name.clone(), logical_type.clone());
                 } else if let Override::Counterpart(counterpart) = how {
                     options.counterparts.insert(name.clone(), counterpart.clone());
                 }

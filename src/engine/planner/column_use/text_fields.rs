@@ -100,7 +100,7 @@ impl Inputs {
             match it.target.conversion {
                 // CASE may replace the values that do not fit.
                 Conversion::Parse if it.is_chosen => {
-                    Target::new(&it.target.data_type, Conversion::Lossless)
+                    Target { conversion: Conversion::Lossless, ..it.target.clone() }
                 }
                 _ => it.target.clone(),
             }
@@ -140,6 +140,9 @@ impl FieldUse<'_> {
 
     fn choose_overrides(&self) -> Vec<Override> {
         let is_open = self.known.is_none() && self.is_inferred();
+        if is_open && let Some(decoding) = self.choose_decoding() {
+            return decoding;
+        }
         let meets_strings = is_open && self.meets_strings();
         if meets_strings && let Some(strings) = self.read_text() {
             return vec![strings];
@@ -162,6 +165,22 @@ impl FieldUse<'_> {
             return vec![Override::Declared(DataType::Float32)];
         }
         Vec::from_iter(self.find_counterpart().map(Override::Counterpart))
+    }
+
+    /// Has the reader decode it, if it is assigned to a column with BLOB or JSON values.
+    fn choose_decoding(&self) -> Option<Vec<Override>> {
+        let InferredColumn { source, origin, .. } = &self.column;
+        let all = self.usage.assignments(*origin);
+        let to = &all.iter().find(|it| it.given == *self.field_type())?.target;
+        let is_same = all.iter().all(|it| {
+            it.target.data_type == to.data_type && it.target.logical_type == to.logical_type
+        });
+        // An operation on a string would see its quotes.
+        let is_copied = !self.has(Use::Consumed) && self.partners().next().is_none();
+        let json = to.logical_type.as_ref().filter(|it| it.has_json() && is_copied);
+        let found = source.dataset.find_decoding_type(origin.column, &to.data_type, json.is_some());
+        let logical = json.map(|it| Override::Logical(it.without_variants()));
+        is_same.then_some([Override::Declared(found?)].into_iter().chain(logical).collect())
     }
 
     fn can_have_text(&self) -> bool {

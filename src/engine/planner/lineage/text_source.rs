@@ -23,7 +23,9 @@ impl TextSource {
     pub(super) fn from_column(dataset: &Dataset, column: usize) -> Self {
         let key_end = dataset.columns.len() + dataset.partitions.fields.len();
         match dataset.columns.get(column) {
-            Some(spec) if spec.guessed && spec.data_type.is_nested() => TextSource::Part,
+            Some(spec) if (spec.guessed || spec.is_typed_by_use) && spec.data_type.is_nested() => {
+                TextSource::Part
+            }
             Some(spec) if spec.guessed => TextSource::Field,
             None if column < key_end => TextSource::Part,
             _ => TextSource::None,
