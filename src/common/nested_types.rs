@@ -88,3 +88,12 @@ pub fn find_counterpart(fields: &Fields, name: &str, siblings: &Fields) -> Optio
     };
     only_match(fields).filter(|_| only_match(siblings).is_some())
 }
+
+/// The type of a list with other items.
+pub fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
+    let item = list_item(list)?.as_ref().clone().with_data_type(items.clone());
+    Some(match list {
+        DataType::LargeList(_) => DataType::LargeList(Arc::new(item)),
+        _ => DataType::List(Arc::new(item)),
+    })
+}

@@ -2,13 +2,22 @@
 //! file, `"6162"` is the BLOB `ab`, and the quotes of `"ab"` are part of a JSON value.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::TableScan;
 use swath_common::nested_types::{contains_type, element_of};
 use swath_common::values::nested::find_field;
 use swath_common::values::rounding::may_round;
 
 use super::Dataset;
+use super::provider::DatasetTable;
 
 impl Dataset {
+    /// Whether a scan reads this dataset.
+    pub fn is_read_by(&self, scan: &TableScan) -> bool {
+        let Ok(table) = source_as_provider(&scan.source) else { return false };
+        table.downcast_ref::<DatasetTable>().is_some_and(|table| table.dataset().id == self.id)
+    }
+
     /// The type with which a column must be read to be assigned to `target`, if that has encoded
     /// values. `has_json` says whether some of its strings are JSON.
     pub fn find_decoding_type(

@@ -156,6 +156,13 @@ fn a_blob_returns_from_text_files() {
             check_loads(values, file, "", &["INSERT INTO", "COPY", "COPY INTO"]);
         }
     }
+    for part in ["v.b", "v.l[1]", "unnest(v.l)", "unhex(v.b)"] {
+        Scratch::new().check(&format!(
+            "COPY (SELECT {{'b': b, 'l': [b], 's': 'ab'}} AS v FROM (SELECT 'ab'::BLOB AS b)) TO '@/a.json'; \
+             CREATE TABLE t (b BLOB, s VARCHAR); INSERT INTO t SELECT {part}, v.s FROM '@/a.json'; \
+             SELECT b = 'ab'::BLOB AND s = 'ab' FROM t"
+        ));
+    }
     Scratch::new().check(
         "COPY (SELECT 'ab'::BLOB AS v) TO '@/a.json'; CREATE TABLE t (b BLOB, s VARCHAR); \
          INSERT INTO t SELECT unhex(v), v FROM '@/a.json'; SELECT b = 'ab'::BLOB AND s = '6162' FROM t",

@@ -4,6 +4,7 @@
 //! The binder casts the operands that an operation reads as strings, and `optimizer::field_text`
 //! carries the text from the scan to each cast. Both follow values as this module does.
 
+mod blob_parts;
 mod string_operands;
 
 use std::collections::HashSet;
@@ -18,6 +19,7 @@ use swath_functions::cast::implicit::{self, Mode};
 use swath_functions::datetime::units::{Extent, extent_of, is_current_time, is_fine_literal};
 use swath_functions::registry::{Property, has_property, written_name};
 
+pub use self::blob_parts::find_blob_parts;
 pub use self::string_operands::{accepts_string, reads_as_string};
 use crate::work_table::WorkTable;
 
@@ -92,6 +94,8 @@ pub enum Source<'a> {
     PrintedNumber,
     /// A TIMESTAMP literal with nanoseconds, or the current time.
     ConstantTime(&'a Expr),
+    /// A field of a struct: the arguments of `get_field`, and the plans that they refer to.
+    Member(&'a [Expr], Vec<&'a LogicalPlan>),
     Computed,
 }
 
@@ -156,6 +160,10 @@ impl<'a> Search<'a> {
             }
             _ if is_fine_literal(expr) || is_current_time(expr) => {
                 self.found.push(Source::ConstantTime(expr))
+            }
+            Expr::ScalarFunction(call) if call.name() == "get_field" => {
+                let plans = inputs.iter().chain(self.outer.iter().rev()).copied();
+                self.found.push(Source::Member(&call.args, plans.collect()));
             }
             Expr::Cast(cast) if cast.expr.as_literal().is_some() => {
                 self.visit_expr(&cast.expr, inputs);

@@ -16,6 +16,7 @@ use swath_dataset::Dataset;
 use swath_dataset::options::Counterpart;
 use swath_formats::InputFormat;
 use swath_formats::csv::reject::OnError;
+use swath_plan::field_text::find_blob_parts;
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, OpenSource, TypeChange};
@@ -76,6 +77,15 @@ impl Inputs {
                 let overrides = field.choose_overrides();
                 changes.extend(overrides.into_iter().map(|how| field.column.change_to(how)));
                 casts.extend(field.cast_types().into_iter().map(|to| (origin, to)));
+            }
+        }
+        for AssignedQuery { plan, targets } in queries {
+            let types = targets.iter().map(|it| it.as_ref().map(|it| &it.data_type));
+            for (scan, at, to) in find_blob_parts(plan, types) {
+                let source = self.sources.iter().find(|it| it.dataset.is_read_by(&scan));
+                let source = source.filter(|it| is_inferred(&it.dataset, at));
+                let column = source.map(|it| InferredColumn::new(it, at, Inference::Plain));
+                changes.extend(column.map(|it| it.change_to(Override::Declared(to))));
             }
         }
         self.field_casts.get_or_init(|| casts);

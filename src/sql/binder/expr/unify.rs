@@ -3,13 +3,11 @@
 //!
 //! [`common_type`] knows only Arrow types. This file adds literals and logical types.
 
-use std::sync::Arc;
-
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, lit, when};
 use swath_common::error::{Error, ErrorCode};
-use swath_common::nested_types::{list_item, map_scalar_types};
+use swath_common::nested_types::{list_item, map_scalar_types, with_items};
 use swath_common::sql_type::sql_type_name;
 use swath_common::time_zone::{UTC, is_utc, skips_midnight};
 use swath_common::values::uuid_text::parse_uuid;
@@ -400,15 +398,6 @@ impl Binder<'_> {
         operand.replace(common.clone(), |value| double.unwrap_or_else(|| mode.cast(value, target)));
         Ok(())
     }
-}
-
-/// The type of a list with other items.
-fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
-    let item = list_item(list)?.as_ref().clone().with_data_type(items.clone());
-    Some(match list {
-        DataType::LargeList(_) => DataType::LargeList(Arc::new(item)),
-        _ => DataType::List(Arc::new(item)),
-    })
 }
 
 /// Replaces each operand by its alternative, if that has the class of the value that it meets: for
