@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
     SkipType, TableScan, Union,
 };
 use swath_common::values::canonical_nan;
+use swath_plan::inspect::unaliased;
 
 /// The selectivity of an equality with a value, if the column has no statistics.
 const EQUALITY_SELECTIVITY: f64 = 0.1;
@@ -392,13 +393,6 @@ fn estimate_projection(projection: &Projection, input: Estimate) -> Estimate {
             .collect()
     });
     Estimate { domains, key, ..input }
-}
-
-fn unaliased(expr: &Expr) -> &Expr {
-    match expr {
-        Expr::Alias(alias) => unaliased(&alias.expr),
-        other => other,
-    }
 }
 
 fn estimate_union(union: &Union) -> Option<Estimate> {

@@ -17,6 +17,14 @@ pub fn compares(op: Operator) -> bool {
     matches!(op, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
 }
 
+/// An expression without the aliases around it.
+pub fn unaliased(expr: &Expr) -> &Expr {
+    match expr {
+        Expr::Alias(alias) => unaliased(&alias.expr),
+        other => other,
+    }
+}
+
 /// Whether any node of a plan or of its subqueries matches. The references to a CTE share the nodes
 /// of its plan, which are visited only once.
 pub fn any_node(

@@ -65,6 +65,21 @@ pub fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
     Ok(found)
 }
 
+/// The columns that an expression reads, also from within its subqueries.
+pub fn used_columns(expr: &Expr) -> Result<Vec<Column>> {
+    let mut found = Vec::new();
+    expr.apply(|part| {
+        match (part, subquery_of(part)) {
+            (Expr::Column(column), _) => found.push(column.clone()),
+            (Expr::SetComparison(any), _) => found.extend(outer_columns(&any.subquery.subquery)?),
+            (_, Some(subquery)) => found.extend(outer_columns(&subquery.subquery)?),
+            _ => {}
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(found)
+}
+
 pub fn subquery_of(expr: &Expr) -> Option<&Subquery> {
     match expr {
         Expr::Exists(exists) => Some(&exists.subquery),

@@ -24,7 +24,7 @@ use super::builders::{columns_of, projected};
 use super::cte_marker::{Marker, Sharing, is_dependent};
 use super::expr_properties::is_volatile_call;
 use super::input_order::is_order_sensitive;
-use super::inspect::{any_expr, any_node};
+use super::inspect::{any_expr, any_node, unaliased};
 use super::outer_refs::{lateral_of, outer_columns, subquery_of};
 use super::total_order::{has_total_order, identifies_rows};
 use super::using_key::has_key;
@@ -227,13 +227,6 @@ fn accumulates_floats(node: &LogicalPlan) -> bool {
             && !has_property(name, Property::PicksValue)
             && !has_property(name, Property::Quantile)
     })
-}
-
-fn unaliased(expr: &Expr) -> &Expr {
-    match expr {
-        Expr::Alias(alias) => unaliased(&alias.expr),
-        other => other,
-    }
 }
 
 #[cfg(test)]

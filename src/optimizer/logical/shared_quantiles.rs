@@ -17,6 +17,7 @@ use swath_common::traverse::TraverseSubqueries;
 use swath_common::units::HIDDEN;
 use swath_functions::aggregate::quantiles;
 use swath_plan::builders::{column, projected};
+use swath_plan::inspect::unaliased;
 
 /// Merges the quantiles in each aggregate of an optimized plan.
 ///
@@ -69,13 +70,6 @@ fn merge_calls(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
 
 fn call_name(idx: usize) -> String {
     format!("{HIDDEN}quantiles{idx}")
-}
-
-fn unaliased(expr: &Expr) -> &Expr {
-    match expr {
-        Expr::Alias(alias) => unaliased(&alias.expr),
-        other => other,
-    }
 }
 
 /// The value and the fraction of an interpolated quantile of all DOUBLE values of a group.

@@ -12,6 +12,7 @@
 //! takes linear time. [`swath_exec::shared_subplan`] computes and keeps the rows.
 
 mod cost;
+mod guards;
 mod pushdown;
 
 use std::collections::{HashMap, HashSet};
@@ -20,7 +21,8 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, TableReference};
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::{LogicalPlan, TableScan};
+use datafusion::logical_expr::utils::split_conjunction;
+use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_exec::shared_subplan::SharedTable;
 use swath_plan::cte_marker::{Marker, Sharing};
@@ -46,6 +48,19 @@ pub struct SharedCte {
     pub plan: LogicalPlan,
     /// The position in `table` of each column of `plan`.
     pub columns: Vec<usize>,
+}
+
+impl SharedCte {
+    fn is_read_by(&self, scan: &TableScan) -> bool {
+        scan.table_name == self.name && cost::is_shared(scan)
+    }
+}
+
+/// A scan in an optimized plan.
+struct Reader {
+    scan: TableScan,
+    /// DataFusion leaves filters with scalar subqueries above a scan.
+    subquery_filters: Vec<Expr>,
 }
 
 /// Whether [`optimize`] could share anything.
@@ -88,10 +103,10 @@ pub fn optimize(
         let (mut scans, mut shared) = (Vec::new(), Vec::<SharedCte>::new());
         let rejected_count = rejected.len();
         collect_scans(&statement, &mut scans)?;
-        for mut cte in extractor.shared.into_iter().rev() {
-            let reads_cte =
-                |scan: &&TableScan| scan.table_name == cte.name && cost::is_shared(scan);
-            let cte_scans: Vec<_> = scans.iter().filter(reads_cte).collect();
+        let mut earlier = extractor.shared;
+        while let Some(mut cte) = earlier.pop() {
+            let readers = Vec::from_iter(scans.iter().filter(|it| cte.is_read_by(&it.scan)));
+            let cte_scans = Vec::from_iter(readers.iter().map(|it| &it.scan));
             if cte_scans.is_empty() {
                 continue;
             }
@@ -99,10 +114,11 @@ pub fn optimize(
                 && !cte.may_be_rescanned
                 && let Some(copies) = pushdown::consistent_copies(&cte, &cte_scans, state)?
             {
+                scans.clear();
                 for reader in shared.iter_mut().map(|it| &mut it.plan).chain([&mut statement]) {
-                    *reader = replace_scans(std::mem::take(reader), &copies)?;
+                    *reader = replace_scans(std::mem::take(reader), &copies, state)?;
+                    collect_scans(reader, &mut scans)?;
                 }
-                copies.iter().try_for_each(|(_, copy)| collect_scans(copy, &mut scans))?;
                 continue;
             }
             let keeps_copies = match cte.marker.sharing {
@@ -114,7 +130,21 @@ pub fn optimize(
             if keeps_copies {
                 rejected.insert(cte.marker.id);
             }
-            pushdown::restrict(&mut cte, &cte_scans, state)?;
+            // The next round starts anew, so a plan would only serve the decisions on earlier CTEs.
+            if earlier.is_empty() && rejected.len() > rejected_count {
+                break;
+            }
+            if cte.marker.sharing == Sharing::Required && any_node(&cte.plan, guards::needs_guard)?
+            {
+                let others = Vec::from_iter(shared.iter().chain([&cte]));
+                let complete = readers
+                    .iter()
+                    .map(|it| pushdown::with_subquery_filters(it, &earlier, &others, state));
+                let complete = complete.collect::<Result<Vec<_>>>()?;
+                pushdown::restrict(&mut cte, &Vec::from_iter(&complete), state)?;
+            } else {
+                pushdown::restrict(&mut cte, &cte_scans, state)?;
+            }
             collect_scans(&cte.plan, &mut scans)?;
             shared.push(cte);
         }
@@ -128,18 +158,34 @@ pub fn optimize(
     }
 }
 
-fn collect_scans(plan: &LogicalPlan, scans: &mut Vec<TableScan>) -> Result<()> {
+fn collect_scans(plan: &LogicalPlan, scans: &mut Vec<Reader>) -> Result<()> {
     plan.apply_deep(|node| {
-        if let LogicalPlan::TableScan(scan) = node {
-            scans.push(scan.clone());
-        }
-        Ok(TreeNodeRecursion::Continue)
+        let (source, conditions) = match node {
+            LogicalPlan::Filter(it) => (it.input.as_ref(), split_conjunction(&it.predicate)),
+            other => (other, Vec::new()),
+        };
+        let LogicalPlan::TableScan(scan) = source else { return Ok(TreeNodeRecursion::Continue) };
+        let filters = conditions.into_iter().filter(|it| it.contains_scalar_subquery());
+        scans.push(Reader { scan: scan.clone(), subquery_filters: filters.cloned().collect() });
+        node.apply_subqueries(|it| collect_scans(it, scans).map(|()| TreeNodeRecursion::Continue))?;
+        Ok(TreeNodeRecursion::Jump)
     })
     .map(drop)
 }
 
-fn replace_scans(plan: LogicalPlan, copies: &[(TableScan, LogicalPlan)]) -> Result<LogicalPlan> {
+fn replace_scans(
+    plan: LogicalPlan,
+    copies: &[(TableScan, LogicalPlan)],
+    state: &SessionState,
+) -> Result<LogicalPlan> {
     plan.transform_up_deep(|node| {
+        // A copy has only the filters of its scan so far.
+        if let LogicalPlan::Filter(filter) = &node
+            && filter.predicate.contains_scalar_subquery()
+            && copies.iter().any(|(_, copy)| *copy == *filter.input)
+        {
+            return crate::driver::optimize(state, node).map(Transformed::yes);
+        }
         let LogicalPlan::TableScan(scan) = &node else { return Ok(Transformed::no(node)) };
         Ok(match copies.iter().find(|(known, _)| known == scan) {
             Some((_, copy)) => Transformed::yes(copy.clone()),
