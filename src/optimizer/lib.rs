@@ -67,6 +67,7 @@ use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 pub fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     vec![
         Arc::new(volatile_calls::VolatileCalls),
+        Arc::new(analyzer::varying_subqueries::VaryingSubqueries),
         Arc::new(ResolveGroupingFunction::new()),
         Arc::new(regex_match_all::RULE),
         Arc::new(analyzer::coarse_timestamps::RULE),

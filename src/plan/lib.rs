@@ -15,6 +15,7 @@ pub mod outer_refs;
 pub mod printed_numbers;
 pub mod recursive_types;
 pub mod repeatable;
+pub mod row_search;
 pub mod total_order;
 pub mod using_key;
 pub mod work_table;

@@ -10,6 +10,7 @@ mod logical_types;
 mod overflow;
 mod queries;
 mod regexp;
+mod repeated_evaluation;
 mod shorthands;
 mod spellings;
 mod stored_logical_types;

@@ -13,6 +13,7 @@
 //! | `range_frames` | The offsets of RANGE frames are applied exactly |
 //! | `string_casts` | Casts from and to strings use the SQL formats |
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
+//! | `varying_subqueries` | The copies of a subquery with ties have one value |
 //! | `volatile_calls` | Each written `random()` is evaluated once per row |
 
 pub(crate) mod bounded_calls;
@@ -26,4 +27,5 @@ pub(crate) mod interval_extract;
 pub(crate) mod range_frames;
 pub(crate) mod string_casts;
 pub(crate) mod time_zones;
+pub(crate) mod varying_subqueries;
 pub(crate) mod volatile_calls;

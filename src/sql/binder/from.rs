@@ -106,7 +106,7 @@ impl<'a> Binder<'a> {
                 let names: HashSet<_> =
                     rows.plan.schema().fields().iter().map(|field| field.name()).collect();
                 if names.len() == rows.plan.schema().fields().len() {
-                    rows.plan = self.mark_if_repeated(subquery, alias.as_ref(), rows.plan)?;
+                    rows.plan = self.mark_if_repeated(subquery, rows.plan)?;
                 }
                 rows.into_aliased_table(unnamed(), alias.as_ref(), outer, self.state)?
             }

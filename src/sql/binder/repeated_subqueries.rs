@@ -15,7 +15,6 @@ use swath_plan::repeatable::{is_repeatable, is_volatile};
 
 use super::{Binder, Result};
 use crate::ast::visit::walk;
-use crate::desugar::COMPARED_ROWS;
 
 /// The subqueries in the FROM clauses of a statement, by the hash of their syntax.
 #[derive(Default)]
@@ -42,7 +41,6 @@ impl Binder<'_> {
     pub(super) fn mark_if_repeated(
         &mut self,
         syntax: &ast::Query,
-        alias: Option<&ast::TableAlias>,
         plan: LogicalPlan,
     ) -> Result<LogicalPlan> {
         if !any_node(&plan, |node| Ok(cte_marker::is_expensive(node)))? && is_repeatable(&plan) {
@@ -54,10 +52,9 @@ impl Binder<'_> {
             let _ = walk(statement, &mut found);
             found
         });
-        // Unlike a CTE, a volatile view is evaluated for each reference. The subqueries of a row
-        // comparison are copies of one reference.
+        // Unlike a CTE, a volatile view is evaluated for each reference.
         if known.counts.get(&known.hasher.hash_one(syntax)).is_none_or(|count| *count < 2)
-            || is_volatile(&plan) && alias.is_none_or(|it| it.name.value != COMPARED_ROWS)
+            || is_volatile(&plan)
             || cte_marker::is_dependent(&plan)?
         {
             return Ok(plan);

@@ -37,7 +37,7 @@ use swath_functions::registry::{Property, has_property};
 pub use self::item_names::{name_described, name_parts};
 pub(crate) use self::literals::double;
 pub use self::literals::literal;
-pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS, ROW_COMPARISON};
+pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS, ROW_COMPARISON, ROW_SEARCH};
 pub(crate) use self::series::series_function;
 use super::statement::Statement;
 use super::statement::change::ChangeKind;

@@ -18,6 +18,8 @@ pub(crate) const COMPARED_ROWS: &str = "__swath_compared";
 pub(crate) const BY_ROW_SHAPE: &str = "__swath_by_row_shape";
 /// Holds a comparison of fields, on which the binder remarks if it can be NULL.
 pub(crate) const ROW_COMPARISON: &str = "__swath_row_comparison";
+/// Holds the CASE of [`swath_plan::row_search`].
+pub(crate) const ROW_SEARCH: &str = "__swath_row_search";
 
 /// A comparison of rows as comparisons of their fields.
 pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
@@ -102,7 +104,7 @@ fn any_row(fields: &[Expr], op: &BinaryOperator, subquery: &Query, negated: bool
     let unknown = exists_row(fields.len(), subquery, is_unknown);
     let found = exists_row(fields.len(), subquery, [holds, compare_structs(fields, op.clone())]);
     let branches = [(found, build::boolean(!negated)), (unknown, build::null())];
-    Some(build::case(branches, Some(build::boolean(negated))))
+    Some(build::call(ROW_SEARCH, [build::case(branches, Some(build::boolean(negated)))]))
 }
 
 fn field_names(width: usize) -> impl Iterator<Item = Ident> {

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, Result, ScalarValue};
+use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
-use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
+use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, Window, lit};
 use swath_common::traverse::Traverse;
-use swath_plan::builders::{column, columns_of, filter, projected, to_outer_refs};
-use swath_plan::outer_refs::{outer_columns, subquery_from, subquery_of, with_subquery};
-use swath_plan::repeatable::make_repeatable;
+use swath_plan::builders::{column, columns_of, filter, joined, projected, to_outer_refs};
+use swath_plan::outer_refs::{outer_columns, subquery_from, subquery_of};
+use swath_plan::repeatable::{is_repeatable, make_repeatable};
 
 use super::{Decorrelator, is_constant};
 use crate::analyzer::volatile_calls::{contains_call, join_subquery_error};
@@ -68,28 +69,7 @@ impl Decorrelator {
     /// A full join as the union of a left join and the unmatched right rows.
     fn rewrite_full_join(&mut self, join: &Join) -> Result<LogicalPlan> {
         check_not_volatile(join)?;
-        let last_id = &mut self.last_marker_id;
-        let mut repeatable = |plan: &LogicalPlan| make_repeatable(plan.clone(), last_id);
-        let (left, right) = (repeatable(&join.left)?, repeatable(&join.right)?);
-        let condition = join.filter.clone().unwrap_or_else(|| lit(true)).transform_up(|part| {
-            let Some(subquery) = subquery_of(&part) else { return Ok(Transformed::no(part)) };
-            let rows = repeatable(&subquery.subquery)?;
-            Ok(Transformed::yes(with_subquery(part, rows)))
-        })?;
-        let mut part = |join_type: JoinType| -> Result<LogicalPlan> {
-            let part = Join::try_new(
-                Arc::new(left.clone()),
-                Arc::new(right.clone()),
-                join.on.clone(),
-                Some(condition.data.clone()),
-                join_type,
-                join.join_constraint,
-                join.null_equality,
-                join.null_aware,
-            )?;
-            Ok(self.rewrite_join_condition(part)?.data)
-        };
-        let (matched, unmatched) = (part(JoinType::Left)?, part(JoinType::RightAnti)?);
+        let (matched, unmatched) = self.split_full_join(join)?;
         let mut padded = Vec::new();
         for field in join.left.schema().fields() {
             padded.push(lit(ScalarValue::try_from(field.data_type())?));
@@ -108,6 +88,42 @@ impl Decorrelator {
             column(&name(idx)).alias_qualified(table.cloned(), field.name())
         });
         projected(LogicalPlan::Union(Union::try_new_with_loose_types(parts)?), items.collect())
+    }
+
+    /// The left join and the unmatched right rows. If two evaluations of the condition may differ,
+    /// the right rows are numbered, and the unmatched ones are those that the left join lacks.
+    fn split_full_join(&mut self, join: &Join) -> Result<(LogicalPlan, LogicalPlan)> {
+        let varies =
+            |part: &Expr| Ok(subquery_of(part).is_some_and(|it| !is_repeatable(&it.subquery)));
+        let with_inputs = |left: &LogicalPlan, right: &LogicalPlan, join_type: JoinType| {
+            Join::try_new(
+                Arc::new(left.clone()),
+                Arc::new(right.clone()),
+                join.on.clone(),
+                join.filter.clone(),
+                join_type,
+                join.join_constraint,
+                join.null_equality,
+                join.null_aware,
+            )
+        };
+        if !join.filter.as_ref().map_or(Ok(false), |it| it.exists(varies))? {
+            let left = make_repeatable(join.left.as_ref().clone(), &mut self.last_marker_id)?;
+            let right = make_repeatable(join.right.as_ref().clone(), &mut self.last_marker_id)?;
+            let matched =
+                self.rewrite_join_condition(with_inputs(&left, &right, JoinType::Left)?)?;
+            let unmatched = with_inputs(&left, &right, JoinType::RightAnti)?;
+            return Ok((matched.data, self.rewrite_join_condition(unmatched)?.data));
+        }
+        let (number, found) = (self.unique_name("row"), self.unique_name("found"));
+        let right = Window::try_new(vec![row_number().alias(&number)], Arc::clone(&join.right))?;
+        let right = make_repeatable(LogicalPlan::Window(right), &mut self.last_marker_id)?;
+        let matched =
+            self.rewrite_join_condition(with_inputs(&join.left, &right, JoinType::Left)?)?;
+        let matched = make_repeatable(matched.data, &mut self.last_marker_id)?;
+        let numbers = projected(matched.clone(), vec![column(&number).alias(&found)])?;
+        let is_found = column(&number).eq(column(&found));
+        Ok((matched, joined(right, numbers, JoinType::LeftAnti, vec![is_found])?))
     }
 
     /// Rewrites an outer, semi or anti join whose subqueries refer to both inputs. One input

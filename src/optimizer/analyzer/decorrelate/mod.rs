@@ -53,7 +53,6 @@ use swath_plan::builders::{column, columns_of, filter, joined, projected, same};
 use swath_plan::cte_marker::{self, Marker};
 use swath_plan::inspect::{any_expr, any_node};
 use swath_plan::outer_refs::{lateral_of, outer_columns, subquery_from, subquery_of};
-use swath_plan::repeatable::depends_on_row_order;
 
 /// The rule. It runs after type coercion, so the operands of comparisons already have one type.
 #[derive(Debug)]
@@ -113,7 +112,7 @@ impl Decorrelator {
         // DataFusion supports subqueries in no other nodes.
         let supports_subqueries = can_stay || matches!(plan, LogicalPlan::Aggregate(_));
         let mut outer = OuterRows::new(plan.inputs()[0].clone());
-        let (within, mut hoisted) = (Arc::clone(outer.base.schema()), Vec::new());
+        let within = Arc::clone(outer.base.schema());
         let names = NamePreserver::new(&plan);
         let changed = plan.map_expressions(|expr| {
             let name = names.save(&expr);
@@ -138,19 +137,11 @@ impl Decorrelator {
                         qualify_output(self.rewrite_predicate_subquery(subquery, &mut outer)?)?;
                     Ok(Transformed::yes(Expr::InSubquery(InSubquery { expr, subquery, negated })))
                 }
-                // The simplifier repeats the operands of these, as in `coalesce`.
-                Expr::Between(_) | Expr::InList(_) | Expr::ScalarFunction(_) => {
-                    part.transform_up(|operand| self.hoist_if_varying(operand, &mut hoisted))
-                }
                 other => Ok(Transformed::no(other)),
             })?;
             Ok(Transformed::yes(name.restore(expr.data)))
         })?;
-        let mut input = outer.into_plan()?;
-        if !hoisted.is_empty() {
-            let items = columns_of(input.schema()).into_iter().chain(hoisted).collect();
-            input = projected(input, items)?;
-        }
+        let input = outer.into_plan()?;
         let changed = match changed.data {
             LogicalPlan::Distinct(Distinct::On(on)) => {
                 LogicalPlan::Distinct(Distinct::On(DistinctOn { input: Arc::new(input), ..on }))
@@ -161,19 +152,6 @@ impl Decorrelator {
             true => changed,
             false => projected(changed, columns_of(&schema))?,
         }))
-    }
-
-    /// Replaces a correlated subquery that chooses among ties by a new column in `items`.
-    fn hoist_if_varying(&mut self, expr: Expr, items: &mut Vec<Expr>) -> Result<Transformed<Expr>> {
-        let Expr::ScalarSubquery(subquery) = &expr else { return Ok(Transformed::no(expr)) };
-        if is_constant(subquery)?
-            || !any_node(&subquery.subquery, |node| Ok(depends_on_row_order(node)))?
-        {
-            return Ok(Transformed::no(expr));
-        }
-        let name = self.unique_name("value");
-        items.push(expr.alias(&name));
-        Ok(Transformed::yes(column(&name)))
     }
 
     /// Returns a scalar subquery itself if DataFusion can decorrelate it. Otherwise joins it with

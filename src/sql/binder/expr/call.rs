@@ -29,7 +29,7 @@ use crate::binder::identifiers::{name_parts, normalize};
 use crate::binder::plans::{contains, is_volatile};
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Interrupt, Result, error_at};
-use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, ROW_COMPARISON, TRIED_DIVISION};
+use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, ROW_COMPARISON, ROW_SEARCH, TRIED_DIVISION};
 use crate::macros::MacroPart;
 use crate::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::types::explicit_casts::explicit_cast;
@@ -197,6 +197,10 @@ impl Binder<'_> {
                 let may_be_null = condition.nullable(scope.schema()).unwrap_or(true);
                 self.remark_if(may_be_null, Difference::RowWithNull);
                 condition
+            }
+            ROW_SEARCH if let [search] = positional_arguments(call)?[..] => {
+                let search = self.bind_expr(search, scope)?;
+                swath_plan::row_search::read_consistently(search, &mut self.last_id)?
             }
             BY_TYPE => self.bind_by_type(call, scope)?,
             TRIED_DIVISION => self.bind_tried_division(call, scope)?,
