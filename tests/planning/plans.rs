@@ -603,7 +603,7 @@ fn the_trace_names_the_rules_that_changed_a_plan_and_its_operators() {
 #[test]
 fn a_lowered_threshold_gives_a_small_table_the_plan_of_a_large_one() {
     let (session, dir) = (session(false, 2), tempfile::tempdir().expect("a directory"));
-    let file = crate::support::with_slashes(&dir.path().join("t.parquet"));
+    let file = crate::support::with_slashes(dir.path().join("t.parquet"));
     let copy = format!("COPY (SELECT i % 3 AS a, i % 5 AS b FROM range(900) r(i)) TO '{file}'");
     session.query(&format!("{copy}; SET swath.trace = on")).expect("writes");
     for (divisor, is_rewritten) in [(1, false), (100, true), (2, false)] {
