@@ -40,6 +40,11 @@ const CASES: &[(&str, &str)] = &[
     ("SELECT trim(y) FROM f, LATERAL (SELECT x AS y) ORDER BY y LIMIT 1", "{A}"),
     ("SELECT trim(y) FROM (SELECT unnest(list(x)) AS y FROM f) ORDER BY y LIMIT 1", "{A}"),
     ("WITH RECURSIVE r(n, y) AS (SELECT id, x FROM f UNION SELECT n - 1, y FROM r WHERE n > 0) SELECT trim(max(y)) FROM r WHERE n = 0", "{C}"),
+    ("SELECT trim(s.a), s.b || '' FROM (SELECT {a: x, b: id} AS s FROM f) ORDER BY s.a LIMIT 1", "{A} 1"),
+    ("SELECT trim(a) FROM (SELECT unnest(list({a: x}), recursive := true) FROM f) WHERE a > '{B}'", "{C}"),
+    ("SELECT trim(max({a: x}).a), trim(list_sort(list({a: x}))[1].a) FROM f", "{C} {A}"),
+    ("SELECT trim(s.a) FROM (SELECT {a: x, b: 1} AS s FROM f UNION SELECT {b: 1, a: x} FROM f) ORDER BY s.a", "{A}; {B}; {C}"),
+    ("SELECT trim(map_keys(histogram(x))[1]), trim(map_keys(list_histogram(list(x)))[3]) FROM f", "{A} {C}"),
     ("SELECT t.id FROM f JOIN t ON x = s ORDER BY x DESC LIMIT 1", "3"),
     ("CREATE OR REPLACE TABLE u AS FROM f; SELECT x FROM u WHERE id = 3", "{C}"),
     ("INSERT INTO t SELECT 4, max(x) FROM f RETURNING s", "{C}"),
@@ -96,6 +101,54 @@ fn order_uses_the_value_and_string_operations_the_text() {
             if found != fill(expected) {
                 failures.push(format!("{sql} ({format}, {a}): {found}"));
             }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn the_text_follows_a_field_through_nested_values() {
+    let engine = Engine::builder().threads(1).build().expect("an engine");
+    let mut failures = Vec::new();
+    for path in [
+        "{a: $, b: day}.a",
+        "{a: day, b: {c: [$]}}.b.c[1]",
+        "get_field({a: {b: $, c: day}}, 'a', 'b')",
+        "row(day, $)[2]",
+        "struct_insert({a: day}, b := $).b",
+        "struct_update({a: day, b: day}, a := $).a",
+        "struct_concat(row(day), row($))[2]",
+        "struct_extract_at({a: day, b: $}, 2)",
+        "coalesce(NULL, {a: $, b: day}).a",
+        "[{b: day, a: NULL}, {a: $, b: NULL}][2].a",
+        "(SELECT {a: $, b: day}).a",
+        "(MAP {'k': $})['k']",
+        "map([day], [$])[day]",
+        "map_keys(map([$], [day]))[1]",
+        "map_values(map([day], [$]))[1]",
+        "map_entries(map([day], [$]))[1].value",
+        "map_from_entries([('k', $)])['k']",
+        "map_concat(MAP {'j': day}, MAP {'k': $})['k']",
+        "list_zip([day], [$])[1][2]",
+        "flatten([[day], [$]])[2]",
+        "list_append([day], $)[2]",
+        "list_prepend($, [day])[1]",
+        "list_resize([day], 2, $)[2]",
+        "array_repeat($, 2)[2]",
+        "list_replace([day], day, $)[1]",
+        "list_sort([[$]])[1][1]",
+        "list_transform([{a: $, b: day}], s -> s.a)[1]",
+        "list_filter([day, $], (d, i) -> i = 2)[1]",
+        "TRY($)",
+    ] {
+        // A computed value has no text, although it lies beside a field.
+        for (item, value, expected) in
+            [("upper(#)", "day", "16 FEB 2024"), ("'' || #", "day + 1", "2024-02-17")]
+        {
+            let item = item.replace('#', &path.replace('$', value));
+            let sql = format!("SELECT {item} FROM 'testdata/column_use/orders.csv' WHERE id = 2");
+            let found = run(&engine, &sql);
+            failures.extend((found != expected).then(|| format!("{item}: {found}")));
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));

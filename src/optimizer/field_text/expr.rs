@@ -5,19 +5,25 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
+use datafusion::common::utils::list_ndims;
 use datafusion::common::{DFSchema, DFSchemaRef, Result};
 use datafusion::execution::FunctionRegistry;
-use datafusion::logical_expr::expr::{AggregateFunction, NullTreatment, WindowFunction};
+use datafusion::logical_expr::expr::{
+    AggregateFunction, NullTreatment, ScalarFunction, WindowFunction,
+};
 use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{Case, Expr, ExprSchemable, LogicalPlan, cast, lit};
+use datafusion::logical_expr::{Case, Expr, ExprSchemable, LogicalPlan, lit};
 use swath_common::traverse::Traverse;
 use swath_functions::annotation;
 use swath_functions::list::lookup;
+use swath_functions::registry::{Property, has_property};
 use swath_plan::builders::{outer, projected};
-use swath_plan::field_text::{call_parts, passed_operands, printed_operand, text_type};
+use swath_plan::field_text::{
+    Nesting, call_parts, passed_operands, printed_operand, with_strings_of,
+};
 use swath_plan::outer_refs::subquery_from;
 
-use super::{Rewriter, text_column};
+use super::{Rewriter, common_text_type, convert, text_column};
 
 impl Rewriter<'_> {
     /// Rewrites the casts and the subqueries of an expression.
@@ -45,15 +51,11 @@ impl Rewriter<'_> {
         })
     }
 
-    /// The text of a value, or else its standard format.
-    pub(super) fn print(&self, value: &Expr, data_type: &DataType, schema: &DFSchema) -> Expr {
-        self.text_of(value, schema).unwrap_or_else(|| cast(value.clone(), data_type.clone()))
-    }
-
     /// `None` if no value of a rewritten expression has text.
     pub(super) fn text_of(&self, expr: &Expr, schema: &DFSchema) -> Option<Expr> {
         if let Some((_, [.., text])) = annotation::parts(expr, annotation::TEXT) {
-            return Some(cast(text.clone(), DataType::Utf8View));
+            let given = text.get_type(schema).ok()?;
+            return Some(convert(text.clone(), &with_strings_of(&given, &given), schema));
         }
         match expr {
             Expr::Column(value) => {
@@ -74,20 +76,31 @@ impl Rewriter<'_> {
                 let rows = projected(result.input.as_ref().clone(), vec![text]).ok()?;
                 Some(Expr::ScalarSubquery(subquery_from(rows)))
             }
-            _ => self.text_of_choice(expr, schema),
+            _ => match Nesting::from_call(expr) {
+                Some(nesting) => self.text_of_nested(expr, nesting, schema),
+                None => self.text_of_choice(expr, schema),
+            },
         }
     }
 
     fn text_of_choice(&self, expr: &Expr, schema: &DFSchema) -> Option<Expr> {
-        let values = passed_operands(expr);
-        let text = Vec::from_iter(values.iter().map(|value| self.text_of(value, schema)));
-        let with_text = values[text.iter().position(Option::is_some)?];
-        let data_type = text_type(&with_text.get_type(schema).ok()?);
-        let or_printed = |(text, value): (Option<Expr>, &&Expr)| {
-            text.unwrap_or_else(|| cast(Expr::clone(value), data_type.clone()))
+        let passed = passed_operands(expr);
+        let text = Vec::from_iter(passed.iter().map(|value| self.text_of(value, schema)));
+        let types = Vec::from_iter(text.iter().flatten().filter_map(|it| it.get_type(schema).ok()));
+        if types.is_empty() {
+            return None;
+        }
+        let unify = |(text, value): (Option<Expr>, &&Expr)| {
+            let typed = if matches!(expr, Expr::Cast(_)) { expr } else { *value };
+            let text = text.unwrap_or_else(|| Expr::clone(value));
+            Some(match typed.get_type(schema).ok()? {
+                DataType::Null => text,
+                own => convert(text, &common_text_type(&own, &types), schema),
+            })
         };
-        let mut text = Vec::from_iter(text.into_iter().zip(&values).map(or_printed));
-        let values = Vec::from_iter(values.into_iter().cloned());
+        let mut text: Vec<Expr> =
+            text.into_iter().zip(&passed).map(unify).collect::<Option<_>>()?;
+        let values = Vec::from_iter(passed.iter().copied().cloned());
         match (expr, call_parts(expr)) {
             (Expr::Case(case), _) => {
                 let tests = case.when_then_expr.iter().map(|(test, _)| Expr::clone(test));
@@ -100,28 +113,34 @@ impl Rewriter<'_> {
             (Expr::WindowFunction(call), Some((name, _))) => {
                 self.text_of_window(WindowFunction::clone(call), name, text)
             }
-            (_, Some(("make_array", _))) => self.call("make_array", text),
             (_, Some(("coalesce" | "nvl", _))) => {
                 Some(build_case(None, values.into_iter().map(Expr::is_not_null), text))
             }
             (_, Some(("greatest" | "least" | "nullif", _))) => {
                 Some(build_case(Some(Box::new(expr.clone())), values.into_iter(), text))
             }
-            (_, Some((name @ ("array_element" | "array_slice"), args))) => {
-                self.call(name, [&text[..], &args[1..]].concat())
+            (Expr::ScalarFunction(call), Some((name, _))) if !chooses_by_value(name) => {
+                Some(replace_arguments(call, &passed, &text))
             }
-            _ if data_type == DataType::new_list(DataType::Utf8View, true) => {
-                let concat = |mut lists: Vec<Expr>| match lists.len() {
-                    1 => lists.pop(),
-                    _ => self.call("array_concat", lists),
+            _ => {
+                let depth = |value: &Expr| value.get_type(schema).map_or(0, |it| list_ndims(&it));
+                let concat = |mut lists: Vec<Expr>| {
+                    // The new item of `array_replace`.
+                    if let [list, item] = &mut lists[..]
+                        && depth(item) < depth(list)
+                    {
+                        *item = self.call("make_array", vec![item.clone()])?;
+                    }
+                    if lists.len() == 1 { lists.pop() } else { self.call("array_concat", lists) }
                 };
-                Some(lookup::function().call(vec![expr.clone(), concat(values)?, concat(text)?]))
+                let args = vec![expr.clone(), concat(values)?, concat(text)?];
+                Some(lookup::function().call(args)).filter(|it| it.get_type(schema).is_ok())
             }
-            _ => None,
         }
     }
 
-    fn text_of_aggregate(
+    /// For a histogram, this is the text of its keys.
+    pub(super) fn text_of_aggregate(
         &self,
         mut call: AggregateFunction,
         name: &str,
@@ -138,11 +157,14 @@ impl Rewriter<'_> {
             let order = vec![value.sort(name == "min", false), text.clone().sort(true, false)];
             return aggregate("first_value", text, conjunction(tests).map(Box::new), order);
         }
-        if name == "mode" || call.params.distinct {
+        if matches!(name, "mode" | "histogram") || call.params.distinct {
             let order = vec![text.clone().sort(true, false)];
             let list = |item| aggregate("array_agg", item, filter.clone(), order.clone());
-            let args = vec![Expr::AggregateFunction(call), list(value)?, list(text)?];
-            return Some(lookup::function().call(args));
+            let mut wanted = Expr::AggregateFunction(call);
+            if name == "histogram" {
+                wanted = self.call("map_keys", vec![wanted])?;
+            }
+            return Some(lookup::function().call(vec![wanted, list(value)?, list(text)?]));
         }
         let skips_nulls = call.params.null_treatment == Some(NullTreatment::IgnoreNulls);
         call.params.args[0] = if skips_nulls { if_not_null(value, text) } else { text };
@@ -172,9 +194,27 @@ impl Rewriter<'_> {
         Some(Expr::from(call))
     }
 
-    fn call(&self, name: &str, args: Vec<Expr>) -> Option<Expr> {
+    pub(super) fn call(&self, name: &str, args: Vec<Expr>) -> Option<Expr> {
         Some(self.state.udf(name).ok()?.call(args))
     }
+}
+
+/// Whether a function on lists may look at their items, and not only at positions.
+fn chooses_by_value(name: &str) -> bool {
+    use Property::{EquatesArguments, PicksItem, SortsItems};
+    let has = |property| has_property(name, property);
+    has(EquatesArguments)
+        || has(SortsItems)
+        || has(PicksItem) && name != "array_element"
+        || matches!(name, "array_union" | "array_compact")
+}
+
+/// A call with `new` in place of its arguments `old`.
+pub(super) fn replace_arguments(call: &ScalarFunction, old: &[&Expr], new: &[Expr]) -> Expr {
+    let args = call.args.iter().map(|arg| {
+        old.iter().position(|it| std::ptr::eq(*it, arg)).map_or(arg, |idx| &new[idx]).clone()
+    });
+    call.func.call(args.collect())
 }
 
 /// A word such as `#N/A` is the text of a NULL value, which must not be chosen for another.

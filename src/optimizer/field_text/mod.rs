@@ -11,11 +11,12 @@
 
 mod expr;
 mod groups;
+mod nested;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{Field, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema, DFSchemaRef, Result};
 use datafusion::datasource::{provider_as_source, source_as_provider};
@@ -27,7 +28,7 @@ use datafusion::logical_expr::{
 use swath_common::traverse::Traverse;
 use swath_functions::annotation;
 use swath_plan::builders::{columns_of, projected};
-use swath_plan::field_text::{printed_operand, text_name, text_type};
+use swath_plan::field_text::{printed_operand, text_name, with_strings_of};
 use swath_plan::inspect::{any_expr, any_node, schema_within};
 use swath_plan::outer_refs::subquery_from;
 use swath_plan::using_key::has_key;
@@ -86,12 +87,15 @@ struct Rewriter<'a> {
     state: &'a SessionState,
     /// The columns of the enclosing queries, the innermost last.
     outer: Vec<DFSchemaRef>,
-    /// The name of each enclosing recursion, and the positions of its columns that have text.
-    recursions: Vec<(String, Vec<usize>)>,
+    /// The name of each enclosing recursion, and its columns that have text.
+    recursions: Vec<(String, TextTypes)>,
     /// The rewritten inputs of aliases, which the references to a CTE share.
     shared: HashMap<*const LogicalPlan, Arc<LogicalPlan>>,
     reads_text: bool,
 }
+
+/// The types of the text of some columns, by their positions.
+type TextTypes = BTreeMap<usize, DataType>;
 
 /// A value, and its text if it has any.
 type Item = (Expr, Option<Expr>);
@@ -177,7 +181,8 @@ impl Rewriter<'_> {
         };
         let schema = table.schema();
         let mut fields = schema.fields().to_vec();
-        fields.extend(positions.iter().map(|idx| Arc::new(text_field(schema.field(*idx)))));
+        fields
+            .extend(positions.iter().map(|(idx, it)| Arc::new(text_field(schema.field(*idx), it))));
         let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
         let source = provider_as_source(Arc::new(work.with_schema(schema)));
         LogicalPlanBuilder::scan(scan.table_name.clone(), source, None)?.build().map(Some)
@@ -196,14 +201,16 @@ impl Rewriter<'_> {
     fn rewrite_values(&self, mut rows: Values) -> Result<LogicalPlan> {
         let (names, empty) = (Arc::clone(&rows.schema), DFSchema::empty());
         for (idx, field) in names.fields().iter().enumerate() {
-            let text = text_field(field);
-            if names.has_column_with_unqualified_name(text.name())
-                || rows.values.iter().all(|row| self.text_of(&row[idx], &empty).is_none())
-            {
+            let found = Vec::from_iter(rows.values.iter().map(|it| self.text_of(&it[idx], &empty)));
+            let types = found.iter().flatten().map(|text| text.get_type(&empty));
+            let types = types.collect::<Result<Vec<_>>>()?;
+            let text = text_field(field, &common_text_type(field.data_type(), &types));
+            if types.is_empty() || names.has_column_with_unqualified_name(text.name()) {
                 continue;
             }
-            for row in &mut rows.values {
-                row.push(self.print(&row[idx], text.data_type(), &empty));
+            for (row, own) in rows.values.iter_mut().zip(found) {
+                let own = own.unwrap_or_else(|| row[idx].clone());
+                row.push(convert(own, text.data_type(), &empty));
             }
             rows.schema =
                 Arc::new(rows.schema.join(&DFSchema::try_from(Schema::new(vec![text]))?)?);
@@ -212,14 +219,17 @@ impl Rewriter<'_> {
     }
 
     fn rewrite_union(&mut self, union: &Union) -> Result<LogicalPlan> {
-        let (mut sides, mut positions) = (Vec::new(), Vec::new());
+        let (mut sides, mut positions) = (Vec::new(), TextTypes::new());
         for input in &union.inputs {
             let side = self.rewrite_plan(input)?;
-            positions.extend(added_text(&side, input.schema()));
+            for (idx, text) in added_text(&side, input.schema()) {
+                positions
+                    .entry(idx)
+                    .and_modify(|it| *it = with_strings_of(it, &text))
+                    .or_insert(text);
+            }
             sides.push((side, input.schema()));
         }
-        positions.sort_unstable();
-        positions.dedup();
         let aligned = sides.into_iter().map(|(side, names)| align(side, names, &positions));
         Union::try_new_with_loose_types(aligned.collect::<Result<_>>()?).map(LogicalPlan::Union)
     }
@@ -231,7 +241,8 @@ impl Rewriter<'_> {
     ) -> Result<LogicalPlan> {
         let (first, names) = (self.rewrite_plan(&query.static_term)?, query.static_term.schema());
         // USING KEY may take the columns of a row from different iterations.
-        let positions = if has_key(names.inner()) { Vec::new() } else { added_text(&first, names) };
+        let positions =
+            if has_key(names.inner()) { TextTypes::new() } else { added_text(&first, names) };
         self.recursions.push((query.name.clone(), positions.clone()));
         let step = self.rewrite_plan(&query.recursive_term)?;
         self.recursions.pop();
@@ -257,30 +268,47 @@ fn text_column(value: &Column) -> Column {
     Column::new(value.relation.clone(), text_name(&value.name))
 }
 
-fn text_field(value: &Field) -> Field {
-    Field::new(text_name(value.name()), text_type(value.data_type()), true)
+fn text_field(value: &Field, data_type: &DataType) -> Field {
+    Field::new(text_name(value.name()), data_type.clone(), true)
 }
 
-/// The positions of the columns of `names` that have gained text in a rewritten plan.
-fn added_text(plan: &LogicalPlan, names: &DFSchema) -> Vec<usize> {
+/// The type for the text of a value of the type `own`, beside text of these types.
+fn common_text_type(own: &DataType, others: &[DataType]) -> DataType {
+    others.iter().fold(own.clone(), |common, text| with_strings_of(&common, text))
+}
+
+/// Gives text a type. The values that have none get their standard format.
+fn convert(text: Expr, data_type: &DataType, schema: &DFSchema) -> Expr {
+    match text.get_type(schema).is_ok_and(|given| given == *data_type) {
+        true => text,
+        false => cast(text, data_type.clone()),
+    }
+}
+
+/// The columns of `names` that have gained text in a rewritten plan.
+fn added_text(plan: &LogicalPlan, names: &DFSchema) -> TextTypes {
     let columns = names.columns().into_iter().map(|value| text_column(&value)).enumerate();
-    let added =
-        columns.filter(|(_, text)| plan.schema().has_column(text) && !names.has_column(text));
-    added.map(|(idx, _)| idx).collect()
+    let added = columns.filter(|(_, text)| !names.has_column(text)).filter_map(|(idx, text)| {
+        let text = plan.schema().field(plan.schema().maybe_index_of_column(&text)?).data_type();
+        Some((idx, with_strings_of(text, text)))
+    });
+    added.collect()
 }
 
 /// The columns of `names`, and then the text of those at `positions`.
-fn align(plan: LogicalPlan, names: &DFSchema, positions: &[usize]) -> Result<Arc<LogicalPlan>> {
+fn align(plan: LogicalPlan, names: &DFSchema, positions: &TextTypes) -> Result<Arc<LogicalPlan>> {
     if positions.is_empty() && plan.schema().fields().len() == names.fields().len() {
         return Ok(Arc::new(plan));
     }
+    let added = added_text(&plan, names);
     let item = |(idx, value): (usize, Column)| {
-        let (text, value) = (text_column(&value), Expr::Column(value));
-        let text = positions.contains(&idx).then(|| match plan.schema().has_column(&text) {
-            true => Expr::Column(text),
-            false => cast(value.clone(), text_type(names.field(idx).data_type())),
+        let text = positions.get(&idx).map(|wanted| {
+            // The step of a recursion may have text in more fields than its first term.
+            let fits = added.get(&idx).is_some_and(|own| with_strings_of(wanted, own) == *wanted);
+            let source = if fits { text_column(&value) } else { value.clone() };
+            convert(Expr::Column(source), wanted, plan.schema())
         });
-        (value, text)
+        (Expr::Column(value), text)
     };
     let items = names.columns().into_iter().enumerate().map(item).collect();
     projected(plan, name_items(items, names)).map(Arc::new)
