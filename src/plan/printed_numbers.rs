@@ -3,13 +3,12 @@
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Operator, SortExpr};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, SortExpr};
 use swath_common::notes::NoteKind;
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_functions::bounds::Bounds;
-use swath_functions::registry::{Property, has_property};
 
-use crate::field_text::{Source, call_parts, find_sources};
+use crate::field_text::{Source, find_sources, ordered_operands};
 
 /// Adds the warning if a bound plan orders such strings.
 pub fn report_order(plan: &LogicalPlan, options: &ConfigOptions) {
@@ -37,23 +36,4 @@ pub fn report_order(plan: &LogicalPlan, options: &ConfigOptions) {
                        (n::VARCHAR)";
         notes.add(NoteKind::Cast, message);
     }
-}
-
-/// The operands on whose order the result of an expression depends.
-fn ordered_operands(expr: &Expr) -> Vec<&Expr> {
-    use Operator::{Gt, GtEq, Lt, LtEq};
-    let keys: &[SortExpr] = match expr {
-        Expr::BinaryExpr(both) if matches!(both.op, Lt | LtEq | Gt | GtEq) => {
-            return vec![both.left.as_ref(), both.right.as_ref()];
-        }
-        Expr::Between(it) => return vec![it.expr.as_ref(), it.low.as_ref(), it.high.as_ref()],
-        Expr::AggregateFunction(call) => &call.params.order_by,
-        Expr::WindowFunction(call) => &call.params.order_by,
-        _ => &[],
-    };
-    let call = call_parts(expr).filter(|(name, _)| {
-        has_property(name, Property::ComparesArguments) || has_property(name, Property::SortsItems)
-    });
-    let args = call.into_iter().flat_map(|(_, args)| args);
-    keys.iter().map(|key| &key.expr).chain(args).collect()
 }

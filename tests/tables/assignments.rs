@@ -106,12 +106,14 @@ fn rounded_partition_keys_and_nested_fields_are_reported() {
     let files = [
         ("keys/v=1.5/a.csv", "id\n1\n"),
         ("keys/v=2/a.csv", "id\n1\n"),
+        ("a.csv", "id,v\n1,1.5\n"),
         ("a.jsonl", r#"{"id": 1, "v": {"a": 1.5, "b": 2.0}}"#),
     ];
     let scalars = [
         ("(FROM '$d/keys' WHERE v < 2)", true),
         ("(FROM '$d/keys' WHERE v = 2)", false),
         ("(SELECT id, v.a AS v FROM '$d/a.jsonl')", true),
+        ("(SELECT id, {a: v}.a AS v FROM '$d/a.csv')", true),
         ("(SELECT id, v.b / 3 AS v FROM '$d/a.jsonl')", false),
     ];
     for (data_type, sources) in

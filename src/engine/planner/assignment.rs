@@ -3,14 +3,16 @@
 //! `column_use` derives from this how text files are read.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::logical_type::LogicalType;
 use swath_common::values::rounding::may_round;
+use swath_dataset::Dataset;
 use swath_formats::parquet::viewed;
 use swath_functions::cast::rounding_check::may_round_part;
 use swath_functions::cast::table::decoded;
+use swath_plan::field_text::{Reach, trace};
 
-use super::lineage::TextSource;
+use super::lineage::find_column;
 
 /// The column of a table that a value is assigned to.
 #[derive(Debug, Clone)]
@@ -49,21 +51,35 @@ impl AssignedQuery {
     /// The columns with values of text files or paths that their cast may round, unknown to the
     /// reader. Their assignment must report that.
     pub(crate) fn find_unreported_rounding(&self) -> Vec<usize> {
-        let (mut sources, mut found) = (None, Vec::new());
+        let mut found = Vec::new();
         for (idx, (field, target)) in
             self.plan.schema().fields().iter().zip(&self.targets).enumerate()
         {
             let Some(Target { data_type: to, conversion: Conversion::Cast, .. }) = target else {
                 continue;
             };
-            let is_unreported = may_round_part(field.data_type(), to)
-                && match sources.get_or_insert_with(|| TextSource::trace(&self.plan))[idx] {
-                    TextSource::None => false,
-                    TextSource::Field => !may_round(field.data_type(), to),
-                    TextSource::Part => true,
-                };
-            found.extend(is_unreported.then_some(idx));
+            if may_round_part(field.data_type(), to) {
+                let value = Expr::from(self.plan.schema().qualified_field(idx));
+                let sources = trace(&value, &[&self.plan], &[], Reach::Contents).sources;
+                let mut columns = sources.iter().filter_map(find_column);
+                let is_found =
+                    columns.any(|(it, at)| is_unreported(&it, at, field.data_type(), to));
+                found.extend(is_found.then_some(idx));
+            }
         }
         found
+    }
+}
+
+/// Whether a column is parsed from text, and its reader does not report what a cast rounds.
+fn is_unreported(dataset: &Dataset, column: usize, given: &DataType, to: &DataType) -> bool {
+    let Some(spec) = dataset.columns.get(column) else {
+        return column < dataset.columns.len() + dataset.partitions.fields.len();
+    };
+    let known = dataset.options.counterparts.get(&spec.name.to_lowercase());
+    let checked = known.filter(|it| it.is_assigned).map_or(&spec.data_type, |it| &it.data_type);
+    match checked.is_nested() {
+        true => spec.guessed || spec.is_typed_by_use,
+        false => spec.guessed && (!may_round(given, to) || may_round(checked, to)),
     }
 }

@@ -10,7 +10,7 @@ mod sources;
 mod string_operands;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::{Expr, Operator, SortExpr};
 use swath_common::nested_types::list_item;
 use swath_functions::cast::implicit;
 use swath_functions::registry::{Property, has_property, written_name};
@@ -87,4 +87,26 @@ pub fn passed_operands(expr: &Expr) -> Vec<&Expr> {
             }
         }
     }
+}
+
+/// The operands on whose order the result of an expression depends.
+pub fn ordered_operands(expr: &Expr) -> Vec<&Expr> {
+    use Operator::{Gt, GtEq, Lt, LtEq};
+    let keys: &[SortExpr] = match expr {
+        Expr::BinaryExpr(both) if matches!(both.op, Lt | LtEq | Gt | GtEq) => {
+            return vec![both.left.as_ref(), both.right.as_ref()];
+        }
+        Expr::Between(it) => return vec![it.expr.as_ref(), it.low.as_ref(), it.high.as_ref()],
+        Expr::AggregateFunction(call) => &call.params.order_by,
+        Expr::WindowFunction(call) => &call.params.order_by,
+        _ => &[],
+    };
+    // The counts of `mode` and `histogram` are right in any order.
+    let picks = || matches!(expr, Expr::ScalarFunction(_)) && !passed_operands(expr).is_empty();
+    let call = call_parts(expr).filter(|(name, _)| {
+        has_property(name, Property::ComparesArguments)
+            || has_property(name, Property::SortsItems) && picks()
+    });
+    let args = call.into_iter().flat_map(|(_, args)| args);
+    keys.iter().map(|key| &key.expr).chain(args).collect()
 }

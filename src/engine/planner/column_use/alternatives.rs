@@ -2,11 +2,12 @@
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::Expr;
+use swath_plan::field_text::{Reach, trace};
 use swath_sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, TypeChange, explain};
-use crate::planner::lineage::trace_value;
+use crate::planner::lineage::{Origin, find_column};
 use crate::planner::rebind::{Need, Unplanned};
 
 impl InferredColumn {
@@ -59,18 +60,20 @@ impl InferredColumns for Inputs {
         data_type: &DataType,
         context: &Context<'_>,
     ) -> (Vec<usize>, Vec<DataType>) {
-        let traced = self.columns.iter().map(|column| column.origin).collect();
-        let flow = trace_value(value, context, &traced);
-        let is_field = matches!(value, Expr::ScalarFunction(call) if call.name() == "get_field");
-        let is_source = |id: &usize| {
-            let column = &self.columns[*id];
-            // A computed value may owe its type to a column, as `x + 1` and `{a: x}.a` do.
-            let may_pass_type = flow.values.is_empty()
-                && (is_field || matches!(column.inference, Inference::Assumed(_)));
-            let origins = if may_pass_type { &flow.inputs } else { &flow.values };
-            origins.contains(&column.origin) && column.has_type(data_type)
+        let find = |reach: Reach| {
+            let sources = trace(value, &context.inputs, context.anchors, reach).sources;
+            let found = sources.iter().filter_map(find_column);
+            let all = Vec::from_iter(found.map(|(it, column)| Origin { dataset: it.id, column }));
+            let ids = 0..self.columns.len();
+            Vec::from_iter(ids.filter(|id| all.contains(&self.columns[*id].origin)))
         };
-        let ids: Vec<usize> = (0..self.columns.len()).filter(is_source).collect();
+        let mut ids = find(Reach::Contents);
+        if ids.is_empty() {
+            // A computed value may owe its type to a column, as `x + 1` does.
+            ids = find(Reach::Inputs);
+            ids.retain(|id| matches!(self.columns[*id].inference, Inference::Assumed(_)));
+        }
+        ids.retain(|id| self.columns[*id].has_type(data_type));
         let common =
             ids.iter().map(|id| self.columns[*id].alternatives()).reduce(|mut common, next| {
                 common.retain(|data_type| next.contains(data_type));

@@ -10,9 +10,11 @@ use datafusion::logical_expr::{Expr, ExprSchemable, Operator, Subquery};
 use swath_common::traverse::Traverse;
 use swath_functions::cast::implicit::{self, as_written};
 use swath_functions::registry::{Property, has_property};
-use swath_plan::field_text::{accepts_string, call_parts, passed_operands, printed_operand};
+use swath_plan::field_text::{
+    accepts_string, call_parts, ordered_operands, passed_operands, printed_operand,
+};
 
-use super::{Flow, Origin, Partner, Scope, TextSource, Tracer, Use, value_type};
+use super::{Flow, Origin, Partner, Scope, Tracer, Use, value_type};
 
 /// How several operands come to need one type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,33 +71,6 @@ impl Node<'_> {
     fn operands(&self) -> Vec<Operand> {
         let children = self.children.iter();
         children.map(|(child, flow)| Operand::new(flow.clone(), &self.type_of(child))).collect()
-    }
-
-    /// The operands whose sort order the result of a call depends on.
-    fn find_ordered(&self) -> Vec<&Expr> {
-        let Some((name, args)) = call_parts(self.expr) else { return Vec::new() };
-        let keys = match self.expr {
-            Expr::AggregateFunction(call) => &call.params.order_by[..],
-            Expr::WindowFunction(call) => &call.params.order_by[..],
-            _ => &[],
-        };
-        let sorts = has_property(name, Property::ComparesArguments)
-            || has_property(name, Property::SortsItems) && has_property(name, Property::PicksItem);
-        keys.iter().map(|key| &key.expr).chain(args.iter().filter(|_| sorts)).collect()
-    }
-
-    /// The source of the operands that it returns unchanged, whole or in part.
-    fn find_text_source(&self) -> TextSource {
-        let pass_on = |(child, flow): &(&Expr, Flow)| {
-            let is_nested = || [self.expr, *child].iter().any(|it| self.type_of(it).is_nested());
-            match self.expr {
-                _ if flow.text_source == TextSource::None => None,
-                Expr::Cast(_) | Expr::TryCast(_) | Expr::BinaryExpr(_) => None,
-                _ if is_nested() => Some(flow.text_source.into_part()),
-                _ => passed_operands(self.expr).contains(child).then_some(flow.text_source),
-            }
-        };
-        self.children.iter().filter_map(pass_on).max().unwrap_or_default()
     }
 }
 
@@ -176,15 +151,17 @@ impl Tracer<'_> {
         if !is_test(expr) {
             self.usage.record(&(&all.values - &values), &Use::Consumed);
         }
-        let text_source = node.find_text_source();
         let is_text = all.is_text && !values.is_empty() && node.type_of(expr).is_string();
-        Flow { is_chosen: !values.is_empty(), is_text, values, text_source, ..all }
+        Flow { is_chosen: !values.is_empty(), is_text, values, ..all }
     }
 
     /// Records the uses of traced operands, and returns the columns whose values are passed on.
     fn classify(&mut self, node: &Node<'_>) -> BTreeSet<Origin> {
         let (operands, passed) = (node.operands(), passed_operands(node.expr));
-        node.find_ordered().iter().for_each(|key| self.usage.record_order(&node.operand(key).flow));
+        // A comparison may cast strings to the type of its other side; see `meet`.
+        for key in ordered_operands(node.expr).into_iter().filter(|_| !is_test(node.expr)) {
+            self.usage.record_order(&node.operand(key).flow);
+        }
         let mut meeting = Meeting::Choice;
         match (node.expr, call_parts(node.expr)) {
             (Expr::BinaryExpr(binary), _) => match comparison_of(binary.op) {

@@ -2,13 +2,14 @@
 //! statement uses them.
 //!
 //! It runs before the analyzer, and looks through the implicit casts that the binder has marked.
-//! This file handles plan nodes; `expr` decides what an expression does with a value.
+//! This file handles plan nodes; `expr` decides what an expression does with a value. For the
+//! sources of a single value, see [`swath_plan::field_text::trace`].
 
 mod expr;
-mod text_source;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DFSchema, DFSchemaRef};
@@ -19,11 +20,11 @@ use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_functions::cast::table::decoded;
-use swath_sql::binder::inferred_types::{Context, item_type};
+use swath_plan::field_text::Source;
+use swath_sql::binder::inferred_types::item_type;
 
 pub(super) use self::expr::Meeting;
 use self::expr::Operand;
-pub(super) use self::text_source::TextSource;
 use super::assignment::{AssignedQuery, Target};
 
 /// A column of a dataset.
@@ -105,7 +106,8 @@ impl Usage {
         queries: &[AssignedQuery],
         traced: &BTreeSet<Origin>,
     ) -> Self {
-        let mut tracer = Tracer::new(traced);
+        let mut tracer =
+            Tracer { traced, outer: Vec::new(), work_tables: Vec::new(), usage: Usage::default() };
         let flows = plan.map(|plan| tracer.trace_plan(plan)).unwrap_or_default();
         flows.iter().for_each(|flow| tracer.require(flow));
         queries.iter().for_each(|query| tracer.trace_assignments(query));
@@ -155,27 +157,13 @@ impl Usage {
     }
 }
 
-/// Where the values of one expression come from.
-pub(super) fn trace_value(value: &Expr, context: &Context<'_>, traced: &BTreeSet<Origin>) -> Flow {
-    let mut tracer = Tracer::new(traced);
-    for (name, anchor) in context.anchors {
-        let flows = tracer.trace_plan(anchor);
-        tracer.work_tables.push((name.clone(), flows));
-    }
-    for input in context.inputs.iter().rev() {
-        let scope = Scope::new(&[input], vec![tracer.trace_plan(input)]);
-        tracer.outer.push(scope);
-    }
-    tracer.outer.pop().map(|scope| tracer.trace_expr(value, &scope)).unwrap_or_default()
-}
-
 /// Where the values of an expression or of a column of a plan come from.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Flow {
+struct Flow {
     /// All columns that they are computed from.
-    pub(super) inputs: BTreeSet<Origin>,
+    inputs: BTreeSet<Origin>,
     /// The traced columns whose values they are, unchanged, or as the items of a list.
-    pub(super) values: BTreeSet<Origin>,
+    values: BTreeSet<Origin>,
     basis: Basis,
     /// Their own type, if they are cast implicitly.
     cast_from: Option<DataType>,
@@ -183,7 +171,6 @@ pub(super) struct Flow {
     is_chosen: bool,
     /// Whether they are cast implicitly to strings.
     is_text: bool,
-    text_source: TextSource,
 }
 
 impl Flow {
@@ -200,7 +187,6 @@ impl Flow {
             all.inputs.extend(&flow.inputs);
             all.values.extend(&flow.values);
             all.basis = all.basis.max(flow.basis);
-            all.text_source = all.text_source.max(flow.text_source);
             all.is_chosen |= flow.is_chosen;
             all.is_text |= flow.is_text;
         }
@@ -239,20 +225,9 @@ struct Tracer<'a> {
     /// The recursive CTEs that are being traced, with the flows of their first terms.
     work_tables: Vec<(String, Vec<Flow>)>,
     usage: Usage,
-    finds_text_sources: bool,
 }
 
-impl<'a> Tracer<'a> {
-    fn new(traced: &'a BTreeSet<Origin>) -> Self {
-        Tracer {
-            traced,
-            outer: Vec::new(),
-            work_tables: Vec::new(),
-            usage: Usage::default(),
-            finds_text_sources: false,
-        }
-    }
-
+impl Tracer<'_> {
     fn trace_assignments(&mut self, query: &AssignedQuery) {
         let fields = query.plan.schema().fields().iter();
         for ((flow, field), target) in
@@ -389,9 +364,7 @@ impl<'a> Tracer<'a> {
     }
 
     fn trace_scan(&self, scan: &TableScan) -> Vec<Flow> {
-        let provider = source_as_provider(&scan.source).ok();
-        let table = provider.as_ref().and_then(|provider| provider.downcast_ref::<DatasetTable>());
-        let Some(dataset) = table.map(DatasetTable::dataset) else {
+        let Some(dataset) = scanned_dataset(scan) else {
             let mut work_tables = self.work_tables.iter().rev();
             let found = work_tables.find(|(name, _)| name == scan.table_name.table());
             let Some((_, flows)) = found else {
@@ -406,12 +379,8 @@ impl<'a> Tracer<'a> {
         let flow = |column| {
             let origin = Origin { dataset: dataset.id, column };
             let values = self.traced.get(&origin).copied().into_iter().collect();
-            let basis = basis_of(dataset, column);
-            let text_source = match self.finds_text_sources {
-                true => TextSource::from_column(dataset, column),
-                false => TextSource::None,
-            };
-            Flow { inputs: BTreeSet::from([origin]), values, basis, text_source, ..Flow::default() }
+            let basis = basis_of(&dataset, column);
+            Flow { inputs: BTreeSet::from([origin]), values, basis, ..Flow::default() }
         };
         match &scan.projection {
             Some(projection) => projection.iter().copied().map(flow).collect(),
@@ -462,6 +431,19 @@ impl<'a> Tracer<'a> {
         self.require(flow);
         self.usage.record(&flow.values, &Use::Consumed);
     }
+}
+
+fn scanned_dataset(scan: &TableScan) -> Option<Arc<Dataset>> {
+    let table = source_as_provider(&scan.source).ok()?;
+    Some(Arc::clone(table.downcast_ref::<DatasetTable>()?.dataset()))
+}
+
+/// The dataset of a source, and the position of its column.
+pub(super) fn find_column(source: &Source<'_>) -> Option<(Arc<Dataset>, usize)> {
+    let (Source::Column(scan, column) | Source::Part(scan, column, _)) = source else {
+        return None;
+    };
+    Some((scanned_dataset(scan)?, *column))
 }
 
 fn basis_of(dataset: &Dataset, column: usize) -> Basis {
