@@ -289,6 +289,37 @@ fn codes_with_one_value_stay_distinct() {
 }
 
 #[test]
+fn only_groups_that_are_matched_with_strings_keep_spellings_apart() {
+    let fixture = Fixture::in_memory(&[["3", "1.1", "0", "0"], ["4", "1.10", "0", "0"]]);
+    fixture.run("CREATE TABLE u AS FROM (VALUES ('1.1'), ('1.10')) v(s)").expect("a table");
+    for groups in [
+        "DISTINCT code FROM $f",
+        "DISTINCT ON (code) code FROM $f ORDER BY code, id",
+        "code FROM $f GROUP BY code",
+        "code FROM $f JOIN u ON code = s GROUP BY code",
+        "code FROM $f QUALIFY row_number() OVER (PARTITION BY code) = 1",
+    ] {
+        for (query, count) in [
+            ("FROM g", 1),
+            ("SELECT code, code || '' FROM g", 1),
+            ("SELECT code, code IN (FROM u) FROM g", 1),
+            ("SELECT code, (SELECT count(*) FROM u WHERE s = code) FROM g", 1),
+            ("SELECT code, (SELECT count(*) FROM u JOIN $f f ON s = f.code) FROM g", 1),
+            ("SELECT code, (SELECT count(*) FROM u JOIN g h ON s = h.code) FROM g", 1),
+            ("FROM u JOIN g ON s = code", 2),
+            ("FROM u WHERE s IN (FROM g)", 2),
+            ("FROM (SELECT s IN (FROM g) AS is_found FROM u) WHERE is_found", 2),
+            ("FROM g WHERE EXISTS (FROM u WHERE s = code)", 2),
+            ("FROM u INTERSECT FROM g", 2),
+            ("FROM u UNION ALL FROM g", 4),
+        ] {
+            let sql = format!("WITH g AS (SELECT {groups}) {query}");
+            assert_eq!(crate::slt::rows(&fixture.run(&sql).expect(&sql)).len(), count, "{sql}");
+        }
+    }
+}
+
+#[test]
 fn values_in_dropped_rows_need_not_fit() {
     let rows = [["3", "a", "none", "0"], ["4", "b", "5", "0"], ["5", "c", "2O", "0"]];
     let fixture = Fixture::in_memory(&rows);

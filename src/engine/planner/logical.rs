@@ -55,6 +55,7 @@ impl Planner<'_> {
             is_identifier: |scan, idx| {
                 find_fields(&[Source::Column(scan, idx)]).iter().any(|it| it.is_identifier())
             },
+            has_target: self.has_target,
             // SUMMARIZE shows the minimum and the maximum in standard format.
             passes_aggregates: !self.inputs.inferred.as_ref().is_some_and(|it| it.is_summary),
         };

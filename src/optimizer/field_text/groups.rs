@@ -1,7 +1,8 @@
 //! The text of groups, aggregates and window calls.
 //!
 //! Rows are grouped by value, and a group has the first of its spellings in alphabetical order.
-//! Only an identifier is also grouped by its text.
+//! An identifier is also grouped by its text where the groups are matched with strings, or decide
+//! how a table changes.
 
 use std::sync::Arc;
 
@@ -16,13 +17,20 @@ use swath_plan::builders::{column, columns_of, projected};
 use swath_plan::field_text::{Source, find_sources};
 
 use super::expr::if_not_null;
+use super::matched_keys::MatchedKey;
 use super::{Rewriter, name_items};
 
 impl Rewriter<'_> {
-    /// The text of a key of the node `original`, if it is an identifier.
+    /// The text of a key of the node `original`, if that must keep its spellings apart.
     fn text_key(&self, key: &Expr, schema: &DFSchema, original: &LogicalPlan) -> Option<Expr> {
         let is_identifier = |source: &Source<'_>| match source {
-            Source::Column(scan, column) => (self.scans.is_identifier)(scan, *column),
+            Source::Column(scan, column) => {
+                let is_matched = |it: &MatchedKey| {
+                    it.column == *column && it.table == scan.table_name && it.node == *original
+                };
+                (self.scans.is_identifier)(scan, *column)
+                    && (self.scans.has_target || self.matched_keys.iter().any(is_matched))
+            }
             _ => false,
         };
         self.text_of(key, schema)

@@ -6,11 +6,11 @@
 //! SELECT text_price FROM (SELECT price, text_price FROM t ORDER BY price LIMIT 1)
 //! ```
 //!
-//! Invariant: the rewrite of a plan does not depend on the nodes above it, so the copies of a CTE
-//! stay equal.
+//! Invariant: equal parts of a plan are rewritten alike, so the copies of a CTE stay equal.
 
 mod expr;
 mod groups;
+mod matched_keys;
 mod nested;
 
 use std::collections::{BTreeMap, HashMap};
@@ -34,14 +34,18 @@ use swath_plan::outer_refs::subquery_from;
 use swath_plan::using_key::has_key;
 use swath_plan::work_table::WorkTable;
 
+use self::matched_keys::{MatchedKey, find_matched_keys};
+
 /// What the rewrite must know about tables.
 #[derive(Clone, Copy)]
 pub struct TextScans {
     pub has_text: fn(&TableScan) -> bool,
     /// The scan with its text columns, if it has any to add.
     pub with_text: fn(&TableScan) -> Result<Option<LogicalPlan>>,
-    /// Whether the spellings of one value of a column form separate groups.
+    /// Whether a column meets a VARCHAR column, in which the spellings of a value differ.
     pub is_identifier: fn(&TableScan, usize) -> bool,
+    /// Whether the statement changes a table. All its groups then keep identifiers apart.
+    pub has_target: bool,
     /// Whether the result of an aggregate such as `max` has text.
     pub passes_aggregates: bool,
 }
@@ -67,7 +71,13 @@ pub fn rewrite(
     scans: TextScans,
     state: &SessionState,
 ) -> Result<Option<LogicalPlan>> {
+    let has_identifier = |node: &LogicalPlan| {
+        let LogicalPlan::TableScan(scan) = node else { return Ok(false) };
+        Ok((0..scan.source.schema().fields().len()).any(|idx| (scans.is_identifier)(scan, idx)))
+    };
+    let may_match = !scans.has_target && any_node(plan, has_identifier)?;
     let mut rewriter = Rewriter {
+        matched_keys: if may_match { find_matched_keys(plan, &[])? } else { Vec::new() },
         scans,
         state,
         outer: Vec::new(),
@@ -83,6 +93,7 @@ pub fn rewrite(
 }
 
 struct Rewriter<'a> {
+    matched_keys: Vec<MatchedKey>,
     scans: TextScans,
     state: &'a SessionState,
     /// The columns of the enclosing queries, the innermost last.
