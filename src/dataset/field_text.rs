@@ -188,6 +188,14 @@ impl Dataset {
             && !field.data_type().is_nested()
     }
 
+    /// A partition key as the path of a file has it.
+    pub(super) fn key_text(&self, file: usize, key: usize) -> Option<String> {
+        let (file, name) = (&self.files[file], self.partitions.fields[key].name());
+        let pairs = self.partitions.path_keys.keys_in(&file.source.name);
+        let (_, text) = pairs.iter().rfind(|(found, _)| found.eq_ignore_ascii_case(name))?;
+        text.clone().filter(|_| !file.partition_values[key].is_null())
+    }
+
     /// Adds the text of some columns, each under a name.
     fn with_text(&self, added: &[(usize, String)]) -> Dataset {
         let (mut dataset, mut keys) = (self.clone(), Vec::new());
@@ -204,18 +212,12 @@ impl Dataset {
                 ..ColumnSpec::new(name, DataType::Utf8View)
             });
         }
-        for file in &mut dataset.files {
+        for (idx, file) in dataset.files.iter_mut().enumerate() {
             file.statistics = OnceLock::new();
             if keys.is_empty() {
                 continue;
             }
-            let pairs = self.partitions.path_keys.keys_in(&file.source.name);
-            let text = |key: &usize| {
-                let name = self.partitions.fields[*key].name();
-                let pair = pairs.iter().rfind(|(found, _)| found.eq_ignore_ascii_case(name));
-                let pair = pair.filter(|_| !file.partition_values[*key].is_null());
-                ScalarValue::Utf8View(pair.and_then(|(_, text)| text.clone()))
-            };
+            let text = |key: &usize| ScalarValue::Utf8View(self.key_text(idx, *key));
             let values = file.partition_values.iter().cloned().chain(keys.iter().map(text));
             file.partition_values = values.collect();
         }

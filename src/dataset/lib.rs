@@ -27,6 +27,7 @@ pub mod hive_partitions;
 #[cfg(feature = "iceberg")]
 pub(crate) mod iceberg;
 mod inspect;
+pub mod key_text;
 mod layout_cache;
 mod layout_pools;
 mod limit;

@@ -168,6 +168,32 @@ fn the_text_of_a_key_chooses_rows_and_prunes_files() {
 }
 
 #[test]
+fn a_returned_key_has_the_text_of_its_directory() {
+    const MERGE: &str = "MERGE INTO $ USING (VALUES (1), (9)) s(n) ON id = n
+        WHEN MATCHED THEN UPDATE SET id = 8 WHEN NOT MATCHED THEN INSERT VALUES (n, 5)";
+    let padded = ["01", "02", "2"];
+    for (keys, change, expected) in [
+        (padded, "DELETE FROM $ WHERE x = 2", "m02; m2"),
+        (padded, "UPDATE $ SET id = 9", "m01; m02; m2"),
+        (padded, "UPDATE $ SET id = 9, x = id + 1", "m2; m03; m04"),
+        (padded, "INSERT INTO $ VALUES (7, 1), (8, 12), (9, NULL)", "m01; m12; NULL"),
+        (padded, MERGE, "m01; m05"),
+        (["1", "2", "3"], MERGE, "m1; m5"),
+        (["2024-1-5", "2024-2-5", "2024-3-5"], "DELETE FROM $ WHERE id = 2", "m2024-2-5"),
+    ] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let engine = Engine::builder().threads(1).build().expect("an engine");
+        write_partitions(&engine, dir.path(), &keys);
+        let table = format!("'{}'", dir.path().display());
+        let run = |sql: &str| run(&engine, &sql.replace('$', &table));
+        assert_eq!(run(&format!("{change} RETURNING 'm' || x")), expected, "{change}");
+        if !change.starts_with("DELETE") {
+            assert_eq!(run("SELECT 'm' || x FROM $ WHERE id > 3 ORDER BY x, 1"), expected);
+        }
+    }
+}
+
+#[test]
 fn a_parameter_is_assigned_as_it_was_typed() {
     let sql = "CREATE TABLE t (a VARCHAR, b VARCHAR, n INTEGER); INSERT INTO t VALUES ($c, '', $c);
         INSERT INTO t SELECT $c, '', $c; UPDATE t SET b = $c WHERE a = $c; FROM t";

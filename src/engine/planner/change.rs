@@ -106,7 +106,10 @@ impl Planner<'_> {
                     let assigned = Vec::from_iter(query.targets.iter().flatten().copied());
                     self.assign(rows, table, &assigned, Conversion::Cast)?
                 }
-                Role::Returning => self.review(rows, &[])?.0,
+                Role::Returning => {
+                    let plan = self.review(rows, &[])?.0;
+                    self.with_field_text(&plan)?.unwrap_or(plan)
+                }
                 _ => self.review(rows, &writes)?.0,
             };
             if query.has_clauses() {

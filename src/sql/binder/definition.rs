@@ -7,8 +7,10 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::error::{Error, Result, nearest};
 use swath_plan::builders::projected;
+use swath_plan::field_text::text_name;
 
 use super::identifiers::is_same_name;
+use crate::locations::fields::KeyText;
 use crate::statement::declarations::Declarations;
 use crate::types::assignment::TargetColumn;
 use crate::types::logical::{LogicalType, LogicalTypes};
@@ -37,6 +39,8 @@ pub struct Definition {
     pub partition_columns: Vec<usize>,
     /// The columns whose CSV files have decimal commas.
     pub decimal_comma_columns: Vec<usize>,
+    /// Set if partition keys such as `month=01` have text.
+    pub key_text: Option<KeyText>,
 }
 
 impl Definition {
@@ -65,6 +69,7 @@ impl Definition {
             declared,
             partition_columns,
             decimal_comma_columns,
+            key_text: None,
         }
     }
 
@@ -77,10 +82,12 @@ impl Definition {
         Arc::new(Declarations::default().with_nullability(&self.schema))
     }
 
-    /// The schema of the rows that RETURNING reads, each with its action.
+    /// The schema of the rows that RETURNING reads, each with its action and the text of its keys.
     pub fn returned_schema(&self) -> SchemaRef {
         let mut fields = self.schema.fields().to_vec();
         fields.push(Arc::new(Field::new(ACTION, DataType::Utf8View, false)));
+        let names = self.key_text.iter().flat_map(KeyText::names).map(text_name);
+        fields.extend(names.map(|name| Arc::new(Field::new(name, DataType::Utf8View, true))));
         Arc::new(Schema::new(fields))
     }
 

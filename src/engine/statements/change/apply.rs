@@ -136,7 +136,7 @@ impl Applier {
         }
         let rows = self.validator.accept(rows)?;
         self.count += rows.num_rows() as u64;
-        self.returned.iter_mut().try_for_each(|it| it.push(&rows, |_| "INSERT"))?;
+        self.returned.iter_mut().try_for_each(|it| it.push(&rows, &[], |_| "INSERT"))?;
         self.writer.insert(conform(rows.columns(), &self.schema)?)
     }
 
@@ -207,7 +207,7 @@ impl Applier {
             self.validator.keys.add_rows(&updated)?;
         }
         let action = |row| if is_update.value(row) { "UPDATE" } else { "DELETE" };
-        self.returned.iter_mut().try_for_each(|it| it.push(batch, action))?;
+        self.returned.iter_mut().try_for_each(|it| it.push(batch, row_ids(batch), action))?;
         match &self.rounding {
             _ if moved.num_rows() == 0 => Ok(()),
             None => self.writer.insert_moved(moved),

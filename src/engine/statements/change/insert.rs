@@ -55,7 +55,7 @@ pub(crate) async fn append(
     let rows = planner.executor.execute_lazily(plan, Arc::clone(&schema)).map(|batch| {
         let batch = validator.validate(batch?)?;
         count += batch.num_rows() as u64;
-        returned.iter_mut().try_for_each(|rows| rows.push(&batch, |_| "INSERT"))?;
+        returned.iter_mut().try_for_each(|rows| rows.push(&batch, &[], |_| "INSERT"))?;
         Ok(batch)
     });
     let staged = target.writer.stage(planner, schema, rows.boxed_local(), load).await?;

@@ -7,6 +7,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use futures::TryStreamExt;
 use swath_common::error::Result;
+use swath_dataset::key_text::KeyText;
 use swath_exec::spool::SpoolWriter;
 use swath_sql::binder::change::{BoundChange, ChangeQuery};
 use swath_sql::binder::definition::{Definition, TableKind};
@@ -37,6 +38,7 @@ pub(crate) struct ReturnedRows {
     query: ChangeQuery,
     headers: Option<Vec<Option<String>>>,
     schema: SchemaRef,
+    key_text: Option<KeyText>,
     spool: SpoolWriter,
 }
 
@@ -48,17 +50,20 @@ impl ReturnedRows {
     ) -> Option<Self> {
         let (query, headers) = (from.returning.take()?, from.headers.take());
         let (schema, spool) = (table.returned_schema(), planner.executor.new_spool());
-        Some(ReturnedRows { query, headers, schema, spool })
+        Some(ReturnedRows { query, headers, schema, key_text: table.key_text.clone(), spool })
     }
 
-    /// Adds rows that start with the columns of the table.
+    /// Adds rows that start with the columns of the table. New rows have no IDs.
     pub(super) fn push(
         &mut self,
         rows: &RecordBatch,
+        ids: &[u64],
         action: impl Fn(usize) -> &'static str,
     ) -> Result<()> {
-        let mut columns = rows.columns()[..self.schema.fields().len() - 1].to_vec();
+        let text = self.key_text.as_ref().map_or(Ok(Vec::new()), |it| it.spell(rows, ids))?;
+        let mut columns = rows.columns()[..self.schema.fields().len() - text.len() - 1].to_vec();
         columns.push(Arc::new(StringViewArray::from_iter_values((0..rows.num_rows()).map(action))));
+        columns.extend(text);
         Ok(self.spool.push(&conform(&columns, &self.schema)?)?)
     }
 

@@ -8,6 +8,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::catalog::TableProvider;
 use swath_common::error::Result;
 use swath_dataset::Dataset;
+use swath_dataset::key_text::KeyText;
 use swath_dataset::row_ids::with_row_ids;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_output::commit::declarations_directory;
@@ -91,6 +92,7 @@ impl Table for Directory {
             });
         }
         mark_undeclared_types(&mut definition, &inferred);
+        definition.key_text = KeyText::find(&dataset, &definition.schema);
         let has_commas = |(_, column): &(usize, &ColumnSpec)| {
             column.is_converted && column.notation.decimal == b','
         };

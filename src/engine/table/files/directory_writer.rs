@@ -14,6 +14,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::ScalarValue;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::platform::paths::{canonicalize, path_text};
+use swath_dataset::key_text::KeyText;
 use swath_dataset::row_ids::with_row_ids;
 use swath_dataset::{Dataset, DatasetFile, hive_partitions, listing};
 use swath_formats::parquet::viewed;
@@ -110,6 +111,7 @@ impl ChangedDirectory {
         let mut definition =
             define_directory(shown, path, text.as_deref(), &dataset.schema, &types)?;
         mark_undeclared_types(&mut definition, &dataset);
+        definition.key_text = KeyText::find(&dataset, &definition.schema);
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
         let mut new = plan_new_files(context, &dataset, path, fields);

@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
-use datafusion::common::TableReference;
 use datafusion::common::tree_node::Transformed;
+use datafusion::common::{ScalarValue, TableReference};
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ident, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::Error;
 use swath_common::row_edits::ROW_ID;
@@ -35,6 +35,7 @@ use super::scope::{Input, Outer, Visibility};
 use super::{Binder, Result};
 use crate::ast::build;
 use crate::ast::visit::change_outside_subqueries;
+use crate::locations::fields::KeyText;
 use crate::locations::sources::stem;
 use crate::parser::written_headers;
 use crate::statement::change::{Change, ChangeKind, Verb};
@@ -255,7 +256,16 @@ impl Binder<'_> {
                 Ok(())
             })?;
         }
-        let rows = spool_of(table.definition.returned_schema())?;
+        let rows = match table.definition.key_text.as_ref().map(KeyText::table) {
+            // The files stand for the spool, so that the keys are bound as in a query.
+            Some(files) => {
+                self.requests.add_table(files.as_ref());
+                let columns = table.definition.schema.fields().iter().map(|it| ident(it.name()));
+                let action = lit(ScalarValue::new_utf8view("UPDATE")).alias(ACTION);
+                qualify(projected(scan(files)?, columns.chain([action]).collect())?, SPOOL)?
+            }
+            None => spool_of(table.definition.returned_schema())?,
+        };
         let rows = table.side().bind(rows, &table.definition.logical_types(), None)?;
         let rows = self.bind_beside(&rows, &build::select(items, []), None)?;
         ChangeQuery::new(Role::Returning, rows)
