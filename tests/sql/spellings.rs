@@ -188,6 +188,16 @@ fn a_cte_with_several_references() {
 }
 
 #[test]
+fn a_cte_that_depends_on_ties_is_shared_with_any_hint() {
+    const BODY: &str = "SELECT k, a - lag(a) OVER (ORDER BY id) AS v FROM t";
+    const USES: &str = "SELECT (SELECT count(DISTINCT k) FROM c), (SELECT max(v) FROM c)";
+    let once = format!("SELECT count(DISTINCT k), max(v) FROM ({BODY})");
+    for hint in ["", "MATERIALIZED", "NOT MATERIALIZED"] {
+        check("shared_ctes", &once, &[&format!("WITH c AS {hint} ({BODY}) {USES}")]);
+    }
+}
+
+#[test]
 fn a_cte_is_copied_where_sharing_would_cost_time_or_fail() {
     const JOINED: &str = "FROM t JOIN d USING (k)";
     const NUMBERS: &str = "SELECT 1 AS n UNION ALL SELECT n + 1 FROM r";
