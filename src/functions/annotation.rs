@@ -6,7 +6,7 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-    Volatility,
+    Volatility, lit,
 };
 
 /// The name of the function.
@@ -22,6 +22,11 @@ pub const GUESS: &str = "guess";
 
 /// The value was parsed from the text in a fourth argument, which a cast to a string returns.
 pub const TEXT: &str = "text";
+
+/// A value with the annotation [`TEXT`].
+pub fn with_text(value: Expr, text: Expr) -> Expr {
+    function().call(vec![value, lit(TEXT), lit(0_i64), text])
+}
 
 /// The id and all arguments of an annotation of the given kind.
 pub fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {

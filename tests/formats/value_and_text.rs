@@ -37,6 +37,8 @@ const CASES: &[(&str, &str)] = &[
     ("SELECT trim(greatest(a.x, b.x)), trim(coalesce(NULL, a.x)) FROM f a JOIN f b ON a.id + 2 = b.id", "{C} {A}"),
     ("WITH c AS MATERIALIZED (FROM f) SELECT trim(x) FROM c WHERE x = (SELECT max(x) FROM c)", "{C}"),
     ("SELECT trim((SELECT min(x) FROM f b WHERE b.x > a.x)) FROM f a WHERE id = 1", "{B}"),
+    ("SELECT count(*) FROM f, (SELECT (SELECT x FROM f ORDER BY id > 0 LIMIT 1) AS v) WHERE x = v AND trim(x) = trim(v)", "1"),
+    ("SELECT trim((SELECT x FROM f b WHERE b.id = a.id + 1 LIMIT 1)) FROM f a ORDER BY id", "{B}; {C}; NULL"),
     ("SELECT trim(y) FROM f, LATERAL (SELECT x AS y) ORDER BY y LIMIT 1", "{A}"),
     ("SELECT trim(y) FROM (SELECT unnest(list(x)) AS y FROM f) ORDER BY y LIMIT 1", "{A}"),
     ("WITH RECURSIVE r(n, y) AS (SELECT id, x FROM f UNION SELECT n - 1, y FROM r WHERE n > 0) SELECT trim(max(y)) FROM r WHERE n = 0", "{C}"),

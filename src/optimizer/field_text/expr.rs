@@ -22,6 +22,7 @@ use swath_plan::field_text::{
     Nesting, call_parts, passed_operands, printed_operand, with_strings_of,
 };
 use swath_plan::outer_refs::subquery_from;
+use swath_plan::repeatable::is_repeatable;
 
 use super::{Rewriter, common_text_type, convert, text_column};
 
@@ -47,8 +48,26 @@ impl Rewriter<'_> {
             self.outer.push(Arc::clone(schema));
             *subquery = subquery_from(self.rewrite_result(&subquery.subquery)?);
             self.outer.pop();
-            Ok(Transformed::yes(part))
+            Ok(Transformed::yes(self.pair_with_text(&part).unwrap_or(part)))
         })
+    }
+
+    /// A scalar subquery whose evaluations may differ returns its value and its text together.
+    fn pair_with_text(&self, expr: &Expr) -> Option<Expr> {
+        let (rows, value, text) = self.split_subquery(expr).filter(|it| !is_repeatable(it.0))?;
+        let pair = self.call("struct", vec![value.clone(), text])?;
+        let pair = Expr::ScalarSubquery(subquery_from(projected(rows.clone(), vec![pair]).ok()?));
+        let part = |name: &str| self.call("get_field", vec![pair.clone(), lit(name)]);
+        Some(annotation::with_text(part("c0")?, part("c1")?))
+    }
+
+    /// The rows of a rewritten scalar subquery, with its value and its text.
+    fn split_subquery<'e>(&self, expr: &'e Expr) -> Option<(&'e LogicalPlan, &'e Expr, Expr)> {
+        let Expr::ScalarSubquery(subquery) = expr else { return None };
+        // This projection has removed the text.
+        let LogicalPlan::Projection(result) = subquery.subquery.as_ref() else { return None };
+        let [value @ Expr::Column(_)] = &result.expr[..] else { return None };
+        Some((result.input.as_ref(), value, self.text_of(value, result.input.schema())?))
     }
 
     /// `None` if no value of a rewritten expression has text.
@@ -66,14 +85,9 @@ impl Rewriter<'_> {
                 let text = Some(text_column(value)).filter(|text| owner.has_column(text))?;
                 outer(&text, owner).ok()
             }
-            Expr::ScalarSubquery(subquery) => {
-                // This projection has removed the text.
-                let LogicalPlan::Projection(result) = subquery.subquery.as_ref() else {
-                    return None;
-                };
-                let [value @ Expr::Column(_)] = &result.expr[..] else { return None };
-                let text = self.text_of(value, result.input.schema())?;
-                let rows = projected(result.input.as_ref().clone(), vec![text]).ok()?;
+            Expr::ScalarSubquery(_) => {
+                let (rows, _, text) = self.split_subquery(expr)?;
+                let rows = projected(rows.clone(), vec![text]).ok()?;
                 Some(Expr::ScalarSubquery(subquery_from(rows)))
             }
             _ => match Nesting::from_call(expr) {

@@ -83,11 +83,9 @@ impl Rewriter<'_> {
                 let part = fields_of(field.data_type()).get(idx)?.name();
                 self.call("get_field", vec![Expr::LambdaVariable(pair), lit(part)])
             };
-            let item = vec![part(0)?, lit(annotation::TEXT), lit(0_i64), part(1)?];
+            let item = annotation::with_text(part(0)?, part(1)?);
             let replaced = body.transform_up(|part| match part {
-                Expr::LambdaVariable(it) if it.name == *name => {
-                    Ok(Transformed::yes(annotation::function().call(item.clone())))
-                }
+                Expr::LambdaVariable(it) if it.name == *name => Ok(Transformed::yes(item.clone())),
                 other => Ok(Transformed::no(other)),
             });
             body = replaced.ok()?.data;

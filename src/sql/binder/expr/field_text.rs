@@ -118,8 +118,8 @@ fn replace_literals(operand: &mut Operand, parsed: Vec<(ScalarValue, String)>, i
     match (&parsed[..], operand.value.as_literal().is_some(), is_compared) {
         ([(value, _)], true, true) => operand.replace(DataType::Utf8, |_| standard(value)),
         ([(value, text)], true, false) => {
-            let args = vec![lit(value.clone()), lit(annotation::TEXT), lit(0_i64), lit(text)];
-            operand.replace(value.data_type(), |_| annotation::function().call(args));
+            let parsed = annotation::with_text(lit(value.clone()), lit(text));
+            operand.replace(value.data_type(), |_| parsed);
         }
         ([_, ..], false, true) if operand.list_type.is_none() => {
             let branches =
