@@ -57,7 +57,7 @@ pub(crate) fn state_fields(name: &str) -> Vec<FieldRef> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct CompensatedAvg {
+pub(super) struct CompensatedAvg {
     inner: Avg,
     aliases: Vec<String>,
     signature: Signature,
