@@ -14,7 +14,7 @@ use crate::cpu::prefetch;
 pub const UNKNOWN: u32 = u32::MAX;
 /// The number of rows that are looked up at once.
 pub const STRIDE: usize = 256;
-const COUNT_MIN: usize = 1024;
+const COUNT_MIN: usize = 4 * STRIDE;
 /// Larger tables do not fit in the processor's cache.
 const SLOTS_IN_CACHE_MAX: usize = 1 << 15;
 /// The minimum number of slots per entry.
@@ -42,6 +42,16 @@ pub struct HashIndex {
     /// slot.
     slots: Vec<u64>,
     entry_count: usize,
+    is_filling: bool,
+}
+
+/// The entries of an index, together with the rows whose keys are looked up.
+pub trait Entries {
+    /// Whether an entry has the key of a row.
+    fn matches(&self, number: usize, row: usize) -> bool;
+
+    /// Adds the key of a row and returns its number, or [`UNKNOWN`] if no more are accepted.
+    fn add(&mut self, row: usize) -> u32;
 }
 
 /// Entry numbers plus one; 0 for no entry.
@@ -58,6 +68,33 @@ pub fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; STRIDE]
     &buffer[..count]
 }
 
+/// The matching entry with this hash, or else the free slot for it.
+#[inline(always)]
+fn probe(
+    slots: &[u64],
+    shift: u32,
+    hash: u64,
+    is_match: impl Fn(usize) -> bool,
+) -> Result<u32, usize> {
+    let (mut at, mask) = (hash.wrapping_shr(shift) as usize, slots.len().wrapping_sub(1));
+    loop {
+        let slot = slots[at];
+        if slot == 0 {
+            return Err(at);
+        }
+        let number = (slot as u32).wrapping_sub(1);
+        if (slot ^ hash) >> u32::BITS == 0 && is_match(number as usize) {
+            return Ok(number);
+        }
+        at = at.wrapping_add(1) & mask;
+    }
+}
+
+#[inline(always)]
+fn new_slot(hash: u64, number: u32) -> u64 {
+    (hash & UPPER) | u64::from(number.wrapping_add(1))
+}
+
 impl HashIndex {
     /// The allocated bytes.
     pub fn size(&self) -> usize {
@@ -68,6 +105,13 @@ impl HashIndex {
     #[inline]
     pub fn exceeds_cache(&self) -> bool {
         self.slots.len() > SLOTS_IN_CACHE_MAX
+    }
+
+    /// Whether to verify [`HashIndex::candidates`] before probing. That only costs time in a table
+    /// that fits in the cache, or if most of the last rows were new.
+    #[inline]
+    pub fn prefers_candidates(&self) -> bool {
+        self.exceeds_cache() && !self.is_filling
     }
 
     /// Makes sure that there is a slot.
@@ -119,24 +163,41 @@ impl HashIndex {
     /// The matching entry with this hash.
     #[inline]
     pub fn find(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Option<u32> {
-        self.probe(hash, is_match).ok()
+        probe(&self.slots, self.shift(), hash, is_match).ok()
     }
 
-    /// The matching entry with this hash, or else the slot for [`HashIndex::add_at`].
-    #[inline(always)]
-    pub fn probe(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Result<u32, usize> {
-        let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
-        loop {
-            let slot = self.slots[at];
-            if slot == 0 {
-                return Err(at);
-            }
-            let number = (slot as u32).wrapping_sub(1);
-            if (slot ^ hash) & UPPER == 0 && is_match(number as usize) {
-                return Ok(number);
-            }
-            at = at.wrapping_add(1) & mask;
+    /// Finds or adds the keys of `rows`, in order, and passes each row and its entry to `found`.
+    /// There are at most [`STRIDE`] hashes, so that the slots suffice until the end.
+    ///
+    /// # Errors
+    /// If there are too many entries.
+    #[inline(never)]
+    pub fn find_or_add(
+        &mut self,
+        hashes: &[u64],
+        rows: impl Iterator<Item = usize>,
+        mut entries: impl Entries,
+        mut found: impl FnMut(usize, u32),
+    ) -> Result<()> {
+        let (shift, mut added) = (self.shift(), 0_usize);
+        let slots = self.slots.as_mut_slice();
+        for row in rows {
+            let hash = hashes[row];
+            let number = match probe(slots, shift, hash, |number| entries.matches(number, row)) {
+                Ok(number) => number,
+                Err(at) => {
+                    let number = entries.add(row);
+                    if number != UNKNOWN {
+                        slots[at] = new_slot(hash, number);
+                        added = added.wrapping_add(1);
+                    }
+                    number
+                }
+            };
+            found(row, number);
         }
+        self.is_filling = added * 2 > hashes.len();
+        self.count_entries(added)
     }
 
     /// Adds an entry.
@@ -145,14 +206,15 @@ impl HashIndex {
     /// If there are too many.
     #[inline]
     pub fn add(&mut self, hash: u64, number: usize) -> Result<()> {
-        self.add_at(self.free_slot(hash), hash, number)
+        let at = self.free_slot(hash);
+        self.slots[at] = new_slot(hash, number as u32);
+        self.count_entries(1)
     }
 
-    /// Adds an entry in the slot that a probe for its hash has just ended at.
+    /// Counts new entries, and grows if they exceed the load factor.
     #[inline(always)]
-    pub fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
-        self.slots[at] = (hash & UPPER) | u64::from((number as u32).wrapping_add(1));
-        self.entry_count = self.entry_count.wrapping_add(1);
+    fn count_entries(&mut self, added: usize) -> Result<()> {
+        self.entry_count = self.entry_count.wrapping_add(added);
         let slots_per_entry =
             if self.exceeds_cache() { SLOTS_PER_ENTRY } else { SLOTS_PER_ENTRY_IN_CACHE };
         if self.entry_count.wrapping_mul(slots_per_entry) > self.slots.len() {

@@ -216,7 +216,7 @@ mod tests {
         BooleanArray, Decimal128Array, Float64Array, Int64Array, StringViewArray,
     };
     use datafusion::arrow::util::display::array_value_to_string;
-    use swath_common::hash_index::UNKNOWN;
+    use swath_common::hash_index::{HASH_START, UNKNOWN, mix};
     use swath_common::values::dictionary_codes::Codes;
 
     use super::*;
@@ -362,6 +362,28 @@ mod tests {
         }
         assert_eq!(keys.len(), known.len());
         assert!(matches!(&keys.table, KeyTable::One(packed) if packed.perfect_hash.is_enabled()));
+    }
+
+    #[test]
+    fn large_tables_number_groups_in_order_of_appearance() {
+        let mut keys = GroupKeys::new(&[DataType::Int64, DataType::Utf8View]).expect("keys");
+        let (mut known, mut groups) = (HashMap::new(), Vec::new());
+        // Most keys are new at first, and known later. NULLs appear in some batches.
+        for seed in 0..16 {
+            let draw = |row: u64| {
+                let rank = mix(mix(HASH_START, seed), row) % 20_000;
+                let is_valid = seed % 6 < 5 || !row.is_multiple_of(9);
+                (is_valid.then_some((rank as i64 % 3) << 40), rank.to_string())
+            };
+            let (numbers, strings): (Vec<_>, Vec<_>) = (0..4_000).map(draw).unzip();
+            let columns: [ArrayRef; 2] =
+                [Arc::new(Int64Array::from(numbers)), Arc::new(StringViewArray::from(strings))];
+            keys.intern(&columns, &mut groups).expect("groups");
+            for (key, group) in (0..4_000).map(draw).zip(&groups) {
+                let next = known.len();
+                assert_eq!(*group, *known.entry(key).or_insert(next));
+            }
+        }
     }
 
     #[test]

@@ -3,15 +3,13 @@
 //! Each batch is looked up in one of three ways: by perfect hashing if the keys have small ranges,
 //! once per run if equal keys are adjacent, and otherwise by hash.
 
-use std::hint::select_unpredictable;
-
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
 use swath_common::cpu::{prefetch, with_best_instructions};
 use swath_common::hash_index::{
-    HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
+    Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
 
 use super::key_layout::{KeyColumn, Placement, WORD_BITS, bit_width};
@@ -44,6 +42,36 @@ pub(super) struct PackedTable<const N: usize> {
     /// The row count at which perfect hashing is tried again.
     next_perfect_hash_attempt: usize,
     pub(super) is_frozen: bool,
+}
+
+/// The groups of a table, and the rows of a stride. Without `HAS_NULLS`, neither has NULL masks.
+struct PackedEntries<'a, const N: usize, const HAS_NULLS: bool> {
+    keys: &'a mut Vec<[u64; N]>,
+    nulls: &'a mut Vec<u64>,
+    row_keys: &'a [[u64; N]],
+    row_nulls: &'a [u64],
+    is_frozen: bool,
+}
+
+impl<const N: usize, const HAS_NULLS: bool> Entries for PackedEntries<'_, N, HAS_NULLS> {
+    #[inline(always)]
+    fn matches(&self, group: usize, row: usize) -> bool {
+        keys_equal(&self.keys[group], &self.row_keys[row])
+            && (!HAS_NULLS || self.nulls[group] == mask_at(self.row_nulls, row))
+    }
+
+    #[inline(always)]
+    fn add(&mut self, row: usize) -> u32 {
+        if self.is_frozen {
+            return UNKNOWN;
+        }
+        let group = self.keys.len() as u32;
+        self.keys.push(self.row_keys[row]);
+        if HAS_NULLS {
+            self.nulls.push(mask_at(self.row_nulls, row));
+        }
+        group
+    }
 }
 
 impl<const N: usize> PackedTable<N> {
@@ -150,21 +178,22 @@ impl<const N: usize> PackedTable<N> {
         row_nulls: &[u64],
         groups: &mut [usize],
     ) -> Result<()> {
-        let mut misses = 0;
+        let (mut misses, mut hashes, mut buffer) = (0, [0; STRIDE], [0; STRIDE]);
         for (keys, nulls, groups) in strides(row_keys, row_nulls, groups) {
             let is_complete = self.perfect_hash.look_up(keys, groups);
             if is_complete && nulls.is_empty() {
                 continue;
             }
-            for (idx, (group, key)) in groups.iter_mut().zip(keys).enumerate() {
-                let nulls = nulls.get(idx).copied().unwrap_or(0);
-                if *group == usize::MAX || nulls != 0 {
-                    misses += 1;
-                    *group = self.find_or_add(key, nulls, hash_key(key, nulls))?;
-                    if nulls == 0 {
-                        self.perfect_hash.insert(self.perfect_hash.position(key), *group);
-                    }
-                }
+            let is_miss = |row: usize| (groups[row] == usize::MAX) | (mask_at(nulls, row) != 0);
+            let rows = positions((0..keys.len()).map(is_miss), &mut buffer);
+            misses += rows.len();
+            for row in indices(rows) {
+                hashes[row] = hash_key(&keys[row], mask_at(nulls, row));
+                self.slots.prefetch(hashes[row]);
+            }
+            self.find_or_add(keys, nulls, &hashes[..keys.len()], indices(rows), groups)?;
+            for row in indices(rows).filter(|row| mask_at(nulls, *row) == 0) {
+                self.perfect_hash.insert(self.perfect_hash.position(&keys[row]), groups[row]);
             }
         }
         if misses > row_keys.len() / PERFECT_HASH_ROWS_PER_MISS_MIN {
@@ -173,16 +202,15 @@ impl<const N: usize> PackedTable<N> {
         Ok(())
     }
 
-    /// Finds and verifies one candidate group for each row of a stride, in separate passes so that
-    /// cache misses overlap. Only the rows without a match are then probed one by one.
+    /// In a large table, one candidate group is found and verified for each row of a stride, in
+    /// separate passes so that cache misses overlap. The remaining rows are probed one by one.
     fn intern_by_hash(
         &mut self,
         row_keys: &[[u64; N]],
         row_nulls: &[u64],
         groups: &mut [usize],
     ) -> Result<()> {
-        let mut candidates = [0; STRIDE];
-        let mut hashes = [0; STRIDE];
+        let (mut candidates, mut hashes, mut buffer) = ([0; STRIDE], [0; STRIDE], [0; STRIDE]);
         for (keys, nulls, groups) in strides(row_keys, row_nulls, groups) {
             for (hash, key) in hashes.iter_mut().zip(keys) {
                 *hash = hash_key(key, 0);
@@ -191,70 +219,52 @@ impl<const N: usize> PackedTable<N> {
             for (hash, nulls) in hashes.iter_mut().zip(nulls) {
                 *hash ^= hash_nulls(*nulls);
             }
-            self.slots.candidates(&hashes[..keys.len()], &mut candidates);
-            if self.slots.exceeds_cache() {
-                for candidate in &candidates[..keys.len()] {
-                    prefetch(&self.keys, (*candidate as usize).saturating_sub(1));
-                }
-            }
-            let candidates = &mut candidates[..keys.len()];
-            if self.nulls.is_empty() && nulls.is_empty() {
-                let stored = self.keys.as_slice();
-                for (candidate, key) in candidates.iter_mut().zip(keys) {
-                    // A row without a candidate is compared with group 0, to avoid a branch.
-                    let found = (*candidate as usize).saturating_sub(1);
-                    let is_match = stored.get(found).is_some_and(|stored| keys_equal(stored, key));
-                    *candidate = select_unpredictable(is_match, *candidate, 0);
-                }
-            } else {
-                for (idx, candidate) in candidates.iter_mut().enumerate() {
-                    let (found, nulls) = (*candidate as usize, nulls.get(idx).copied());
-                    let is_match =
-                        found != 0 && self.has_key(found - 1, &keys[idx], nulls.unwrap_or(0));
-                    *candidate = if is_match { *candidate } else { 0 };
-                }
-            }
-            for (group, candidate) in groups.iter_mut().zip(&*candidates) {
-                *group = candidate.wrapping_sub(1) as usize;
-            }
-            if !candidates.contains(&0) {
+            let hashes = &hashes[..keys.len()];
+            if !self.slots.prefers_candidates() {
+                self.find_or_add(keys, nulls, hashes, 0..keys.len(), groups)?;
                 continue;
             }
-            for &row in
-                positions(candidates.iter().map(|candidate| *candidate == 0), &mut [0; STRIDE])
-            {
-                let row = usize::from(row);
-                groups[row] = self.find_or_add(
-                    &keys[row],
-                    nulls.get(row).copied().unwrap_or(0),
-                    hashes[row],
-                )?;
+            self.slots.candidates(hashes, &mut candidates);
+            let (stored, stored_nulls) = (self.keys.as_slice(), self.nulls.as_slice());
+            for (group, candidate) in groups.iter_mut().zip(&candidates) {
+                // A row without a candidate is compared with group 0, to avoid a branch.
+                *group = (*candidate as usize).saturating_sub(1);
+                prefetch(stored, *group);
             }
+            let differs = groups.iter().zip(keys).map(|(group, key)| {
+                !stored.get(*group).is_some_and(|stored| keys_equal(stored, key))
+            });
+            let rows = if stored_nulls.is_empty() && nulls.is_empty() {
+                positions(differs, &mut buffer)
+            } else {
+                let differs = differs.enumerate().map(|(row, differs)| {
+                    differs | (mask_at(stored_nulls, groups[row]) != mask_at(nulls, row))
+                });
+                positions(differs, &mut buffer)
+            };
+            self.find_or_add(keys, nulls, hashes, indices(rows), groups)?;
         }
         Ok(())
     }
 
-    #[inline]
-    fn has_key(&self, group: usize, key: &[u64; N], nulls: u64) -> bool {
-        keys_equal(&self.keys[group], key)
-            && nulls == if self.nulls.is_empty() { 0 } else { self.nulls[group] }
-    }
-
-    #[inline(always)]
-    fn find_or_add(&mut self, key: &[u64; N], nulls: u64, hash: u64) -> Result<usize> {
-        let slot = match self.slots.probe(hash, |group| self.has_key(group, key, nulls)) {
-            Ok(group) => return Ok(group as usize),
-            Err(_) if self.is_frozen => return Ok(UNKNOWN as usize),
-            Err(slot) => slot,
-        };
-        let group = self.keys.len();
-        self.slots.add_at(slot, hash, group)?;
-        self.keys.push(*key);
-        if nulls != 0 || !self.nulls.is_empty() {
-            self.nulls.resize(group, 0);
-            self.nulls.push(nulls);
+    /// Probes for some rows of a stride, and sets their groups.
+    fn find_or_add(
+        &mut self,
+        row_keys: &[[u64; N]],
+        row_nulls: &[u64],
+        hashes: &[u64],
+        rows: impl Iterator<Item = usize>,
+        groups: &mut [usize],
+    ) -> Result<()> {
+        let (keys, nulls, is_frozen) = (&mut self.keys, &mut self.nulls, self.is_frozen);
+        let found = move |row: usize, group: u32| groups[row] = group as usize;
+        if nulls.is_empty() && row_nulls.is_empty() {
+            let entries = PackedEntries::<N, false> { keys, nulls, row_keys, row_nulls, is_frozen };
+            self.slots.find_or_add(hashes, rows, entries, found)
+        } else {
+            let entries = PackedEntries::<N, true> { keys, nulls, row_keys, row_nulls, is_frozen };
+            self.slots.find_or_add(hashes, rows, entries, found)
         }
-        Ok(group)
     }
 
     /// The key columns of the groups at these indices.
@@ -360,6 +370,16 @@ fn strides<'a, const N: usize>(
     rows.map(move |(stride, (keys, groups))| {
         (keys, nulls.get(stride * STRIDE..).unwrap_or(&[]), groups)
     })
+}
+
+/// One of the NULL masks, which are absent if all are zero.
+#[inline(always)]
+fn mask_at(masks: &[u64], idx: usize) -> u64 {
+    masks.get(idx).copied().unwrap_or(0)
+}
+
+fn indices(positions: &[u8]) -> impl Iterator<Item = usize> {
+    positions.iter().copied().map(usize::from)
 }
 
 /// Equality without branches or a call of `memcmp`.

@@ -13,7 +13,7 @@ use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
 use swath_common::cpu::prefetch;
 use swath_common::hash_index::{
-    HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
+    Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
 use swath_common::string_store::{NULL_VIEW, StringStore, prefetch_string};
 use swath_common::string_view::INLINE_LEN_MAX;
@@ -32,7 +32,9 @@ const RECENT_COUNT: usize = 1024;
 const RECENT_COUNT_MAX: usize = 4096;
 /// The hit rate of the cache is checked after this many rows.
 const RECENT_SAMPLE_ROWS: usize = 1 << 14;
-/// If it is low, the cache is bypassed for this many rows.
+/// If hardly any row is found, this many suffice.
+const RECENT_SAMPLE_ROWS_MIN: usize = 1 << 12;
+/// If the hit rate is low, the cache is bypassed for this many rows.
 const RECENT_PAUSE: usize = 1 << 19;
 
 /// A data buffer up to this length is retained, because the next rows may share it.
@@ -97,7 +99,9 @@ impl Recent {
         }
         self.looked_up += views.len();
         self.missed += missed.len();
-        if self.looked_up >= RECENT_SAMPLE_ROWS {
+        let is_useless =
+            self.looked_up >= RECENT_SAMPLE_ROWS_MIN && self.missed > self.looked_up / 8 * 7;
+        if is_useless || self.looked_up >= RECENT_SAMPLE_ROWS {
             if self.missed > self.looked_up / 2 {
                 self.pause = RECENT_PAUSE;
             } else if self.missed > self.looked_up / 64 && self.views.len() < RECENT_COUNT_MAX {
@@ -188,6 +192,36 @@ fn for_each_prefetched(rows: &[u8], load: impl Fn(usize), mut visit: impl FnMut(
 fn translate(codes: &[u32], known: &[u32], numbers: &mut Vec<u32>) -> bool {
     numbers.extend(codes.iter().map(move |code| known[*code as usize]));
     !numbers.iter().fold(false, |any, number| any | (*number == UNUSED))
+}
+
+/// The stored strings, and some views of an array; `row_of` gives the row of each.
+struct StringEntries<'a, F> {
+    strings: &'a mut StringStore,
+    rows: &'a StringViewArray,
+    views: &'a [u128],
+    row_of: F,
+    is_frozen: bool,
+}
+
+impl<F: Fn(usize) -> usize> Entries for StringEntries<'_, F> {
+    #[inline(always)]
+    fn matches(&self, number: usize, idx: usize) -> bool {
+        let (view, stored) = (self.views[idx], self.strings.views()[number]);
+        views_may_be_equal(view, stored)
+            && (view as u32 <= INLINE_MAX
+                || self.strings.long_string(stored)
+                    == self.rows.value((self.row_of)(idx)).as_bytes())
+    }
+
+    #[inline(always)]
+    fn add(&mut self, idx: usize) -> u32 {
+        if self.is_frozen {
+            return UNKNOWN;
+        }
+        let number = self.strings.views().len() as u32;
+        self.strings.push(self.rows, (self.row_of)(idx));
+        number
+    }
 }
 
 impl StringInterner {
@@ -314,6 +348,15 @@ impl StringInterner {
         for (hash, view) in hashes.iter_mut().zip(views) {
             *hash = mix(mix(HASH_START, *view as u64), (*view >> u64::BITS) as u64);
             are_short &= *view as u32 <= INLINE_MAX;
+            // The hash of a long string is replaced below.
+            self.slots.prefetch(if are_short { *hash } else { 0 });
+        }
+        let is_frozen = self.is_frozen;
+        if are_short && !self.slots.prefers_candidates() {
+            let entries =
+                StringEntries { strings: &mut self.strings, rows, views, row_of, is_frozen };
+            let found = |idx: usize, number: u32| numbers[idx] = number;
+            return self.slots.find_or_add(&hashes[..views.len()], 0..views.len(), entries, found);
         }
         let (buffers, mut selected) = (rows.data_buffers(), [0; STRIDE]);
         let is_long = |view: &u128| *view as u32 > INLINE_MAX;
@@ -333,9 +376,7 @@ impl StringInterner {
         }
         self.slots.candidates(&hashes[..views.len()], numbers);
         let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
-        if self.slots.exceeds_cache() || !are_short {
-            numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));
-        }
+        numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));
         // A candidate becomes its number if it is the string, and UNKNOWN if not.
         for (number, view) in numbers.iter_mut().zip(views) {
             let stored = known.get((*number as usize).saturating_sub(1));
@@ -361,20 +402,11 @@ impl StringInterner {
                 },
             );
         }
-        for &row in positions(numbers.iter().map(|number| *number == UNKNOWN), &mut selected) {
-            let row = usize::from(row);
-            numbers[row] = self.find_or_add(rows, row_of(row), hashes[row])?;
-        }
-        Ok(())
-    }
-
-    /// Whether a stored string equals a row's.
-    #[inline]
-    fn is_it(&self, number: usize, view: u128, rows: &StringViewArray, row: usize) -> bool {
-        views_may_be_equal(view, self.strings.views()[number])
-            && (view as u32 <= INLINE_MAX
-                || self.strings.long_string(self.strings.views()[number])
-                    == rows.value(row).as_bytes())
+        let missed = positions(numbers.iter().map(|number| *number == UNKNOWN), &mut selected);
+        let missed = missed.iter().copied().map(usize::from);
+        let entries = StringEntries { strings: &mut self.strings, rows, views, row_of, is_frozen };
+        let found = |idx: usize, number: u32| numbers[idx] = number;
+        self.slots.find_or_add(&hashes[..views.len()], missed, entries, found)
     }
 
     fn null(&mut self) -> Result<u32> {
@@ -394,20 +426,6 @@ impl StringInterner {
         self.strings.push_null();
         self.null = Some(number);
         Ok(number)
-    }
-
-    #[inline(never)]
-    fn find_or_add(&mut self, rows: &StringViewArray, row: usize, hash: u64) -> Result<u32> {
-        let view = rows.views()[row];
-        let slot = match self.slots.probe(hash, |number| self.is_it(number, view, rows, row)) {
-            Ok(number) => return Ok(number),
-            Err(_) if self.is_frozen => return Ok(UNKNOWN),
-            Err(slot) => slot,
-        };
-        let number = self.strings.views().len();
-        self.slots.add_at(slot, hash, number)?;
-        self.strings.push(rows, row);
-        Ok(number as u32)
     }
 
     /// Ends the growth of the table.
