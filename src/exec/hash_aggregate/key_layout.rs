@@ -124,10 +124,13 @@ impl KeyColumn {
         keys: &[[u64; N]],
         nulls: Option<NullBuffer>,
     ) -> Result<ArrayRef> {
+        let field = |word: usize, shift: u32| {
+            keys.iter().map(move |key| key[word.min(N - 1)].wrapping_shr(shift))
+        };
         let buffer = match &self.placement {
             Placement::StringId { strings, word, shift } => {
-                let ids = keys.iter().map(|key| (key[*word] >> *shift) as u32);
-                let (ids, dictionary) = (UInt32Array::from_iter_values(ids), strings.finished());
+                let ids = Vec::from_iter(field(*word, *shift).map(|id| id as u32));
+                let (ids, dictionary) = (UInt32Array::from(ids), strings.finished());
                 let strings = cast(&take(dictionary, &ids, None)?, &self.data_type)?;
                 if dictionary.len() * DICTIONARY_ROWS_PER_VALUE_MIN > ids.len() {
                     return Ok(strings);
@@ -139,13 +142,13 @@ impl KeyColumn {
                 (i128::from(key[*word + 1] as i64) << WORD_BITS) | i128::from(key[*word])
             })),
             Placement::Bits { width, word, shift } => {
-                let values = keys.iter().map(|key| key[*word] >> *shift);
+                let values = field(*word, *shift);
                 match width {
                     1 => values.map(|value| value & 1 == 1).collect::<BooleanBuffer>().into_inner(),
-                    8 => values.map(|value| value as u8).collect(),
-                    16 => values.map(|value| value as u16).collect(),
-                    32 => values.map(|value| value as u32).collect(),
-                    _ => values.collect(),
+                    8 => Vec::from_iter(values.map(|value| value as u8)).into(),
+                    16 => Vec::from_iter(values.map(|value| value as u16)).into(),
+                    32 => Vec::from_iter(values.map(|value| value as u32)).into(),
+                    _ => Vec::from_iter(values).into(),
                 }
             }
         };

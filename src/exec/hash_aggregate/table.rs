@@ -164,7 +164,7 @@ impl FinishedGroups {
             let FinishedGroups { keys, columns, _reservation } = &self;
             let end = count.min(start + batch_size);
             let mut gathered =
-                keys.gather(&UInt32Array::from_iter_values(start as u32..end as u32))?;
+                keys.gather(&UInt32Array::from(Vec::from_iter(start as u32..end as u32)))?;
             gathered.extend(columns.iter().map(|column| column.slice(start, end - start)));
             Ok(RecordBatch::try_new(Arc::clone(&schema), gathered)?)
         })
