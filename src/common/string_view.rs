@@ -1,6 +1,7 @@
 //! Construction and garbage collection of string view arrays, whose views point into buffers shared
 //! with other arrays.
 
+use std::hint::select_unpredictable;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -67,6 +68,36 @@ pub fn overlay_strings(
     }
     // SAFETY: each view is empty or that of a valid array, whose buffers start at the index that
     // was added to it.
+    Some(unsafe { array_from_valid_views(views.into(), buffers.into(), nulls) })
+}
+
+/// Moves the nth string of all parts to row `positions[n]`, and shares their buffers.
+#[expect(unsafe_code, reason = "validating the strings again would take longer than moving them")]
+pub fn scatter_strings(
+    parts: &[&StringViewArray],
+    mut positions: &[u32],
+    nulls: Option<NullBuffer>,
+) -> Option<StringViewArray> {
+    let (mut views, mut buffers) = (vec![0_u128; positions.len()], Vec::<Buffer>::new());
+    let mut first = 0;
+    for part in parts {
+        let (last, own) = (&buffers[first..], part.data_buffers());
+        if last.len() != own.len() || !last.iter().zip(own).all(|(last, own)| last.ptr_eq(own)) {
+            first = buffers.len();
+            buffers.extend_from_slice(own);
+        }
+        let shift = u128::from(u32::try_from(first).ok()?) << BUFFER_INDEX_SHIFT;
+        for (view, position) in part.views().iter().zip(positions) {
+            let is_long = *view as u32 as usize > INLINE_LEN_MAX;
+            views[*position as usize] = view.wrapping_add(select_unpredictable(is_long, shift, 0));
+        }
+        positions = positions.get(part.len()..)?;
+    }
+    u32::try_from(buffers.len()).ok()?;
+    if nulls.as_ref().is_some_and(|nulls| nulls.len() != views.len()) {
+        return None;
+    }
+    // SAFETY: each view is empty or that of a part, shifted to where the part's buffers start.
     Some(unsafe { array_from_valid_views(views.into(), buffers.into(), nulls) })
 }
 

@@ -9,11 +9,13 @@ use datafusion::arrow::datatypes::UInt16Type;
 use datafusion::common::Result;
 use swath_common::values::dictionary_codes::Codes;
 
+use super::scatter::scatter;
+
 /// With fewer rows for each dictionary value, little is saved.
 const ROWS_PER_VALUE_MIN: usize = 4;
 
-/// Concatenates arrays into a dictionary array, if they all have codes of small dictionaries.
-pub(super) fn encode(parts: &[&dyn Array]) -> Result<Option<ArrayRef>> {
+/// Scatters arrays into a dictionary array, if they all have codes of small dictionaries.
+pub(super) fn encode(parts: &[&dyn Array], positions: &[u32]) -> Result<Option<ArrayRef>> {
     let row_count: usize = parts.iter().map(|part| part.len()).sum();
     let values_max = (row_count / ROWS_PER_VALUE_MIN).min(u16::MAX.into());
     let (mut dictionaries, mut codes) = (Vec::<ArrayRef>::new(), Vec::new());
@@ -36,6 +38,7 @@ pub(super) fn encode(parts: &[&dyn Array]) -> Result<Option<ArrayRef>> {
         return Ok(None);
     }
     let values = concat(&dictionaries.iter().map(AsRef::as_ref).collect::<Vec<_>>())?;
+    let codes = scatter(&[codes.as_slice()], positions);
     Ok(Some(Arc::new(DictionaryArray::try_new(UInt16Array::from(codes), values)?)))
 }
 
@@ -49,7 +52,7 @@ pub(super) fn decode(column: ArrayRef) -> Result<ArrayRef> {
 
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::array::StringViewArray;
+    use datafusion::arrow::array::{StringViewArray, UInt32Array};
 
     use super::*;
 
@@ -62,8 +65,14 @@ mod tests {
         };
         let (short, long) = (part("short"), part("longer than a view"));
         let parts = [short.as_ref(), short.as_ref(), long.as_ref()];
-        let encoded = encode(&parts).expect("no error").expect("codes");
-        assert_eq!(&decode(encoded).expect("strings"), &concat(&parts).expect("strings"));
-        assert!(encode(&[short.as_ref(), &long.slice(1, 100)]).expect("no error").is_none());
+        let reversed = UInt32Array::from_iter_values((0..600).rev());
+        let expected = take(&concat(&parts).expect("strings"), &reversed, None).expect("strings");
+        let encoded = encode(&parts, reversed.values()).expect("no error").expect("codes");
+        assert_eq!(&decode(encoded).expect("strings"), &expected);
+        assert!(
+            encode(&[short.as_ref(), &long.slice(1, 100)], &reversed.values()[300..])
+                .expect("no error")
+                .is_none()
+        );
     }
 }

@@ -22,8 +22,9 @@ use parking_lot::Mutex;
 
 use super::partitioning::{HashPartitions, chunks, ranges};
 use super::rows::Rows;
+use super::scatter::PendingRows;
 use super::shared_tables::{
-    RowSlice, SAMPLE_PARTITION, SLICES_PER_UPDATE, SharedTable, SharedTables, concat_slices,
+    RowSlice, SAMPLE_PARTITION, SLICES_PER_SPILL, SharedTable, SharedTables, concat_slices,
 };
 use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{FinishedGroups, Table};
@@ -241,7 +242,7 @@ impl Aggregation {
                 if self.context.spec.has_order_by() {
                     shared_table.aggregate_buffer(|table| self.spill(table).map(drop))?;
                 }
-                for slices in shared_table.take_buffer().chunks(SLICES_PER_UPDATE) {
+                for slices in shared_table.take_buffer().chunks(SLICES_PER_SPILL) {
                     self.write_spill(|writer| {
                         writer.write_rows(&concat_slices(slices)?, &self.context)
                     })?;
@@ -265,32 +266,43 @@ impl Aggregation {
         Ok(FinalInput::OnDisk(spilled.finish_by_output().into_iter().map(Mutex::new).collect()))
     }
 
+    /// Whether pending rows go to spill files. Once true, it stays true.
+    fn spills_rows(&self) -> bool {
+        self.is_spilling() && !self.context.spec.has_order_by()
+    }
+
+    /// Collects rows for [`Self::partition_rows`], and hashes them while they are in the CPU cache.
+    pub(super) fn add_pending(&self, pending: &mut PendingRows, rows: Rows) -> Result<()> {
+        if rows.len() == 0 {
+            return Ok(());
+        }
+        if self.spills_rows() {
+            return pending.push_unhashed(rows);
+        }
+        let hashes = self.context.spec.hashes(&rows)?;
+        pending.push(rows, &hashes, self.shared_tables(true)?.partitions)
+    }
+
     /// Distributes the pending rows to the shared tables by hash, or to spill files.
     pub(super) async fn partition_rows(
         &self,
         input_partition: usize,
-        pending: &mut Vec<Rows>,
+        pending: &mut PendingRows,
         yield_timer: &mut YieldTimer,
     ) -> Result<()> {
         if pending.is_empty() {
             return Ok(());
         }
-        if self.is_spilling() && !self.context.spec.has_order_by() {
-            let rows = Rows::concat(&std::mem::take(pending))?;
+        if self.spills_rows() {
+            let rows = Rows::concat(&pending.take_batches())?;
             return self.write_spill(|writer| writer.write_rows(&rows, &self.context));
         }
-        let mut hashes = Vec::with_capacity(pending.iter().map(Rows::len).sum());
-        for rows in &*pending {
-            hashes.extend(self.context.spec.hashes(rows)?);
-        }
-        let rows = Rows::concat_encoded(&std::mem::take(pending))?;
+        let chunk = Arc::new(pending.take_chunk()?);
         let shared = self.shared_tables(true)?;
         let SharedTables { partitions, tables, .. } = &*shared;
-        let (order, ends) = partitions.sort_indices(&hashes);
-        let ranges: Vec<_> = ranges(&ends).collect();
-        let rows = Arc::new(rows.gather(&order)?);
-        let size = rows.size();
-        let row_bytes = size.total() / rows.len().max(1);
+        let ranges: Vec<_> = ranges(&chunk.ends).collect();
+        let size = chunk.rows.size();
+        let row_bytes = size.total() / chunk.rows.len().max(1);
         let has_long_strings = size.long_strings > 2 * size.fixed;
         // Input partitions start at different tables and skip those that are locked. They block
         // only after a round without progress.
@@ -313,7 +325,7 @@ impl Aggregation {
                         "rows arrived for a hash partition that was already finalized"
                     );
                 };
-                let slice = RowSlice { batch: Arc::clone(&rows), range: ranges[idx].clone() };
+                let slice = RowSlice { chunk: Arc::clone(&chunk), range: ranges[idx].clone() };
                 let bytes = row_bytes * slice.range.len();
                 let buffer_limit = shared.buffer_limit(idx, shared_table, has_long_strings);
                 self.start_spilling_unless(shared_table.push(slice, bytes, buffer_limit)?);

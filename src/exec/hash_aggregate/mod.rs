@@ -34,6 +34,7 @@ mod perfect_hash;
 mod planning;
 mod pre_aggregation;
 mod rows;
+mod scatter;
 mod sharded_count;
 mod shared_tables;
 mod single_phase;

@@ -71,7 +71,7 @@ impl HashPartitions {
     }
 
     /// The hash partition of each hash.
-    fn assign(self, hashes: &[u64]) -> Vec<u32> {
+    pub(super) fn assign(self, hashes: &[u64]) -> Vec<u32> {
         let (output_count, per_output) = (self.output_count as u64, self.per_output as u64);
         let seed = u64::from(self.level + 1).wrapping_mul(u64::MAX / 3);
         let partition = move |hash: u64, output: u64| {

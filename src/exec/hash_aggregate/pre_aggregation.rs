@@ -15,6 +15,7 @@ use datafusion::physical_plan::metrics::BaselineMetrics;
 use super::driver::Aggregation;
 use super::input::Input;
 use super::rows::Rows;
+use super::scatter::PendingRows;
 use super::table::Table;
 use crate::YieldTimer;
 
@@ -33,13 +34,8 @@ const CLUSTERED_HITS_MAX_PERCENT: usize = 5;
 /// With clustered keys, the local table is handed over when it has this many groups. It must not
 /// exceed [`FIRST_CHECK_GROUPS`], so that the frozen table is replaced before the next batch.
 const CLUSTERED_TABLE_GROUPS: usize = 100_000;
-/// Pending rows are partitioned when there are this many, which fit in the CPU cache. It is a
-/// little less than a power of two, for which the allocator would use a block a quarter larger.
-const PENDING_ROWS_MAX: usize = 15 << 13;
-/// They are also partitioned at this size, so that long strings are still in the cache.
-const PENDING_BYTES_MAX: usize = 10 << 20;
-/// Pending batches are concatenated when there are this many.
-const PENDING_BATCHES_MAX: usize = 256;
+/// The hit rate of a frozen table is checked after this many rows.
+const HIT_SAMPLE_ROWS: usize = 15 << 13;
 
 /// How well the local table has reduced rows since the last check.
 struct ReductionStats {
@@ -91,7 +87,7 @@ impl FrequentKeys {
         let misses = table.groups.update_existing(rows)?;
         self.rows += count;
         self.hits += count - misses.len();
-        if self.rows >= PENDING_ROWS_MAX {
+        if self.rows >= HIT_SAMPLE_ROWS {
             self.is_probing = self.hits * 100 >= self.rows * FREQUENT_HITS_MIN_PERCENT;
             self.are_absent = self.hits * 100 <= self.rows * CLUSTERED_HITS_MAX_PERCENT;
             (self.rows, self.hits) = (0, 0);
@@ -116,7 +112,7 @@ impl Aggregation {
         let mut frequent = FrequentKeys::new();
         // `table_rows` counts the rows that the table aggregated before it was frozen.
         let (mut table_rows, mut is_clustered) = (0, false);
-        let (mut pending, mut pending_bytes) = (Vec::new(), 0);
+        let mut pending = PendingRows::default();
         let mut yield_timer = YieldTimer::new();
         let mut input = Input::new(&self.context.spec, input, metrics.elapsed_compute().clone());
         while let Some(mut rows) = input.next_rows().await? {
@@ -135,7 +131,7 @@ impl Aggregation {
                 if std::mem::take(&mut is_partitioning) {
                     metrics.record_output(self.spill(&mut table)?);
                 }
-                for rows in pending.drain(..).chain([rows]) {
+                for rows in pending.take_batches().into_iter().chain([rows]) {
                     table.groups.update(&rows)?;
                     table_rows += rows.len();
                     if !table.try_reserve() {
@@ -157,16 +153,9 @@ impl Aggregation {
                     frequent = FrequentKeys::disabled();
                 }
                 metrics.record_output(rows.len());
-                pending_bytes += rows.size().total();
-                pending.push(rows);
-                if pending_bytes >= PENDING_BYTES_MAX
-                    || pending.iter().map(Rows::len).sum::<usize>() >= PENDING_ROWS_MAX
-                {
-                    pending_bytes = 0;
+                self.add_pending(&mut pending, rows)?;
+                if pending.is_full() {
                     self.partition_rows(input_partition, &mut pending, &mut yield_timer).await?;
-                } else if pending.len() >= PENDING_BATCHES_MAX {
-                    // The batches are small, for example because the table absorbed most rows.
-                    pending = vec![Rows::concat(&pending)?];
                 }
                 if keeps_row_order {
                     // Rows that bypass the table must not be merged before the earlier ones in it.

@@ -17,6 +17,9 @@ use super::dictionary_keys;
 /// A long string keeps its whole data buffer alive, so it counts for more than its length.
 const LONG_STRING_WEIGHT: usize = 4;
 
+/// Makes one column from its part in each batch.
+type Combine<'a> = &'a dyn Fn(&[&dyn Array]) -> Result<ArrayRef>;
+
 /// A batch of input rows, evaluated to group keys, aggregate arguments and filters.
 #[derive(Debug, Clone)]
 pub(super) struct Rows {
@@ -87,28 +90,22 @@ impl Rows {
     }
 
     pub(super) fn concat(batches: &[Rows]) -> Result<Rows> {
-        Rows::concat_with(batches, |parts| Ok(concat(parts)?))
+        let column = |parts: &[&dyn Array]| -> Result<ArrayRef> { Ok(concat(parts)?) };
+        Rows::combine(batches, &column, &column)
     }
 
-    /// Concatenates batches for buffering, and dictionary-encodes their keys where possible.
-    /// [`Rows::slice`] must decode them before they are aggregated.
-    pub(super) fn concat_encoded(batches: &[Rows]) -> Result<Rows> {
-        Rows::concat_with(batches, |parts| match dictionary_keys::encode(parts)? {
-            Some(encoded) => Ok(encoded),
-            None => Ok(concat(parts)?),
-        })
-    }
-
-    fn concat_with(
+    /// Combines batches column by column.
+    pub(super) fn combine(
         batches: &[Rows],
-        concat_key: fn(&[&dyn Array]) -> Result<ArrayRef>,
+        combine_key: Combine,
+        combine_other: Combine,
     ) -> Result<Rows> {
         let Some(first) = batches.first() else { return internal_err!("no batches to aggregate") };
-        let concat_argument = |columns: &mut dyn Iterator<Item = &ArrayRef>| -> Result<ArrayRef> {
-            Ok(concat(&columns.map(|column| column.as_ref()).collect::<Vec<&dyn Array>>())?)
+        let combine_argument = |columns: &mut dyn Iterator<Item = &ArrayRef>| -> Result<ArrayRef> {
+            combine_other(&columns.map(|column| column.as_ref()).collect::<Vec<&dyn Array>>())
         };
         let keys = (0..first.keys.len()).map(|key| {
-            concat_key(&batches.iter().map(|rows| rows.keys[key].as_ref()).collect::<Vec<_>>())
+            combine_key(&batches.iter().map(|rows| rows.keys[key].as_ref()).collect::<Vec<_>>())
         });
         let argument = |aggregate: usize, idx: usize| {
             let parts = batches.iter().map(|rows| &rows.arguments[aggregate][idx]);
@@ -117,7 +114,7 @@ impl Rows {
                 ColumnarValue::Scalar(_) => None,
             });
             match &first.arguments[aggregate][idx] {
-                ColumnarValue::Array(_) => concat_argument(&mut columns).map(ColumnarValue::Array),
+                ColumnarValue::Array(_) => combine_argument(&mut columns).map(ColumnarValue::Array),
                 constant => Ok(constant.clone()),
             }
         };
@@ -128,7 +125,7 @@ impl Rows {
             let parts = batches.iter().filter_map(|rows| rows.filters[aggregate].as_ref());
             let parts: Vec<&dyn Array> = parts.map(|filter| filter as &dyn Array).collect();
             let Some(_) = filter else { return Ok(None) };
-            Ok(Some(as_boolean_array(&concat(&parts)?)?.clone()))
+            Ok(Some(as_boolean_array(&combine_other(&parts)?)?.clone()))
         });
         Ok(Rows {
             keys: keys.collect::<Result<_>>()?,

@@ -12,13 +12,16 @@ use parking_lot::Mutex;
 
 use super::partitioning::HashPartitions;
 use super::rows::Rows;
+use super::scatter::Chunk;
 use super::spill::SpillContext;
 use super::table::{Table, TableReservation};
 
 /// The hash partition that never buffers rows. It shows how much memory aggregating them saves.
 pub(super) const SAMPLE_PARTITION: usize = 0;
-/// The number of buffered slices that are aggregated or spilled as one batch.
-pub(super) const SLICES_PER_UPDATE: usize = 32;
+/// The number of buffered slices that are spilled as one batch.
+pub(super) const SLICES_PER_SPILL: usize = 32;
+/// About this many buffered rows are aggregated at once. More would evict the table from the cache.
+const ROWS_PER_UPDATE: usize = 4096;
 /// Rows that are smaller than their groups are buffered up to this size, over all hash partitions.
 const ROW_BUFFERS_BYTES: usize = 1 << 30;
 
@@ -65,16 +68,19 @@ pub(super) struct SharedTable {
     size_hint: Arc<Mutex<SizeHint>>,
 }
 
-/// The rows of one hash partition in a batch that is sorted by partition. All partitions share the
-/// batch, because hundreds of separate arrays would add a quarter to the size of the rows.
+/// The rows of one hash partition in a chunk. All partitions share the chunk, because hundreds of
+/// separate arrays would add a quarter to the size of the rows.
 pub(super) struct RowSlice {
-    pub(super) batch: Arc<Rows>,
+    pub(super) chunk: Arc<Chunk>,
     pub(super) range: Range<usize>,
 }
 
 pub(super) fn concat_slices(slices: &[RowSlice]) -> Result<Rows> {
     Rows::concat(
-        &slices.iter().map(|slice| slice.batch.slice(&slice.range)).collect::<Result<Vec<_>>>()?,
+        &slices
+            .iter()
+            .map(|slice| slice.chunk.rows.slice(&slice.range))
+            .collect::<Result<Vec<_>>>()?,
     )
 }
 
@@ -139,7 +145,8 @@ impl SharedTable {
         if is_new {
             self.table.groups.preallocate(&self.size_hint.lock().scale_to(row_count));
         }
-        for slices in std::mem::take(&mut self.buffer).chunks(SLICES_PER_UPDATE) {
+        let slice_count = (ROWS_PER_UPDATE * self.buffer.len() / row_count.max(1)).max(1);
+        for slices in std::mem::take(&mut self.buffer).chunks(slice_count) {
             self.table.groups.update(&concat_slices(slices)?)?;
             if !self.table.try_reserve() {
                 on_full(&mut self.table)?;
