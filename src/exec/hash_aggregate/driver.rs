@@ -302,7 +302,8 @@ impl Aggregation {
         let SharedTables { partitions, tables, .. } = &*shared;
         let ranges: Vec<_> = ranges(&chunk.ends).collect();
         let size = chunk.rows.size();
-        let row_bytes = size.total() / chunk.rows.len().max(1);
+        let row_bytes =
+            (size.total() + size_of_val(chunk.string_hashes.as_slice())) / chunk.rows.len().max(1);
         let has_long_strings = size.long_strings > 2 * size.fixed;
         // Input partitions start at different tables and skip those that are locked. They block
         // only after a round without progress.

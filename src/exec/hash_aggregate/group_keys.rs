@@ -138,6 +138,16 @@ impl GroupKeys {
 
     /// Sets `groups` to the group index of each row, adding the keys that are new.
     pub(super) fn intern(&mut self, columns: &[ArrayRef], groups: &mut Vec<usize>) -> Result<()> {
+        self.intern_hashed(columns, &[], groups)
+    }
+
+    /// Like [`Self::intern`]. A single string key may bring the `string_hashes` of its chunk.
+    pub(super) fn intern_hashed(
+        &mut self,
+        columns: &[ArrayRef],
+        string_hashes: &[u32],
+        groups: &mut Vec<usize>,
+    ) -> Result<()> {
         groups.clear();
         let columns = columns.iter().map(as_views).collect::<Result<Vec<_>>>()?;
         let nulls = &mut self.row_nulls;
@@ -148,7 +158,7 @@ impl GroupKeys {
                 packed.intern(&self.columns, nulls, groups)
             },
             strings => {
-                let ids = strings.intern(columns[0].as_string_view())?;
+                let ids = strings.intern_hashed(columns[0].as_string_view(), string_hashes)?;
                 groups.extend(ids.iter().map(|id| *id as usize));
                 Ok(())
             }

@@ -37,6 +37,8 @@ pub(super) struct PendingRows {
     targets: Vec<u32>,
     /// The number of rows in each hash partition.
     counts: Vec<u32>,
+    /// As in [`Chunk`], but it may lack some batches.
+    string_hashes: Vec<u32>,
 }
 
 /// Rows that are sorted by hash partition.
@@ -45,6 +47,8 @@ pub(super) struct Chunk {
     pub(super) rows: Rows,
     /// The row at which each hash partition ends.
     pub(super) ends: Vec<usize>,
+    /// The upper half of each row's hash if the key is one column with long strings; else empty.
+    pub(super) string_hashes: Vec<u32>,
 }
 
 impl PendingRows {
@@ -69,6 +73,9 @@ impl PendingRows {
             counts[*target as usize] = counts[*target as usize].wrapping_add(1);
         }
         self.targets.extend_from_slice(&targets);
+        if is_long_string(&rows.keys) {
+            self.string_hashes.extend(hashes.iter().map(|hash| (hash >> u32::BITS) as u32));
+        }
         self.push_unhashed(rows)
     }
 
@@ -89,6 +96,7 @@ impl PendingRows {
         (self.row_count, self.bytes) = (0, 0);
         self.targets.clear();
         self.counts.clear();
+        self.string_hashes.clear();
         std::mem::take(&mut self.batches)
     }
 
@@ -112,9 +120,21 @@ impl PendingRows {
             None => column(parts),
         };
         let rows = Rows::combine(&self.batches, &key, &column)?;
+        let has_hashes = self.string_hashes.len() == positions.len() && is_long_string(&rows.keys);
+        let string_hashes = if has_hashes {
+            scatter(&[self.string_hashes.as_slice()], positions)
+        } else {
+            Vec::new()
+        };
         self.take_batches();
-        Ok(Chunk { rows, ends })
+        Ok(Chunk { rows, ends, string_hashes })
     }
+}
+
+/// Whether the key is one column of string views with data buffers.
+fn is_long_string(keys: &[ArrayRef]) -> bool {
+    let [key] = keys else { return false };
+    key.as_string_view_opt().is_some_and(|strings| !strings.data_buffers().is_empty())
 }
 
 /// Moves the nth value of all parts to `positions[n]`.
@@ -199,6 +219,7 @@ mod tests {
     use datafusion::logical_expr::ColumnarValue;
     use swath_common::hash_index::{HASH_START, mix};
 
+    use super::super::group_keys::GroupKeys;
     use super::super::partitioning::KeyHasher;
     use super::*;
 
@@ -217,6 +238,22 @@ mod tests {
         let filters = vec![Some(cast(&numbers, &Boolean)?.as_boolean().clone())];
         let rows = Rows { keys: vec![Arc::new(strings)], arguments: vec![arguments], filters };
         rows.slice(&(3..len + 3))
+    }
+
+    #[test]
+    fn carried_hashes_find_the_groups_of_computed_ones() -> Result<()> {
+        let hasher = KeyHasher::new(None, 1).expect("hashes all keys");
+        let partitions = HashPartitions { output_count: 3, per_output: 4, level: 0 };
+        let (rows, mut pending) = (random_rows(1, 900)?, PendingRows::default());
+        pending.push(rows.clone(), &hasher.hash(&rows.keys)?, partitions)?;
+        let chunk = pending.take_chunk()?;
+        assert_eq!(chunk.string_hashes.len(), 900);
+        let mut keys = GroupKeys::new(&[DataType::Utf8View])?;
+        keys.intern(&random_rows(1, 900)?.keys, &mut Vec::new())?;
+        let count = keys.len();
+        keys.intern_hashed(&chunk.rows.keys, &chunk.string_hashes, &mut Vec::new())?;
+        assert_eq!(keys.len(), count);
+        Ok(())
     }
 
     #[test]

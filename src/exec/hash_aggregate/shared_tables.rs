@@ -84,6 +84,12 @@ pub(super) fn concat_slices(slices: &[RowSlice]) -> Result<Rows> {
     )
 }
 
+/// The hashes of the rows of some slices; empty unless all have them.
+fn string_hashes(slices: &[RowSlice]) -> Vec<u32> {
+    let parts = slices.iter().map(|slice| slice.chunk.string_hashes.get(slice.range.clone()));
+    parts.collect::<Option<Vec<_>>>().unwrap_or_default().concat()
+}
+
 /// The entry counts that the last new table reached, and the number of rows that it took.
 #[derive(Default)]
 pub(super) struct SizeHint {
@@ -147,7 +153,7 @@ impl SharedTable {
         }
         let slice_count = (ROWS_PER_UPDATE * self.buffer.len() / row_count.max(1)).max(1);
         for slices in std::mem::take(&mut self.buffer).chunks(slice_count) {
-            self.table.groups.update(&concat_slices(slices)?)?;
+            self.table.groups.update_hashed(&concat_slices(slices)?, &string_hashes(slices))?;
             if !self.table.try_reserve() {
                 on_full(&mut self.table)?;
             }

@@ -189,6 +189,13 @@ impl Groups {
         self.accumulate(rows, None)
     }
 
+    /// Like [`Groups::update`], for rows of chunks with their `string_hashes`.
+    pub(super) fn update_hashed(&mut self, rows: &Rows, string_hashes: &[u32]) -> Result<()> {
+        let TableKeys::Packed(keys) = &mut self.keys else { return self.update(rows) };
+        keys.intern_hashed(&rows.keys, string_hashes, &mut self.row_groups)?;
+        self.accumulate(rows, None)
+    }
+
     /// Preallocates for the [`Groups::entry_counts`] of another table.
     pub(super) fn preallocate(&mut self, entry_counts: &[usize]) {
         self.keys.preallocate(entry_counts);

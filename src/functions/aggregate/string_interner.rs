@@ -9,8 +9,8 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, UInt32Array};
 use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::compute::take;
-use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{Result, exec_err};
+use datafusion::physical_plan::repartition::REPARTITION_RANDOM_STATE;
 use swath_common::cpu::prefetch;
 use swath_common::hash_index::{
     Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
@@ -253,11 +253,17 @@ impl StringInterner {
 
     /// The number of each row's string; those that are new are added.
     pub fn intern(&mut self, rows: &StringViewArray) -> Result<&[u32]> {
+        self.intern_hashed(rows, &[])
+    }
+
+    /// Like [`Self::intern`], but does not hash long strings again. `hashes` is empty, or has the
+    /// upper half of the hash by which `RepartitionExec` partitions each row.
+    pub fn intern_hashed(&mut self, rows: &StringViewArray, hashes: &[u32]) -> Result<&[u32]> {
         let mut numbers = std::mem::take(&mut self.numbers);
         numbers.clear();
         match Codes::find(rows) {
             Some(codes) => self.intern_codes(codes, &mut numbers)?,
-            None => self.intern_values(rows, &mut numbers)?,
+            None => self.intern_values(rows, hashes, &mut numbers)?,
         }
         self.numbers = numbers;
         Ok(&self.numbers)
@@ -280,7 +286,11 @@ impl StringInterner {
             new.truncate(count);
             let new = UInt32Array::from(new);
             numbers.clear();
-            self.intern_values(take(&codes.dictionary, &new, None)?.as_string_view(), numbers)?;
+            self.intern_values(
+                take(&codes.dictionary, &new, None)?.as_string_view(),
+                &[],
+                numbers,
+            )?;
             for (code, number) in new.values().iter().zip(numbers.drain(..)) {
                 known[*code as usize] = number;
             }
@@ -290,7 +300,12 @@ impl StringInterner {
         Ok(())
     }
 
-    fn intern_values(&mut self, rows: &StringViewArray, all: &mut Vec<u32>) -> Result<()> {
+    fn intern_values(
+        &mut self,
+        rows: &StringViewArray,
+        hashes: &[u32],
+        all: &mut Vec<u32>,
+    ) -> Result<()> {
         self.slots.prepare();
         let nulls = rows.nulls().filter(|nulls| nulls.null_count() > 0);
         // A pause ends only between arrays, because `Recent` does not see the blocks of these rows.
@@ -304,7 +319,7 @@ impl StringInterner {
         for (stride, views) in rows.views().chunks(STRIDE).enumerate() {
             let start = stride * STRIDE;
             if is_paused && nulls.is_none() {
-                self.find_all(rows, views, |idx| start.wrapping_add(idx), &mut numbers)?;
+                self.find_all(rows, hashes, views, |idx| start.wrapping_add(idx), &mut numbers)?;
                 all.extend_from_slice(&numbers[..views.len()]);
                 continue;
             }
@@ -318,7 +333,13 @@ impl StringInterner {
             }
             if !missed.is_empty() {
                 let views: Vec<u128> = missed.iter().map(|row| views[*row]).collect();
-                self.find_all(rows, &views, |idx| start.wrapping_add(missed[idx]), &mut found)?;
+                self.find_all(
+                    rows,
+                    hashes,
+                    &views,
+                    |idx| start.wrapping_add(missed[idx]),
+                    &mut found,
+                )?;
                 missed.iter().zip(found).for_each(|(row, number)| numbers[*row] = number);
                 if !is_paused {
                     views
@@ -340,6 +361,7 @@ impl StringInterner {
     fn find_all(
         &mut self,
         rows: &StringViewArray,
+        row_hashes: &[u32],
         views: &[u128],
         row_of: impl Fn(usize) -> usize,
         numbers: &mut [u32; STRIDE],
@@ -363,13 +385,21 @@ impl StringInterner {
         let string = |view: u128| {
             &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]
         };
-        if !are_short {
-            let state = RandomState::default();
+        let hash_long = |view: u128| REPARTITION_RANDOM_STATE.random_state().hash_one(string(view));
+        if !are_short && !row_hashes.is_empty() {
+            for &idx in positions(views.iter().map(is_long), &mut selected) {
+                let idx = usize::from(idx);
+                hashes[idx] = u64::from(row_hashes[row_of(idx)]) << u32::BITS;
+                debug_assert_eq!(hashes[idx] >> u32::BITS, hash_long(views[idx]) >> u32::BITS);
+                self.slots.prefetch(hashes[idx]);
+                prefetch_string(buffers, views[idx]);
+            }
+        } else if !are_short {
             for_each_prefetched(
                 positions(views.iter().map(is_long), &mut selected),
                 |row| prefetch_string(buffers, views[row]),
                 |row| {
-                    hashes[row] = state.hash_one(string(views[row]));
+                    hashes[row] = hash_long(views[row]);
                     self.slots.prefetch(hashes[row]);
                 },
             );
