@@ -36,6 +36,8 @@ const CLUSTERED_HITS_MAX_PERCENT: usize = 5;
 const CLUSTERED_TABLE_GROUPS: usize = 100_000;
 /// The hit rate of a frozen table is checked after this many rows.
 const HIT_SAMPLE_ROWS: usize = 15 << 13;
+/// The first check comes sooner if the table did not reach [`REDUCTION_MIN`].
+const SHORT_HIT_SAMPLE_ROWS: usize = 1 << 14;
 
 /// How well the local table has reduced rows since the last check.
 struct ReductionStats {
@@ -63,13 +65,21 @@ struct FrequentKeys {
     is_probing: bool,
     rows: usize,
     hits: usize,
+    /// The number of rows at which the next check is due.
+    next_check: usize,
     /// Whether probing stopped because hardly any row found its group.
     are_absent: bool,
 }
 
 impl FrequentKeys {
     fn new() -> Self {
-        FrequentKeys { is_probing: true, rows: 0, hits: 0, are_absent: false }
+        FrequentKeys {
+            is_probing: true,
+            rows: 0,
+            hits: 0,
+            next_check: HIT_SAMPLE_ROWS,
+            are_absent: false,
+        }
     }
 
     /// For a table that is not frozen, and so must not be probed.
@@ -87,10 +97,10 @@ impl FrequentKeys {
         let misses = table.groups.update_existing(rows)?;
         self.rows += count;
         self.hits += count - misses.len();
-        if self.rows >= HIT_SAMPLE_ROWS {
+        if self.rows >= self.next_check {
             self.is_probing = self.hits * 100 >= self.rows * FREQUENT_HITS_MIN_PERCENT;
             self.are_absent = self.hits * 100 <= self.rows * CLUSTERED_HITS_MAX_PERCENT;
-            (self.rows, self.hits) = (0, 0);
+            (self.rows, self.hits, self.next_check) = (0, 0, HIT_SAMPLE_ROWS);
         }
         Ok(misses)
     }
@@ -179,6 +189,9 @@ impl Aggregation {
                 if !is_clustered && reduction.should_freeze(table.groups.len()) {
                     table.groups.freeze();
                     is_partitioning = true;
+                    if table_rows < REDUCTION_MIN * table.groups.len() {
+                        frequent.next_check = SHORT_HIT_SAMPLE_ROWS;
+                    }
                 }
             }
             if is_clustered && table.groups.len() >= CLUSTERED_TABLE_GROUPS {
