@@ -135,8 +135,17 @@ fn tables_and_the_handlers_of_changes_use_no_syntax() {
 
 #[test]
 fn the_definition_of_a_table_holds_no_syntax() {
-    const PLAIN: [&str; 8] =
-        ["Option", "SchemaRef", "String", "TableKind", "TargetColumn", "Vec", "bool", "usize"];
+    const PLAIN: [&str; 9] = [
+        "KeyText",
+        "Option",
+        "SchemaRef",
+        "String",
+        "TableKind",
+        "TargetColumn",
+        "Vec",
+        "bool",
+        "usize",
+    ];
     let files = ["binder/definition.rs", "statement/declarations.rs", "statement/stored_expr.rs"];
     let code = files.map(|file| code(&Path::new("src/sql").join(file))).join("\n");
     let mut pending = vec!["Definition"];
