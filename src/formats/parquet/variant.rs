@@ -147,13 +147,13 @@ fn write_json(value: &Variant<'_, '_>, json: &mut Vec<u8>) -> Result<(), ArrowEr
     let start = json.len();
     match *value {
         Variant::Float(number) if number.is_finite() => {
-            serde_json::to_writer(json, &number).map_err(failed)?
+            serde_json::to_writer(&mut *json, &number).map_err(failed)?
         }
         Variant::Float(number) => write_json(&Variant::Double(number.into()), json)?,
         Variant::Double(number) if number.is_nan() => json.extend(b"\"NaN\""),
         Variant::Double(f64::INFINITY) => json.extend(b"\"Infinity\""),
         Variant::Double(f64::NEG_INFINITY) => json.extend(b"\"-Infinity\""),
-        Variant::Double(number) => serde_json::to_writer(json, &number).map_err(failed)?,
+        Variant::Double(number) => serde_json::to_writer(&mut *json, &number).map_err(failed)?,
         Variant::Object(ref object) => {
             json.push(b'{');
             let mut members = Vec::from_iter(object.iter());
