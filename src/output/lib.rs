@@ -16,6 +16,7 @@ pub mod partition;
 pub mod patch;
 mod terminal;
 pub mod transaction;
+mod workers;
 
 pub use self::commit::atomic_file::OutputFile;
 pub use self::commit::store_directory::StoreDirectory;

@@ -3,15 +3,13 @@
 //! Small results are encoded on the calling thread. At most two chunks per thread are in flight, so
 //! memory use does not depend on the size of the result.
 
-use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver, Sender};
 
 use datafusion::arrow::array::RecordBatch;
-use parking_lot::Mutex;
 
 use crate::partition::buffer::unshared_len_bytes;
+use crate::workers::Workers;
 
 /// Threads are started once this many rows have been encoded.
 const SERIAL_ROWS_MAX: usize = 16_384;
@@ -22,15 +20,12 @@ const CHUNK_LEN_BYTES: usize = 2 << 20;
 type Encode = dyn Fn(&RecordBatch, &mut Vec<u8>) -> io::Result<()> + Send + Sync;
 /// Takes the text of one chunk.
 type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
-type Job = (RecordBatch, Arc<Encode>, Vec<u8>, Sender<io::Result<Vec<u8>>>);
 
 pub(super) struct ParallelEncoder {
     encode: Arc<Encode>,
     thread_count: usize,
     row_count: usize,
-    /// The threads end when this is dropped.
-    jobs: Option<Sender<Job>>,
-    pending: VecDeque<Receiver<io::Result<Vec<u8>>>>,
+    workers: Workers<io::Result<Vec<u8>>>,
     /// Buffers are reused, because fresh memory has to be zeroed by the kernel.
     spare: Vec<Vec<u8>>,
 }
@@ -44,8 +39,7 @@ impl ParallelEncoder {
             encode: Arc::new(encode),
             thread_count,
             row_count: 0,
-            jobs: None,
-            pending: VecDeque::new(),
+            workers: Workers::new(thread_count),
             spare: Vec::new(),
         }
     }
@@ -78,20 +72,15 @@ impl ParallelEncoder {
         sink: Sink,
     ) -> io::Result<()> {
         self.row_count += chunk.num_rows();
-        if self.jobs.is_none() && self.thread_count > 1 && self.row_count > SERIAL_ROWS_MAX {
-            self.jobs = Some(self.start_threads()?);
-        }
         let mut text = self.spare.pop().unwrap_or_default();
         text.clear();
-        let Some(jobs) = &self.jobs else {
+        if self.thread_count <= 1 || self.row_count <= SERIAL_ROWS_MAX {
             encode(&chunk, &mut text)?;
             sink(&text)?;
             self.spare.push(text);
             return Ok(());
-        };
-        let (sender, receiver) = mpsc::channel();
-        jobs.send((chunk, encode, text, sender)).map_err(|_| thread_failed())?;
-        self.pending.push_back(receiver);
+        }
+        self.workers.start(move || encode(&chunk, &mut text).map(|()| text))?;
         self.drain(2 * self.thread_count, sink)
     }
 
@@ -101,35 +90,12 @@ impl ParallelEncoder {
     }
 
     fn drain(&mut self, pending_max: usize, sink: Sink) -> io::Result<()> {
-        while self.pending.len() > pending_max
-            && let Some(next) = self.pending.pop_front()
-        {
-            let text = next.recv().map_err(|_| thread_failed())??;
+        while let Some(text) = self.workers.next_beyond(pending_max)?.transpose()? {
             sink(&text)?;
             self.spare.push(text);
         }
         Ok(())
     }
-
-    fn start_threads(&self) -> io::Result<Sender<Job>> {
-        let (sender, receiver) = mpsc::channel::<Job>();
-        let receiver = Arc::new(Mutex::new(receiver));
-        for _ in 0..self.thread_count {
-            let jobs = Arc::clone(&receiver);
-            let next = move || jobs.lock().recv();
-            std::thread::Builder::new().name("encoder".into()).spawn(move || {
-                while let Ok((chunk, encode, mut text, result)) = next() {
-                    // After an error, nobody waits for the result.
-                    let _ = result.send(encode(&chunk, &mut text).map(|()| text));
-                }
-            })?;
-        }
-        Ok(sender)
-    }
-}
-
-fn thread_failed() -> io::Error {
-    io::Error::other("an encoder thread failed")
 }
 
 #[cfg(test)]
