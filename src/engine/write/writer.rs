@@ -286,7 +286,7 @@ impl Writer {
             notes.add(NoteKind::NoEffect, message);
         }
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
-        file.set_compression_level(format, &target.file)?;
+        file.configure_compression(format, &target.file)?;
         let out: Box<dyn io::Write + Send> = match open_output {
             Some(open) => open(&file),
             None => Box::new(file.handle()),

@@ -136,7 +136,7 @@ impl OutputFile {
             }
         };
         let file = temp_file.as_file().try_clone().map_err(fail)?;
-        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, &target).map_err(fail)?));
+        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, &target)));
         Ok(OutputFile { target, mode: PublishMode::Replace(temp_file, pinned), compressor })
     }
 
@@ -145,7 +145,7 @@ impl OutputFile {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let temp_file = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
         let file = temp_file.as_file().try_clone().map_err(fail)?;
-        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, target).map_err(fail)?));
+        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, target)));
         let mode =
             PublishMode::Upload { file: temp_file, objects: objects.clone(), may_replace: true };
         Ok(OutputFile { target: target.to_path_buf(), mode, compressor })
@@ -164,14 +164,17 @@ impl OutputFile {
         }
     }
 
-    /// Applies the compression level of a file that is compressed as a whole, before any write.
+    /// Sets the level and the threads of a file that is compressed as a whole, before any write.
     ///
     /// # Errors
     /// When the codec of the file has no such level.
-    pub fn set_compression_level(&self, format: OutputFormat, options: &FileOptions) -> Result<()> {
-        let level = options.compression_level.filter(|_| format != OutputFormat::Parquet);
-        level
-            .map_or(Ok(()), |level| self.compressor.lock().set_level(level))
+    pub fn configure_compression(&self, format: OutputFormat, options: &FileOptions) -> Result<()> {
+        if format == OutputFormat::Parquet {
+            return Ok(());
+        }
+        self.compressor
+            .lock()
+            .configure(options)
             .map_err(|error| Error::cannot_write(&self.target, &error))
     }
 
@@ -191,7 +194,7 @@ impl OutputFile {
     }
 
     fn direct(target: &Path, file: io::Result<File>) -> Result<Self> {
-        let opened = file.and_then(|file| Ok((Compressor::new(file.try_clone()?, target)?, file)));
+        let opened = file.and_then(|file| Ok((Compressor::new(file.try_clone()?, target), file)));
         let (compressor, file) = opened.map_err(|error| Error::cannot_write(target, &error))?;
         let compressor = Arc::new(Mutex::new(compressor));
         Ok(OutputFile { target: target.to_path_buf(), mode: PublishMode::Direct(file), compressor })
@@ -205,7 +208,7 @@ impl OutputFile {
         let create = || {
             let file = sandbox
                 .open_with(target, File::options().read(true).write(true).create_new(true))?;
-            Ok((Compressor::for_stage(file.try_clone()?, Path::new(name))?, file))
+            Ok((Compressor::for_stage(file.try_clone()?, Path::new(name)), file))
         };
         let (compressor, file) =
             create().map_err(|error: io::Error| Error::cannot_write(target, &error))?;

@@ -9,16 +9,24 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
-use zstd::zstd_safe::CParameter;
 
 use super::background_sync::SyncingFile;
-use crate::format::Compression;
+use super::block_compressor::{BlockCompressor, Codec};
+use crate::format::{Compression, FileOptions};
+
+/// Higher levels of Zstandard gain from a window that exceeds a block, and need much memory.
+const PARALLEL_ZSTD_LEVEL_MAX: i32 = 9;
+/// More threads would wait for the one that fills their blocks.
+const THREADS_MAX: usize = 16;
 
 /// Compresses the output with the codec that the extension of the target names.
 pub(super) enum Compressor {
     Plain(File),
     Syncing(SyncingFile),
-    Gzip(GzEncoder<Box<dyn Write + Send>>),
+    /// Nothing has been written, so the level and the number of threads can still change.
+    Unstarted(File, Codec, usize),
+    Parallel(Box<BlockCompressor<File>>),
+    Gzip(GzEncoder<File>),
     Zstd(zstd::Encoder<'static, File>),
     Finished,
 }
@@ -30,42 +38,73 @@ impl std::fmt::Debug for Compressor {
 }
 
 impl Compressor {
-    pub(super) fn new(file: File, target: &Path) -> io::Result<Self> {
+    pub(super) fn new(file: File, target: &Path) -> Self {
         let extension = target.extension().map(OsStr::to_ascii_lowercase);
-        Ok(match extension.as_deref().and_then(OsStr::to_str) {
-            Some("gz") => Compressor::gzip(Box::new(file), flate2::Compression::default()),
-            Some("zst") => Compressor::Zstd(zstd::Encoder::new(file, 0)?),
+        match extension.as_deref().and_then(OsStr::to_str) {
+            Some("gz") => Compressor::Unstarted(file, Codec::Gzip(Default::default()), 1),
+            Some("zst") => Compressor::Unstarted(file, Codec::Zstd(0), 1),
             _ => Compressor::Plain(file),
-        })
+        }
     }
 
     /// Like [`Compressor::new`], for a regular file that will be synced.
-    pub(super) fn for_stage(file: File, target: &Path) -> io::Result<Self> {
-        Ok(match Compressor::new(file, target)? {
+    pub(super) fn for_stage(file: File, target: &Path) -> Self {
+        match Compressor::new(file, target) {
             Compressor::Plain(file) => Compressor::Syncing(SyncingFile::new(file)),
             other => other,
-        })
+        }
     }
 
-    fn gzip(file: Box<dyn Write + Send>, level: flate2::Compression) -> Self {
-        Compressor::Gzip(GzEncoder::new(file, level))
+    /// Sets the level and the number of threads. Nothing may have been written yet.
+    pub(super) fn configure(&mut self, options: &FileOptions) -> io::Result<()> {
+        let level = options.compression_level;
+        let Compressor::Unstarted(_, codec, thread_count) = self else {
+            return level.map_or(Ok(()), |level| Compression::None.check_level(level).map(drop));
+        };
+        match (&mut *codec, level) {
+            (_, None) => {}
+            (Codec::Gzip(current), Some(level)) => {
+                *current = flate2::Compression::new(Compression::Gzip.check_level(level)?.into());
+            }
+            (Codec::Zstd(current), Some(level)) => {
+                *current = Compression::Zstd.check_level(level)?.into();
+            }
+        }
+        if !matches!(*codec, Codec::Zstd(level) if level > PARALLEL_ZSTD_LEVEL_MAX) {
+            // A thread needs its input, its output and its tables, in the memory of a row group.
+            let memory_bytes = options.row_group_len_bytes.unwrap_or(usize::MAX);
+            let room = memory_bytes / (4 * codec.block_len_bytes());
+            *thread_count = options.thread_count.min(room).min(THREADS_MAX);
+        }
+        Ok(())
     }
 
-    /// Replaces the default level. Nothing may have been written yet.
-    pub(super) fn set_level(&mut self, level: u64) -> io::Result<()> {
+    /// Creates the encoder, unless there is one.
+    fn start(&mut self) -> io::Result<&mut Self> {
+        *self = match std::mem::replace(self, Compressor::Finished) {
+            Compressor::Unstarted(file, codec, thread_count @ 2..) => {
+                Compressor::Parallel(Box::new(BlockCompressor::new(file, codec, thread_count)))
+            }
+            Compressor::Unstarted(file, Codec::Gzip(level), _) => {
+                Compressor::Gzip(GzEncoder::new(file, level))
+            }
+            Compressor::Unstarted(file, Codec::Zstd(level), _) => {
+                Compressor::Zstd(zstd::Encoder::new(file, level)?)
+            }
+            started => started,
+        };
+        Ok(self)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
-            Compressor::Gzip(encoder) => {
-                let level = flate2::Compression::new(Compression::Gzip.check_level(level)?.into());
-                // An encoder writes an empty stream when it is dropped.
-                let sink: Box<dyn Write + Send> = Box::new(io::sink());
-                *self = Compressor::gzip(std::mem::replace(encoder.get_mut(), sink), level);
-                Ok(())
-            }
-            Compressor::Zstd(encoder) => {
-                let level = Compression::Zstd.check_level(level)?;
-                encoder.set_parameter(CParameter::CompressionLevel(level.into()))
-            }
-            _ => Compression::None.check_level(level).map(drop),
+            Compressor::Plain(file) => file.write(bytes),
+            Compressor::Syncing(file) => file.write(bytes),
+            Compressor::Unstarted(..) => self.start()?.write(bytes),
+            Compressor::Parallel(encoder) => encoder.write(bytes),
+            Compressor::Gzip(encoder) => encoder.write(bytes),
+            Compressor::Zstd(encoder) => encoder.write(bytes),
+            Compressor::Finished => Err(io::Error::other("the file has already been committed")),
         }
     }
 
@@ -74,6 +113,8 @@ impl Compressor {
         match std::mem::replace(self, Compressor::Finished) {
             Compressor::Plain(mut file) => file.flush(),
             Compressor::Syncing(mut file) => file.flush(),
+            mut empty @ Compressor::Unstarted(..) => empty.start()?.finish(),
+            Compressor::Parallel(encoder) => encoder.finish().map(drop),
             Compressor::Gzip(encoder) => encoder.finish().map(drop),
             Compressor::Zstd(encoder) => encoder.finish().map(drop),
             Compressor::Finished => Ok(()),
@@ -97,13 +138,7 @@ impl Handle {
 
 impl Write for Handle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let count = match &mut *self.compressor.lock() {
-            Compressor::Plain(file) => file.write(bytes),
-            Compressor::Syncing(file) => file.write(bytes),
-            Compressor::Gzip(encoder) => encoder.write(bytes),
-            Compressor::Zstd(encoder) => encoder.write(bytes),
-            Compressor::Finished => Err(io::Error::other("the file has already been committed")),
-        }?;
+        let count = self.compressor.lock().write(bytes)?;
         self.len_bytes.fetch_add(count as u64, Ordering::Relaxed);
         Ok(count)
     }

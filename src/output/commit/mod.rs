@@ -15,6 +15,7 @@
 
 pub(super) mod atomic_file;
 mod background_sync;
+mod block_compressor;
 mod case_folding;
 mod change;
 mod compressor;

@@ -434,7 +434,7 @@ impl Files {
                 .push(WrittenFile { partition: directory.to_string(), ..WrittenFile::default() });
             (written.len() - 1, file)
         };
-        file.set_compression_level(self.format, options)?;
+        file.configure_compression(self.format, options)?;
         let handle = file.handle();
         let len_bytes = handle.len_bytes();
         let writer = self.format.file_writer(Box::new(handle), &self.schema, options);
