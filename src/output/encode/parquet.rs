@@ -57,10 +57,7 @@ pub(super) struct ParquetWriter<W: Write + Send> {
     /// For each column, whether the file declares it as INT96.
     is_int96: Vec<bool>,
     logical: LogicalColumns,
-    encoders: ArrowRowGroupWriterFactory,
-    /// Encoders without dictionaries, once a column needs them.
-    plain_encoders: Option<ArrowRowGroupWriterFactory>,
-    pages: Arc<Pages>,
+    properties: WriterProperties,
     rows_max: Option<usize>,
     len_max_bytes: Option<usize>,
     group: Option<Group>,
@@ -79,17 +76,6 @@ struct Group {
 
 /// The pages of a column in the order of encoding, as alternating headers and bodies.
 type PageBuffers = Arc<Mutex<Vec<Bytes>>>;
-
-/// The writer of a file, which puts the Arrow schema into the footer, and its encoders.
-fn begin_file<W: Write + Send>(
-    out: W,
-    schema: &SchemaRef,
-    leaves: SchemaDescriptor,
-    properties: WriterProperties,
-) -> Result<(SerializedFileWriter<W>, ArrowRowGroupWriterFactory)> {
-    let options = ArrowWriterOptions::new().with_properties(properties).with_parquet_schema(leaves);
-    ArrowWriter::try_new_with_options(out, Arc::clone(schema), options)?.into_serialized_writer()
-}
 
 impl<W: Write + Send> ParquetWriter<W> {
     /// Begins a file. Where `schema` has microseconds, the rows may have nanoseconds.
@@ -126,22 +112,25 @@ impl<W: Write + Send> ParquetWriter<W> {
         let with_metadata =
             |fields: Vec<Field>| Schema::new_with_metadata(fields, metadata.clone());
         let (schema, leaves) = parquet_intervals::schemas(&with_metadata(encoded.collect()))?;
-        // The encoders get no annotations: they truncate the bounds of JSON within a character.
-        let (_, encoders) = begin_file(io::sink(), &schema, leaves.clone(), properties.clone())?;
         let annotated = logical.annotate(&leaves)?;
         let file = match template {
-            None => begin_file(out, &schema, annotated, properties)?.0,
+            None => {
+                // This puts the Arrow schema into the footer.
+                let options = ArrowWriterOptions::new()
+                    .with_properties(properties.clone())
+                    .with_parquet_schema(annotated);
+                let writer = ArrowWriter::try_new_with_options(out, Arc::clone(&schema), options)?;
+                writer.into_serialized_writer()?.0
+            }
             Some(template) => {
                 let (declared, _) = parquet_intervals::schemas(&with_metadata(fields))?;
                 let footer = template.declare(&declared, &annotated)?;
                 let properties =
-                    properties.into_builder().set_key_value_metadata(Some(footer.metadata));
+                    properties.clone().into_builder().set_key_value_metadata(Some(footer.metadata));
                 let root = footer.leaves.root_schema_ptr();
                 SerializedFileWriter::new(out, root, Arc::new(properties.build()))?
             }
         };
-        let pages = Arc::new(Pages::default());
-        let encoders = encoders.with_page_store_factory(Arc::clone(&pages) as _);
         let (group, group_count) = (None, 0);
         Ok(ParquetWriter {
             file,
@@ -149,9 +138,7 @@ impl<W: Write + Send> ParquetWriter<W> {
             leaves,
             is_int96,
             logical,
-            encoders,
-            plain_encoders: None,
-            pages,
+            properties,
             rows_max,
             len_max_bytes,
             group,
@@ -161,37 +148,23 @@ impl<W: Write + Send> ParquetWriter<W> {
     }
 
     /// Begins a row group, whose first rows decide which columns get a dictionary.
-    fn begin_group(&mut self, batch: &RecordBatch) -> Result<Group> {
-        let columns = self.encoders.create_column_writers(self.group_count)?;
-        let mut group =
-            Group { columns, pages: self.pages.take(), queue: Queue::default(), row_count: 0 };
-        let (properties, leaves) = (self.file.properties(), &self.leaves);
-        let is_plain = |leaf: usize| {
-            let column = batch.column(leaves.get_column_root_idx(leaf));
-            would_overflow(column, properties.dictionary_page_size_limit())
-        };
-        let is_plain: Vec<bool> = (0..group.columns.len()).map(is_plain).collect();
-        if !is_plain.contains(&true) {
-            return Ok(group);
-        }
-        let encoders = match &mut self.plain_encoders {
-            Some(encoders) => encoders,
-            none => {
-                // Encoders take their properties from a file, so they get one that is discarded.
-                let plain =
-                    properties.as_ref().clone().into_builder().set_dictionary_enabled(false);
-                let (_, encoders) =
-                    begin_file(io::sink(), &self.schema, leaves.clone(), plain.build())?;
-                none.insert(encoders.with_page_store_factory(Arc::clone(&self.pages) as _))
-            }
-        };
-        let columns = encoders.create_column_writers(self.group_count)?;
-        for (leaf, (column, pages)) in columns.into_iter().zip(self.pages.take()).enumerate() {
-            if is_plain[leaf] {
-                (group.columns[leaf], group.pages[leaf]) = (column, pages);
+    fn begin_group(&self, batch: &RecordBatch) -> Result<Group> {
+        let mut properties = self.properties.clone().into_builder();
+        for (idx, leaf) in self.leaves.columns().iter().enumerate() {
+            let column = batch.column(self.leaves.get_column_root_idx(idx));
+            if would_overflow(column, self.properties.dictionary_page_size_limit()) {
+                properties = properties.set_column_dictionary_enabled(leaf.path().clone(), false);
             }
         }
-        Ok(group)
+        // Encoders take their properties from a file, so they get one that is discarded. It has no
+        // annotations, with which they would truncate the bounds of JSON within a character.
+        let root = self.leaves.root_schema_ptr();
+        let file = SerializedFileWriter::new(io::sink(), root, Arc::new(properties.build()))?;
+        let pages = Arc::new(Pages::default());
+        let columns = ArrowRowGroupWriterFactory::new(&file, Arc::clone(&self.schema))
+            .with_page_store_factory(Arc::clone(&pages) as _)
+            .create_column_writers(self.group_count)?;
+        Ok(Group { columns, pages: pages.take(), queue: Queue::default(), row_count: 0 })
     }
 
     /// Encodes as many rows as the group has room for; returns how many.

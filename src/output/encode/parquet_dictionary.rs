@@ -26,11 +26,28 @@ pub(super) fn would_overflow(column: &ArrayRef, limit_bytes: usize) -> bool {
         hashes = nulls.valid_indices().map(|row| hashes[row]).collect();
     }
     let count = hashes.len();
-    hashes.sort_unstable();
-    hashes.dedup();
     // The birthday problem: n draws from d values repeat about n² / 2d times.
-    let distinct = count * count / (2 * (count - hashes.len() + 1));
+    let distinct = count * count / (2 * (count_repeats(&hashes) + 1));
     count >= SAMPLE_MIN && distinct * unshared_len_bytes(&sample) / sample.len() > limit_bytes
+}
+
+/// How many of at most [`SAMPLE_MAX`] hashes equal an earlier one.
+fn count_repeats(hashes: &[u64]) -> usize {
+    // Open addressing. A slot has the index of a hash, or a greater number while it is empty.
+    let mut slots = vec![u16::MAX; (hashes.len() * 8).next_power_of_two()];
+    let (mask, mut count) = (slots.len() - 1, 0);
+    for (idx, hash) in hashes.iter().enumerate() {
+        let mut slot = *hash as usize & mask;
+        while let Some(earlier) = hashes.get(usize::from(slots[slot])) {
+            if earlier == hash {
+                count += 1;
+                break;
+            }
+            slot = (slot + 1) & mask;
+        }
+        slots[slot] = idx as u16;
+    }
+    count
 }
 
 #[cfg(test)]
@@ -40,6 +57,11 @@ mod tests {
     use datafusion::arrow::array::Int64Array;
 
     use super::*;
+
+    #[test]
+    fn hashes_that_share_a_slot_are_not_repeats() {
+        assert_eq!(count_repeats(&[u64::MAX, 1023, 0, 1023, 0, 1023]), 3);
+    }
 
     #[test]
     fn only_columns_with_hardly_any_repeats_overflow() {
