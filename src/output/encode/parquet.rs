@@ -22,8 +22,8 @@ use datafusion::arrow::datatypes::{
 use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{
-    ArrowColumnWriter, ArrowRowGroupWriterFactory, ArrowWriterOptions, PageKey, PageStore,
-    PageStoreArgs, PageStoreFactory,
+    ArrowRowGroupWriterFactory, ArrowWriterOptions, PageKey, PageStore, PageStoreArgs,
+    PageStoreFactory,
 };
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
@@ -38,15 +38,10 @@ use super::parquet_dictionary::would_overflow;
 use super::parquet_int96;
 use super::parquet_intervals::{self, encode_intervals};
 use super::parquet_logical::LogicalColumns;
-use super::parquet_queue::Queue;
+use super::parquet_queue::Encoders;
 use super::parquet_template::{ParquetTemplate, declare_chunk};
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::format::RowWriter;
-
-/// The limit for rows that wait to be encoded.
-const QUEUE_LEN_MAX_BYTES: usize = 24 << 20;
-/// The same for a writer with one thread, which may be one of many.
-const SERIAL_QUEUE_LEN_MAX_BYTES: usize = 1 << 20;
 
 /// Writes rows as one Parquet file.
 pub(super) struct ParquetWriter<W: Write + Send> {
@@ -67,9 +62,8 @@ pub(super) struct ParquetWriter<W: Write + Send> {
 
 /// A row group that is being encoded.
 struct Group {
-    columns: Vec<ArrowColumnWriter>,
+    columns: Encoders,
     pages: Vec<PageBuffers>,
-    queue: Queue,
     /// Includes the rows in the queue.
     row_count: usize,
 }
@@ -164,7 +158,8 @@ impl<W: Write + Send> ParquetWriter<W> {
         let columns = ArrowRowGroupWriterFactory::new(&file, Arc::clone(&self.schema))
             .with_page_store_factory(Arc::clone(&pages) as _)
             .create_column_writers(self.group_count)?;
-        Ok(Group { columns, pages: pages.take(), queue: Queue::default(), row_count: 0 })
+        let columns = Encoders::new(columns, self.thread_count);
+        Ok(Group { columns, pages: pages.take(), row_count: 0 })
     }
 
     /// Encodes as many rows as the group has room for; returns how many.
@@ -176,17 +171,18 @@ impl<W: Write + Send> ParquetWriter<W> {
         let group = self.group.insert(group);
         let room = self.rows_max.map_or(usize::MAX, |max| max - group.row_count);
         // Estimate how many rows fit from the average size of the earlier ones.
-        let room = match self.len_max_bytes.zip(group.len_bytes().checked_div(group.row_count)) {
-            Some((max, row_len)) => {
-                let left = max.saturating_sub(group.len_bytes());
-                room.min(left.checked_div(row_len).unwrap_or(usize::MAX).max(1))
-            }
-            None => room,
-        };
+        let room =
+            match self.len_max_bytes.zip(group.columns.len_bytes().checked_div(group.row_count)) {
+                Some((max, row_len)) => {
+                    let left = max.saturating_sub(group.columns.len_bytes());
+                    room.min(left.checked_div(row_len).unwrap_or(usize::MAX).max(1))
+                }
+                None => room,
+            };
         let rows = batch.slice(0, room.min(batch.num_rows()));
         for (idx, (field, array)) in self.schema.fields().iter().zip(rows.columns()).enumerate() {
             if let (true, DataType::Timestamp(unit, _)) = (self.is_int96[idx], array.data_type()) {
-                group.queue.push(field, parquet_int96::encode_timestamps(array, *unit)?)?;
+                group.columns.queue.push(field, parquet_int96::encode_timestamps(array, *unit)?)?;
                 continue;
             }
             let finest = match has_nanoseconds(field.data_type()) {
@@ -194,32 +190,32 @@ impl<W: Write + Send> ParquetWriter<W> {
                 false => TimeUnit::Microsecond,
             };
             let array = storable_column(array, finest).map_err(ParquetError::from)?;
-            group.queue.push(field, encode_intervals(self.logical.encode(idx, array)?, field)?)?;
+            group
+                .columns
+                .queue
+                .push(field, encode_intervals(self.logical.encode(idx, array)?, field)?)?;
         }
-        let queue_len_max =
-            if self.thread_count > 1 { QUEUE_LEN_MAX_BYTES } else { SERIAL_QUEUE_LEN_MAX_BYTES };
         // Only encoded rows have a known length, so none wait once the group is half full.
-        if group.queue.len_bytes >= queue_len_max
-            || self.len_max_bytes.is_some_and(|max| group.len_bytes() >= max / 2)
-        {
-            group.queue.encode(&mut group.columns, self.thread_count)?;
+        match self.len_max_bytes.is_some_and(|max| group.columns.len_bytes() >= max / 2) {
+            true => group.columns.encode()?,
+            false => group.columns.encode_if_full()?,
         }
         group.row_count += rows.num_rows();
         let is_full = self.rows_max.is_some_and(|max| group.row_count >= max)
-            || self.len_max_bytes.is_some_and(|max| group.len_bytes() >= max);
+            || self.len_max_bytes.is_some_and(|max| group.columns.len_bytes() >= max);
         if is_full {
             self.end_group()?;
         }
         Ok(rows.num_rows())
     }
 
-    fn end_group(&mut self) -> Result<()> {
-        let Some(mut group) = self.group.take() else { return Ok(()) };
-        group.queue.encode(&mut group.columns, self.thread_count)?;
+    fn end_group(&mut self) -> io::Result<()> {
+        let Some(group) = self.group.take() else { return Ok(()) };
+        let chunks = group.columns.close()?;
         let declared = self.file.schema_descr().columns().to_vec();
         let mut written = self.file.next_row_group()?;
-        for ((column, buffers), leaf) in group.columns.into_iter().zip(group.pages).zip(declared) {
-            let close = declare_chunk(column.close()?.close().clone(), leaf)?;
+        for ((chunk, buffers), leaf) in chunks.into_iter().zip(group.pages).zip(declared) {
+            let close = declare_chunk(chunk, leaf)?;
             let buffers = std::mem::take(&mut *buffers.lock());
             let (pages, close) = with_checksums(buffers, close)?;
             written.append_column(&pages, close)?;
@@ -227,13 +223,6 @@ impl<W: Write + Send> ParquetWriter<W> {
         written.close()?;
         self.group_count += 1;
         Ok(())
-    }
-}
-
-impl Group {
-    fn len_bytes(&self) -> usize {
-        let encoded = self.columns.iter().map(ArrowColumnWriter::get_estimated_total_bytes);
-        encoded.sum::<usize>() + self.queue.len_bytes
     }
 }
 
@@ -543,7 +532,7 @@ mod tests {
 
     #[test]
     fn queued_rows_give_the_same_file() {
-        let [queued, direct] = [true, false].map(|is_queued| {
+        let [queued, direct, background] = ["queued", "direct", "background"].map(|mode| {
             let (mut bytes, schema) = (Vec::new(), rows(0, 3000).schema());
             let writer =
                 ParquetWriter::new(&mut bytes, &schema, (WriterProperties::default(), None), 2);
@@ -551,15 +540,19 @@ mod tests {
             for start in [0, 3000, 6000] {
                 writer.write(&rows(start, 3000).slice(1, 2900)).expect("written");
                 let group = writer.group.as_mut().expect("a group");
-                assert!(group.queue.len_bytes > 0);
-                if !is_queued {
-                    group.queue.encode(&mut group.columns, 1).expect("encoded");
+                assert!(group.columns.queue.len_bytes > 0);
+                if mode == "direct" {
+                    group.columns.encode().expect("encoded");
+                } else if mode == "background" {
+                    group.columns.queue.len_bytes = 1 << 30;
+                    group.columns.encode_if_full().expect("started");
+                    assert_eq!(group.columns.queue.len_bytes, 0);
                 }
             }
             writer.finish().expect("written");
             bytes
         });
-        assert!(queued == direct);
+        assert!(queued == direct && queued == background);
     }
 
     #[test]

@@ -1,21 +1,93 @@
 //! A queue of batches for the Parquet writer, which are then encoded one column at a time.
 //!
 //! The dictionaries of all columns do not fit in the processor's cache together, so encoding batch
-//! by batch misses it on most values. Threads also wait for each other less often.
+//! by batch misses it on most values. Threads also wait for each other less often. With several
+//! threads, a full queue is encoded in the background while the next one fills.
 
+use std::cmp::Reverse;
+use std::io;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::datatypes::FieldRef;
 use parking_lot::Mutex;
 use parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowLeafColumn, compute_leaves};
+use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
 use swath_common::parallel::in_parallel;
 
 use crate::partition::buffer::unshared_len_bytes;
+use crate::workers::Workers;
 
 /// Fewer values are encoded faster than threads are started.
 const PARALLEL_VALUES_MIN: usize = 16_384;
+
+/// The limit for rows that wait to be encoded. As many are encoded in the background.
+const QUEUE_LEN_MAX_BYTES: usize = 12 << 20;
+/// The limit for a writer with one thread, which may be one of many.
+const SERIAL_QUEUE_LEN_MAX_BYTES: usize = 1 << 20;
+
+/// The encoders of the leaf columns of a row group.
+pub(super) struct Encoders {
+    pub(super) queue: Queue,
+    /// Empty while the background has them.
+    columns: Vec<ArrowColumnWriter>,
+    background: Workers<Result<Vec<ArrowColumnWriter>>>,
+    /// The size of what the background has, from when it started. So the boundaries of row groups
+    /// do not depend on its progress.
+    background_len_bytes: usize,
+    thread_count: usize,
+}
+
+impl Encoders {
+    pub(super) fn new(columns: Vec<ArrowColumnWriter>, thread_count: usize) -> Self {
+        let (queue, background) = (Queue::default(), Workers::new(1));
+        Encoders { queue, columns, background, background_len_bytes: 0, thread_count }
+    }
+
+    /// The estimated size of the row group. It is too high while rows are not encoded.
+    pub(super) fn len_bytes(&self) -> usize {
+        let encoded = self.columns.iter().map(ArrowColumnWriter::get_estimated_total_bytes);
+        encoded.sum::<usize>() + self.background_len_bytes + self.queue.len_bytes
+    }
+
+    /// Starts to encode the queue if it is full.
+    pub(super) fn encode_if_full(&mut self) -> io::Result<()> {
+        let thread_count = self.thread_count;
+        if thread_count <= 1 && self.queue.len_bytes >= SERIAL_QUEUE_LEN_MAX_BYTES {
+            return self.encode();
+        }
+        if self.queue.len_bytes < QUEUE_LEN_MAX_BYTES {
+            return Ok(());
+        }
+        self.wait()?;
+        self.background_len_bytes = self.len_bytes();
+        let (queue, columns) = (std::mem::take(&mut self.queue), std::mem::take(&mut self.columns));
+        self.background.start(move || queue.encode(columns, thread_count, Ok))
+    }
+
+    /// Encodes all rows before it returns.
+    pub(super) fn encode(&mut self) -> io::Result<()> {
+        self.wait()?;
+        let (queue, columns) = (std::mem::take(&mut self.queue), std::mem::take(&mut self.columns));
+        self.columns = queue.encode(columns, self.thread_count, Ok)?;
+        Ok(())
+    }
+
+    /// Encodes all rows, and ends the column chunks.
+    pub(super) fn close(mut self) -> io::Result<Vec<ColumnCloseResult>> {
+        self.wait()?;
+        let close = |column: ArrowColumnWriter| column.close().map(|chunk| chunk.close().clone());
+        Ok(self.queue.encode(self.columns, self.thread_count, close)?)
+    }
+
+    fn wait(&mut self) -> io::Result<()> {
+        if let Some(columns) = self.background.next_beyond(0)? {
+            (self.columns, self.background_len_bytes) = (columns?, 0);
+        }
+        Ok(())
+    }
+}
 
 /// Values that have not been encoded yet.
 #[derive(Default)]
@@ -48,16 +120,20 @@ impl Queue {
         Ok(())
     }
 
-    /// Empties the queue into the encoders of the leaf columns.
-    pub(super) fn encode(
-        &mut self,
-        columns: &mut [ArrowColumnWriter],
+    /// Writes the values to the encoders of the leaf columns, and passes each encoder to `finish`.
+    fn encode<T: Send>(
+        self,
+        columns: Vec<ArrowColumnWriter>,
         thread_count: usize,
-    ) -> Result<()> {
-        let Queue { leaves, value_count, .. } = std::mem::take(self);
-        let columns: Vec<_> = columns.iter_mut().map(Mutex::new).collect();
-        let write = |idx: usize| -> Result<()> {
-            let mut column = columns[idx].lock();
+        finish: fn(ArrowColumnWriter) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        let Queue { leaves, value_count, .. } = self;
+        // The largest columns go first, so that the threads end at about the same time.
+        let mut order: Vec<usize> = (0..columns.len()).collect();
+        order.sort_by_key(|idx| Reverse(columns[*idx].get_estimated_total_bytes()));
+        let columns: Vec<_> = columns.into_iter().map(|column| Mutex::new(Some(column))).collect();
+        let write = |idx: usize| -> Result<T> {
+            let mut column = columns[idx].lock().take().expect("each column is written once");
             for batch in leaves.chunks_exact(columns.len()) {
                 match &batch[idx] {
                     Leaf::Nested(leaf) => column.write(leaf)?,
@@ -66,12 +142,13 @@ impl Queue {
                     }
                 }
             }
-            Ok(())
+            finish(column)
         };
         let failed = || Err(ParquetError::General("a column encoder failed".into()));
         let thread_count = if value_count >= PARALLEL_VALUES_MIN { thread_count } else { 1 };
-        in_parallel(columns.len(), thread_count, write)
-            .into_iter()
-            .try_for_each(|result| result.unwrap_or_else(failed))
+        let results = in_parallel(order.len(), thread_count, |at| write(order[at]));
+        let mut results: Vec<_> = order.into_iter().zip(results).collect();
+        results.sort_by_key(|(idx, _)| *idx);
+        results.into_iter().map(|(_, result)| result.unwrap_or_else(failed)).collect()
     }
 }
