@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
+use swath_common::parallel::map_in_parallel;
 use swath_common::platform::files::sync_file;
 use swath_common::platform::locks::{OPENS_DIRECTORIES, try_advisory_lock};
 use swath_common::platform::rename::{exchange, rename};
@@ -15,6 +16,9 @@ use swath_storage::sandbox::Sandbox;
 pub(super) const STAGE_LOCK: &str = ".swath.lock";
 /// The suffix of a staging directory that is being deleted.
 const SWEPT_SUFFIX: &str = "-swept";
+/// The syncs that wait for the disk at once, which lets the system merge their flushes. Fewer syncs
+/// than this start no threads.
+pub(crate) const SYNCS_MAX: usize = 16;
 
 /// The local file system, restricted to a sandbox.
 #[derive(Debug, Clone)]
@@ -128,6 +132,17 @@ impl Disk {
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
             result => result,
         }
+    }
+}
+
+/// Calls `sync` for each directory, in parallel if they are many.
+pub(crate) fn sync_each(
+    directories: Vec<&Path>,
+    sync: impl Fn(&Path) -> io::Result<()> + Sync,
+) -> io::Result<()> {
+    match directories.len() < SYNCS_MAX {
+        true => directories.into_iter().try_for_each(sync),
+        false => map_in_parallel(directories, SYNCS_MAX, sync).into_iter().collect(),
     }
 }
 

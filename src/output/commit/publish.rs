@@ -13,6 +13,7 @@ use swath_common::platform::paths::portable_path;
 use swath_common::platform::rename::REPLACES_DIRECTORIES;
 use swath_storage::two_phase::{BEGIN, COMMIT};
 
+use super::fs_ops::sync_each;
 use super::journal::{Change, Journal, batch_marker_name};
 use super::late_writes::read_stamps;
 use super::listing::{collect_files, contains_files};
@@ -73,7 +74,7 @@ impl Commit {
         let ancestors =
             self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors());
         let directories: BTreeSet<&Path> = ancestors.chain([Path::new("")]).collect();
-        directories.into_iter().rev().try_for_each(|directory| {
+        sync_each(directories.into_iter().rev().collect(), |directory| {
             self.commit_point.check().map_err(io::Error::other)?;
             self.disk.sync_directory(&root.join(directory))
         })

@@ -21,7 +21,7 @@ use swath_storage::table_format::TableFormat;
 
 use crate::commit::atomic_file::OutputFile;
 use crate::commit::destination::join;
-use crate::commit::fs_ops::Disk;
+use crate::commit::fs_ops::{Disk, sync_each};
 use crate::commit::stage::Stage;
 use crate::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal, check_within};
 
@@ -160,7 +160,8 @@ impl DataFiles {
         let entries = files.iter().map(Path::new).chain(directories.iter().map(PathBuf::as_path));
         let parents: BTreeSet<&Path> = entries.filter_map(Path::parent).collect();
         let fail = |error: io::Error| Error::cannot_write(Path::new(&self.root), &error);
-        parents.into_iter().try_for_each(|parent| self.disk.sync_directory(parent)).map_err(fail)
+        sync_each(parents.into_iter().collect(), |parent| self.disk.sync_directory(parent))
+            .map_err(fail)
     }
 
     /// Keeps the files, because the log may refer to them.

@@ -5,7 +5,7 @@
 //! all further partitions are sorted on disk and written at the end. With sorted rows, only the
 //! last file of each buffer stays open.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,11 +26,13 @@ use super::existing::ExistingPartitions;
 use super::names;
 use crate::commit::atomic_file::OutputFile;
 use crate::commit::destination::Destination;
+use crate::commit::fs_ops::SYNCS_MAX;
 use crate::commit::{
     Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, FilePattern, IfExists,
 };
 use crate::format::{FileOptions, OutputFormat, RowWriter};
 use crate::transaction::PendingWrites;
+use crate::workers::Workers;
 
 /// Each open file takes two file descriptors.
 const OPEN_FILES_MAX: usize = 128;
@@ -39,6 +41,8 @@ const COLUMN_ENCODER_BYTES: usize = 1 << 20;
 const BUFFER_LEN_MAX_BYTES: usize = 64 << 20;
 /// The size of the first buffer, if its partitions need too many files.
 const UNSPILLED_LEN_MAX_BYTES: usize = 512 << 20;
+/// Larger files are synced and uploaded by the threads that encode, which bounds the memory.
+const BACKGROUND_LEN_MAX_BYTES: u64 = 1 << 20;
 /// A file can end only between two slices of a batch, of which it has at least this many.
 const SLICES_PER_FILE: u64 = 16;
 
@@ -136,6 +140,8 @@ pub struct PartitionedWriter {
 
 /// Creates and finishes the files of a commit, from any thread.
 struct Files {
+    /// Each returns the number and the size of a file. They end before the destination cleans up.
+    syncs: Mutex<Workers<Result<(usize, u64)>>>,
     destination: Box<dyn Destination>,
     /// An entry for each file that was created.
     written: Mutex<Vec<WrittenFile>>,
@@ -215,6 +221,7 @@ impl PartitionedWriter {
             factory.create(&keys, options.buffer_len_bytes(), options.commit_point.clone())
         });
         let files = Files {
+            syncs: Mutex::new(Workers::new(SYNCS_MAX)),
             destination,
             written: Mutex::default(),
             format,
@@ -311,31 +318,36 @@ impl PartitionedWriter {
         let batches = batches.iter().map(project).collect::<Result<Vec<_>>>()?;
         let last_key = partitions.last().map(|partition| &partition.key);
         let stays_open = |key| !is_last && (!is_sorted || Some(key) == last_key);
-        for group in partitions.chunks(self.open_files_max) {
-            let mut tasks = Vec::with_capacity(group.len());
-            for partition in group {
-                let open = match self.open.remove(&partition.key) {
-                    Some(open) => open,
-                    None => {
-                        let directory = self.directory_of(partition)?;
-                        self.files.open_partition(directory, count)?
-                    }
-                };
-                tasks.push((partition, open));
-            }
-            let files = &self.files;
-            let kept =
-                try_map_parallel(tasks, files.file.thread_count, |(partition, mut open)| {
-                    for rows in partition.gather(&batches) {
-                        files.write(&mut open, &rows.map_err(data_error)?)?;
-                    }
-                    if stays_open(&partition.key) {
-                        return Ok(Some((partition.key.clone(), open)));
-                    }
-                    files.finish(open.file).map(|()| None)
-                })?;
-            self.open.extend(kept.into_iter().flatten());
+        let mut tasks = VecDeque::with_capacity(partitions.len());
+        for partition in partitions {
+            let open = self.open.remove(&partition.key);
+            let directory =
+                if open.is_some() { String::new() } else { self.directory_of(partition)? };
+            tasks.push_back((partition, open, directory));
         }
+        let (files, tasks, kept) = (&self.files, Mutex::new(tasks), Mutex::new(Vec::new()));
+        let write_all = || -> Result<()> {
+            loop {
+                // Files are created under the lock, so that their numbers follow the keys.
+                let mut rest = tasks.lock();
+                let Some((partition, open, directory)) = rest.pop_front() else { return Ok(()) };
+                let mut open = open.map_or_else(|| files.open_partition(directory, count), Ok)?;
+                drop(rest);
+                for rows in partition.gather(&batches) {
+                    files.write(&mut open, &rows.map_err(data_error)?)?;
+                }
+                match stays_open(&partition.key) {
+                    true => kept.lock().push((partition.key.clone(), open)),
+                    false => files.finish(open.file)?,
+                }
+            }
+        };
+        let thread_count =
+            files.file.thread_count.min(partitions.len()).clamp(1, self.open_files_max);
+        try_map_parallel(vec![(); thread_count], thread_count, |()| {
+            write_all().inspect_err(|_| tasks.lock().clear())
+        })?;
+        self.open.extend(kept.into_inner());
         let is_done =
             |key: &[u8]| is_last || is_sorted && last_key.is_none_or(|last| **last != *key);
         let done = self.open.extract_if(.., |key, _| is_done(key)).collect();
@@ -384,6 +396,7 @@ impl PartitionedWriter {
             sorter.finish(&mut |batch| self.buffer_rows(batch))?;
             self.flush(true)?;
         }
+        self.files.wait_for_syncs(0)?;
         Ok(StagedFiles {
             destination: self.files.destination,
             written: self.files.written.into_inner(),
@@ -467,14 +480,34 @@ impl Files {
         Ok(())
     }
 
+    /// Ends a file. If there are many small ones, other threads wait for the disk or the store.
     fn finish(&self, open: OpenFile) -> Result<()> {
-        let OpenFile { number, file, writer, row_count, .. } = open;
+        let OpenFile { number, file, writer, row_count, len_bytes } = open;
         writer.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
-        let len_bytes = file.check(self.format, row_count)?;
-        file.publish()?;
-        let mut written = self.written.lock();
-        (written[number].row_count, written[number].len_bytes) = (row_count, len_bytes);
+        self.written.lock()[number].row_count = row_count;
+        let format = self.format;
+        let sync = move || -> Result<(usize, u64)> {
+            let len_bytes = file.check(format, row_count)?;
+            file.publish().map(|()| (number, len_bytes))
+        };
+        if number < SYNCS_MAX || len_bytes.load(Ordering::Relaxed) > BACKGROUND_LEN_MAX_BYTES {
+            return sync().map(|synced| self.record_len(synced));
+        }
+        self.syncs.lock().start(sync).map_err(thread_error)?;
+        let room = self.options.memory_bytes / BACKGROUND_LEN_MAX_BYTES as usize;
+        self.wait_for_syncs(SYNCS_MAX.min(room))
+    }
+
+    fn wait_for_syncs(&self, pending_max: usize) -> Result<()> {
+        let mut syncs = self.syncs.lock();
+        while let Some(synced) = syncs.next_beyond(pending_max).map_err(thread_error)? {
+            self.record_len(synced?);
+        }
         Ok(())
+    }
+
+    fn record_len(&self, (number, len_bytes): (usize, u64)) {
+        self.written.lock()[number].len_bytes = len_bytes;
     }
 }
 
@@ -504,6 +537,10 @@ pub(crate) fn try_map_parallel<T: Send, R: Send>(
     let results = in_parallel(items.len(), thread_count, |idx| items[idx].lock().take().map(&task));
     let failed = || Err(Error::internal("a writer thread failed"));
     results.into_iter().map(|result| result.flatten().unwrap_or_else(failed)).collect()
+}
+
+fn thread_error(error: std::io::Error) -> Error {
+    Error::internal(error.to_string())
 }
 
 fn data_error(error: ArrowError) -> Error {
