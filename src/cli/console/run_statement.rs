@@ -290,20 +290,19 @@ impl StatementRunner<'_> {
         out: Box<dyn Write + Send + 'a>,
         schema: &SchemaRef,
     ) -> io::Result<Box<dyn RowWriter + 'a>> {
-        let row_group_len_bytes = Some(self.session.row_group_len_max_bytes());
-        OutputFormat::Parquet.file_writer(
-            out,
-            schema,
-            &FileOptions {
-                row_group_len_bytes,
-                thread_count: self.table.thread_count,
-                ..FileOptions::default()
-            },
-        )
+        OutputFormat::Parquet.file_writer(out, schema, &self.file_options())
+    }
+
+    fn file_options(&self) -> FileOptions {
+        FileOptions {
+            row_group_len_bytes: Some(self.session.row_group_len_max_bytes()),
+            thread_count: self.table.thread_count,
+            ..FileOptions::default()
+        }
     }
 
     fn output(&self, path: &Path, format: OutputFormat) -> Result<OutputFile> {
-        match self.destination {
+        let file = match self.destination {
             Destination::JobResult(_) => {
                 OutputFile::create(path, self.session.objects(), &Sandbox::default())
             }
@@ -312,7 +311,9 @@ impl StatementRunner<'_> {
                 OutputFile::open_for_append(path, self.session.objects(), self.session.sandbox())
             }
             _ => self.session.output(path),
-        }
+        }?;
+        file.configure_compression(format, &self.file_options())?;
+        Ok(file)
     }
 
     /// The table options for a file or a pipe: no colors and no truncation.
