@@ -60,6 +60,23 @@ fn every_type_of_key_is_sorted_as_the_buffer_groups_it() {
 }
 
 #[test]
+fn files_of_many_threads_are_numbered_by_key_and_report_their_sizes() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (query, target) = (rows("100 + i % 200"), directory.path().join("t"));
+    let sql = format!(
+        "COPY ({query}) TO '{}' (FORMAT parquet, PARTITION_BY (k), RETURN_STATS)",
+        target.display()
+    );
+    let engine = Engine::builder().threads(4).build().expect("opens");
+    let files = crate::slt::rows(&engine.query(&sql).expect("writes"));
+    assert_eq!(files.len(), 200);
+    for (key, file) in (100..).zip(files) {
+        let len = fs::metadata(&file[0]).expect("published").len();
+        assert_eq!(file[1..], ["200".to_string(), len.to_string(), format!("k={key}")]);
+    }
+}
+
+#[test]
 fn standard_input_is_read_once() {
     let padding = "x".repeat(300);
     let lines: Vec<String> = (0..40000).map(|i| format!("{},{i}{padding}\n", i % 20)).collect();
