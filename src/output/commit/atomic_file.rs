@@ -172,9 +172,11 @@ impl OutputFile {
         if format == OutputFormat::Parquet {
             return Ok(());
         }
+        // After a failure, blocks would leave an unfinished gzip member before the next append.
+        let thread_count = if self.direct_file().is_some() { 1 } else { options.thread_count };
         self.compressor
             .lock()
-            .configure(options)
+            .configure(&FileOptions { thread_count, ..options.clone() })
             .map_err(|error| Error::cannot_write(&self.target, &error))
     }
 
