@@ -8,5 +8,6 @@ mod range_joins;
 mod row_order;
 mod selective_scans;
 mod sorts;
+mod top_counts;
 mod window_spill;
 mod windows;

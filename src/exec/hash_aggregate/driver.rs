@@ -20,6 +20,8 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
+use super::deferred_rows::{DeferredRows, assign_buckets};
+use super::input::Input;
 use super::partitioning::{HashPartitions, chunks, ranges};
 use super::rows::Rows;
 use super::scatter::PendingRows;
@@ -28,6 +30,7 @@ use super::shared_tables::{
 };
 use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{FinishedGroups, Table};
+use super::top_counts::{CountBound, TopCounts};
 use super::top_keys::KeyBound;
 use crate::YieldTimer;
 use crate::spill::LowMemoryMode;
@@ -42,16 +45,19 @@ const PARTITIONS_FOR_STRING_STATES: usize = 8;
 const PARTITIONS_FOR_ROWS: usize = 256;
 const PARTITIONS_FOR_STRING_ROWS: usize = 64;
 
+pub(super) type RowStream = BoxStream<'static, Result<Rows>>;
+
 /// One execution of an aggregation, shared by all its input and output partitions.
 pub(super) struct Aggregation {
     pub(super) context: Arc<SpillContext>,
     /// The number of output partitions.
-    output_count: usize,
+    pub(super) output_count: usize,
     pub(super) bound: Option<KeyBound>,
+    pub(super) count_bound: Option<CountBound>,
     /// Created on first use.
     shared: Mutex<Option<Arc<SharedTables>>>,
     /// The local tables that were handed over.
-    partial_states: Mutex<Vec<Arc<PartialStates>>>,
+    pub(super) partial_states: Mutex<Vec<Arc<PartialStates>>>,
     /// Set when a reservation fails, and never cleared. All groups then go through spill files.
     is_spilling: AtomicBool,
     spilled: Mutex<Option<SpillWriter>>,
@@ -59,7 +65,9 @@ pub(super) struct Aggregation {
 
 /// The groups of a local table that was handed over to the output partitions.
 pub(super) struct PartialStates {
-    groups: FinishedGroups,
+    pub(super) groups: FinishedGroups,
+    /// The hash bucket of each group, if there is a [`CountBound`].
+    pub(super) buckets: Vec<u32>,
     /// The indices of the groups in each hash partition.
     indices: Vec<UInt32Array>,
 }
@@ -77,15 +85,17 @@ impl Aggregation {
         context: Arc<SpillContext>,
         output_count: usize,
         bound: Option<KeyBound>,
+        top_counts: Option<TopCounts>,
     ) -> Self {
-        let is_spilling = AtomicBool::new(LowMemoryMode::is_on(&context.task_context));
+        let is_spilling = LowMemoryMode::is_on(&context.task_context);
         Aggregation {
             context,
             output_count,
             bound,
+            count_bound: top_counts.filter(|_| !is_spilling).map(CountBound::new),
             shared: Mutex::default(),
             partial_states: Mutex::default(),
-            is_spilling,
+            is_spilling: AtomicBool::new(is_spilling),
             spilled: Mutex::new(None),
         }
     }
@@ -125,7 +135,27 @@ impl Aggregation {
     pub(super) fn start_spilling_unless(&self, fits: bool) {
         if !fits {
             self.is_spilling.store(true, Ordering::Relaxed);
+            if let Some(deferred) = self.deferred() {
+                deferred.close();
+            }
         }
+    }
+
+    pub(super) fn deferred(&self) -> Option<&DeferredRows> {
+        self.count_bound.as_ref().map(|bound| &bound.deferred)
+    }
+
+    fn evaluate_input(
+        &self,
+        input: SendableRecordBatchStream,
+        metrics: &BaselineMetrics,
+    ) -> RowStream {
+        let input = Input::new(&self.context.spec, input, metrics.elapsed_compute().clone());
+        let next = |mut input: Input| async move {
+            let rows = input.next_rows().await.transpose()?;
+            Some((rows, input))
+        };
+        futures::stream::unfold(input, next).boxed()
     }
 
     /// Consumes one input partition.
@@ -135,6 +165,7 @@ impl Aggregation {
         input: SendableRecordBatchStream,
         metrics: BaselineMetrics,
     ) -> Result<()> {
+        let input = self.evaluate_input(input, &metrics);
         let table = self.aggregate_input(input_partition, input, &metrics).await?;
         let _timer = metrics.elapsed_compute().timer();
         metrics.record_output(self.hand_over(table)?);
@@ -148,27 +179,33 @@ impl Aggregation {
         metrics: BaselineMetrics,
         schema: SchemaRef,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let input = self.evaluate_input(input, &metrics);
         let table = self.aggregate_input(0, input, &metrics.intermediate()).await?;
         let has_all_groups = !self.is_spilling() && self.shared.lock().is_none();
         let batches = if has_all_groups {
             table.into_results(&schema, self.context.batch_size)?
         } else {
             self.hand_over(table)?;
+            self.aggregate_deferred().await?;
             self.finalize_output(&self.finish_input()?, 0, &schema)?
         };
         let batches = self.drop_incomplete_groups(batches);
         Ok(batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())).boxed())
     }
 
-    /// Removes the groups of which a [`KeyBound`] may have dropped rows.
+    /// Removes the groups of which a bound may have dropped rows.
     pub(super) fn drop_incomplete_groups(
         self: &Arc<Self>,
         batches: BoxStream<'static, Result<RecordBatch>>,
     ) -> BoxStream<'static, Result<RecordBatch>> {
         let aggregation = Arc::clone(self);
-        let filter = move |batch: Result<RecordBatch>| match &aggregation.bound {
-            Some(bound) => bound.filter_groups(batch?),
-            None => batch,
+        let filter = move |batch: Result<RecordBatch>| match (
+            &aggregation.bound,
+            &aggregation.count_bound,
+        ) {
+            (Some(bound), _) => bound.filter_groups(batch?),
+            (None, Some(bound)) => bound.filter_groups(batch?),
+            (None, None) => batch,
         };
         batches.map(filter).boxed()
     }
@@ -181,11 +218,11 @@ impl Aggregation {
         let count = table.groups.len();
         if count > 0 {
             let groups = table.into_states()?;
-            let indices = self
-                .shared_tables(false)?
-                .partitions
-                .split_indices(&groups.hashes(&self.context.spec)?);
-            let states = Arc::new(PartialStates { groups, indices });
+            let hashes = groups.hashes(&self.context.spec)?;
+            let indices = self.shared_tables(false)?.partitions.split_indices(&hashes);
+            let buckets =
+                if self.count_bound.is_some() { assign_buckets(&hashes) } else { Vec::new() };
+            let states = Arc::new(PartialStates { groups, buckets, indices });
             self.partial_states.lock().push(states);
         }
         Ok(count)
@@ -414,12 +451,16 @@ impl Aggregation {
         };
         shared_table.aggregate_buffer(&mut on_full)?;
         let SharedTable { mut table, .. } = shared_table;
+        let needed = Vec::from_iter(partial_states.iter().map(|states| {
+            let (all, bound) = (&states.indices[idx], self.count_bound.as_ref());
+            let reaching = bound.and_then(|bound| bound.filter_states(all, &states.buckets));
+            reaching.unwrap_or_else(|| all.clone())
+        }));
         if partial_states.len() > self.output_count {
-            let count = partial_states.iter().map(|states| states.indices[idx].len()).sum();
-            table.groups.preallocate_groups(count);
+            table.groups.preallocate_groups(needed.iter().map(UInt32Array::len).sum());
         }
-        for states in partial_states {
-            for indices in chunks(&states.indices[idx], self.context.batch_size) {
+        for (states, needed) in partial_states.iter().zip(&needed) {
+            for indices in chunks(needed, self.context.batch_size) {
                 table.groups.merge(&states.groups.gather(&indices)?)?;
                 if !table.try_reserve() {
                     on_full(&mut table)?;

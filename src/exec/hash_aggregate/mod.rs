@@ -18,6 +18,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 
+mod deferred_rows;
 mod dictionary_keys;
 mod driver;
 mod filters;
@@ -42,6 +43,7 @@ mod spec;
 mod spill;
 mod table;
 mod table_keys;
+mod top_counts;
 mod top_keys;
 mod ungrouped;
 

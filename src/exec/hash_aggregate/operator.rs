@@ -27,6 +27,7 @@ use super::driver::{Aggregation, FinalInput};
 use super::partitioning::KeyHasher;
 use super::spec::GroupingSpec;
 use super::spill::SpillContext;
+use super::top_counts::TopCounts;
 use super::top_keys::{KeyBound, TopKeys};
 use super::{Plan, with_new_input};
 use crate::shared_subplan;
@@ -57,6 +58,7 @@ pub(crate) struct HashAggregateExec {
     /// A [`PartialHashAggregateExec`] if there is an exchange.
     input: Plan,
     top_keys: Option<Arc<TopKeys>>,
+    top_counts: Option<TopCounts>,
     state: Arc<Mutex<State>>,
     metrics: ExecutionPlanMetricsSet,
 }
@@ -143,16 +145,22 @@ impl HashAggregateExec {
             phases,
             input,
             top_keys: None,
+            top_counts: None,
             state: Arc::default(),
             metrics,
         })
     }
 
-    pub(super) fn with_top_keys(&self, top_keys: TopKeys) -> Plan {
+    pub(super) fn with_top(
+        &self,
+        top_keys: Option<TopKeys>,
+        top_counts: Option<TopCounts>,
+    ) -> Plan {
         Arc::new(HashAggregateExec {
             phases: Arc::clone(&self.phases),
             input: Arc::clone(&self.input),
-            top_keys: Some(Arc::new(top_keys)),
+            top_keys: top_keys.map(Arc::new),
+            top_counts,
             state: Arc::default(),
             metrics: ExecutionPlanMetricsSet::new(),
         })
@@ -169,6 +177,7 @@ impl HashAggregateExec {
             self.spill_context(partition, context),
             output_count,
             bound.transpose()?,
+            self.top_counts,
         )))
     }
 
@@ -227,6 +236,7 @@ impl HashAggregateExec {
             for task in tasks {
                 shared_subplan::finished(task).await?;
             }
+            shared_aggregation.aggregate_deferred().await?;
             shared_aggregation.finish_input().map(Arc::new)
         };
         let input_result = input_result.map_err(Arc::new).boxed().shared();
@@ -337,8 +347,9 @@ impl ExecutionPlan for HashAggregateExec {
             _ => return internal_err!("HashAggregateExec is separated from its partial phase"),
         };
         let metrics = ExecutionPlanMetricsSet::new();
-        let top_keys = self.top_keys.clone();
-        Ok(Arc::new(HashAggregateExec { phases, input, top_keys, state: Arc::default(), metrics }))
+        let (top_keys, top_counts, state) =
+            (self.top_keys.clone(), self.top_counts, Arc::default());
+        Ok(Arc::new(HashAggregateExec { phases, input, top_keys, top_counts, state, metrics }))
     }
 
     fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {

@@ -9,11 +9,11 @@
 //! If an aggregate has ORDER BY, the rows of each group must be merged in input order.
 
 use datafusion::common::Result;
-use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::metrics::BaselineMetrics;
+use futures::TryStreamExt;
 
-use super::driver::Aggregation;
-use super::input::Input;
+use super::deferred_rows::{BucketCounts, DeferredRows};
+use super::driver::{Aggregation, RowStream};
 use super::rows::Rows;
 use super::scatter::PendingRows;
 use super::table::Table;
@@ -107,12 +107,20 @@ impl FrequentKeys {
 }
 
 impl Aggregation {
+    /// Rows that are no longer deferred come first, which frees their memory.
+    async fn next_rows(&self, input: &mut RowStream) -> Result<Option<Rows>> {
+        match self.deferred().and_then(DeferredRows::take_back) {
+            Some(rows) => Ok(Some(rows)),
+            None => input.try_next().await,
+        }
+    }
+
     /// Pre-aggregates or partitions all rows of an input partition. Returns the last local table,
     /// which the caller must hand over or emit.
     pub(super) async fn aggregate_input(
         &self,
         input_partition: usize,
-        input: SendableRecordBatchStream,
+        mut input: RowStream,
         metrics: &BaselineMetrics,
     ) -> Result<Table> {
         let mut table = Table::new(&self.context.spec, &self.context.memory)?;
@@ -124,8 +132,8 @@ impl Aggregation {
         let (mut table_rows, mut is_clustered) = (0, false);
         let mut pending = PendingRows::default();
         let mut yield_timer = YieldTimer::new();
-        let mut input = Input::new(&self.context.spec, input, metrics.elapsed_compute().clone());
-        while let Some(mut rows) = input.next_rows().await? {
+        let mut bucket_counts = BucketCounts::default();
+        while let Some(mut rows) = self.next_rows(&mut input).await? {
             yield_timer.rest().await;
             let _timer = metrics.elapsed_compute().timer();
             if let Some(bound) = &self.bound {
@@ -162,8 +170,16 @@ impl Aggregation {
                     metrics.record_output(self.spill(&mut table)?);
                     frequent = FrequentKeys::disabled();
                 }
-                metrics.record_output(rows.len());
-                self.add_pending(&mut pending, rows)?;
+                let is_deferred = self.deferred().map_or(Ok(false), |deferred| {
+                    deferred.try_push(&rows, frequent.is_probing, &mut bucket_counts, &self.context)
+                })?;
+                if is_deferred {
+                    // This shows that the local table lacks rows, and keeps partitions for them.
+                    self.shared_tables(true)?;
+                } else {
+                    metrics.record_output(rows.len());
+                    self.add_pending(&mut pending, rows)?;
+                }
                 if pending.is_full() {
                     self.partition_rows(input_partition, &mut pending, &mut yield_timer).await?;
                 }
@@ -188,6 +204,9 @@ impl Aggregation {
                 table_rows += rows.len();
                 if !is_clustered && reduction.should_freeze(table.groups.len()) {
                     table.groups.freeze();
+                    if let Some(deferred) = self.deferred() {
+                        deferred.close_if_unique(table_rows, table.groups.len());
+                    }
                     is_partitioning = true;
                     if table_rows < REDUCTION_MIN * table.groups.len() {
                         frequent.next_check = SHORT_HIT_SAMPLE_ROWS;
@@ -214,6 +233,9 @@ impl Aggregation {
         }
         let _timer = metrics.elapsed_compute().timer();
         self.partition_rows(input_partition, &mut pending, &mut yield_timer).await?;
+        if let Some(deferred) = self.deferred() {
+            deferred.add_counts(bucket_counts);
+        }
         Ok(table)
     }
 }

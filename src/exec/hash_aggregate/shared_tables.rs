@@ -23,7 +23,7 @@ pub(super) const SLICES_PER_SPILL: usize = 32;
 /// About this many buffered rows are aggregated at once. More would evict the table from the cache.
 const ROWS_PER_UPDATE: usize = 4096;
 /// Rows that are smaller than their groups are buffered up to this size, over all hash partitions.
-const ROW_BUFFERS_BYTES: usize = 1 << 30;
+pub(super) const ROW_BUFFERS_BYTES: usize = 1 << 30;
 
 /// One table for each hash partition, shared by all input partitions.
 pub(super) struct SharedTables {

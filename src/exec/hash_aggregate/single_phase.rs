@@ -107,7 +107,7 @@ impl ExecutionPlan for AggregatePhaseExec {
             match has_keys {
                 true if planning::supports_shared_tables(&aggregate) => {
                     let metrics = BaselineMetrics::new(&self.metrics, partition).intermediate();
-                    Arc::new(Aggregation::new(context, 1, None))
+                    Arc::new(Aggregation::new(context, 1, None, None))
                         .run_single_partition(input, metrics, self.schema())
                         .try_flatten_stream()
                         .boxed()

@@ -33,7 +33,7 @@ const SPILL_MIN_BYTES: usize = 1 << 18;
 #[derive(Debug)]
 pub(super) struct FinishedGroups {
     keys: FinishedKeys,
-    columns: Vec<ArrayRef>,
+    pub(super) columns: Vec<ArrayRef>,
     _reservation: TableReservation,
 }
 

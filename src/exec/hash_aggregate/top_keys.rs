@@ -29,6 +29,7 @@ use swath_common::traverse::Traverse;
 
 use super::filters::true_rows;
 use super::rows::Rows;
+use super::top_counts::TopCounts;
 use super::{HashAggregateExec, Plan};
 use crate::Expr;
 
@@ -49,7 +50,8 @@ pub(super) struct TopKeys {
     dynamic_filter: Option<(Arc<DynamicFilterPhysicalExpr>, Expr)>,
 }
 
-/// Rebuilds a top-N so that the aggregate below it applies the bound, if it sorts by group keys.
+/// Rebuilds a top-N so that the aggregate below it applies a bound, if it sorts by group keys or by
+/// a descending count.
 pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     let Some(count) = sort.fetch().filter(|count| (1..=COUNT_MAX).contains(count)) else {
         return Ok(None);
@@ -62,11 +64,27 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     if partial.group_expr().has_grouping_set() {
         return Ok(None);
     }
-    let group_key = |expr: &Expr| {
+    let find_column = |expr: &Expr| {
         let mut idx = expr.downcast_ref::<Column>()?.index();
         if let Some(projection) = projection {
             idx = projection.expr()[idx].expr.downcast_ref::<Column>()?.index();
         }
+        Some(idx)
+    };
+    let rebuild = |mut input: Plan| {
+        if projection.is_some() {
+            input = replace_children_if_necessary(Arc::clone(sort.input()), vec![input])?;
+        }
+        replace_children_if_necessary(Arc::clone(plan), vec![input]).map(Some)
+    };
+    if sort.expr().first().options.descending
+        && let Some(column) = find_column(&sort.expr().first().expr)
+        && let Some(top_counts) = TopCounts::new(partial, column, count)
+    {
+        return rebuild(aggregate.with_top(None, Some(top_counts)));
+    }
+    let group_key = |expr: &Expr| {
+        let idx = find_column(expr)?;
         // 0.0 and -0.0 are one group, but two sort keys.
         (idx < partial.group_expr().expr().len() && !schema.field(idx).data_type().is_floating())
             .then_some(idx)
@@ -83,11 +101,7 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
         .find_map(|filter| (filter as Arc<dyn Any + Send + Sync>).downcast().ok())
         .filter(|_| has_one_bound && !has_limit && is_input_column(partial, *first))
         .map(|filter| (filter, Arc::clone(&sort.expr().first().expr)));
-    let mut input = aggregate.with_top_keys(TopKeys { count, order, dynamic_filter });
-    if projection.is_some() {
-        input = replace_children_if_necessary(Arc::clone(sort.input()), vec![input])?;
-    }
-    replace_children_if_necessary(Arc::clone(plan), vec![input]).map(Some)
+    rebuild(aggregate.with_top(Some(TopKeys { count, order, dynamic_filter }), None))
 }
 
 /// Whether a group key is the input column of its name, which is how pushed filters find it.
