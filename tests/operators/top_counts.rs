@@ -52,3 +52,22 @@ fn top_groups_survive_a_lack_of_memory() {
         assert_eq!(run(&open(limit, false, SKEWED), TOP), expected, "{limit}");
     }
 }
+
+#[test]
+fn only_a_top_n_by_descending_count_skips_groups() {
+    let session = open("1GB", false, SKEWED);
+    let skips = |sql: &str| {
+        run(&session, &format!("EXPLAIN {sql}")).concat().concat().contains("top 10 by count")
+    };
+    assert!(skips(TOP));
+    for (old, new) in [
+        ("n DESC", "n"),
+        ("count(*)", "sum(id)"),
+        ("AS n", "AS n, sum(count(*)) OVER ()"),
+        ("AS n", "AS n, first(id ORDER BY id % 7)"),
+        ("BY k", "BY k HAVING n < 9"),
+        ("BY k", "BY ROLLUP (k)"),
+    ] {
+        assert!(!skips(&TOP.replace(old, new)), "{new}");
+    }
+}

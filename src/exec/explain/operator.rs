@@ -75,7 +75,8 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         return describe_aggregate(aggregate, mode_name(aggregate));
     } else if let Some(groups) = plan.downcast_ref::<HashAggregateExec>() {
         let mode = if groups.exchange().is_some() { "final" } else { "single" };
-        return describe_aggregate(groups.aggregate(), mode);
+        let top = groups.top_count_limit().map(|limit| format!(", top {limit} by count"));
+        return describe_aggregate(groups.aggregate(), mode) + top.as_deref().unwrap_or("");
     } else if let Some(phase) = plan.downcast_ref::<AggregatePhaseExec>() {
         return describe_aggregate(phase.aggregate(), mode_name(phase.aggregate()));
     } else if let Some(groups) = plan.downcast_ref::<PartialHashAggregateExec>() {

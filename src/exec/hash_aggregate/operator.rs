@@ -191,6 +191,11 @@ impl HashAggregateExec {
         self.phases.exchange.as_ref()
     }
 
+    /// The number of groups with the highest counts, if it may skip all others.
+    pub(crate) fn top_count_limit(&self) -> Option<usize> {
+        self.top_counts.map(|top| top.limit)
+    }
+
     fn spill_context(&self, partition: usize, context: &Arc<TaskContext>) -> Arc<SpillContext> {
         let metrics = SpillMetrics::new(&self.metrics, partition);
         Arc::new(SpillContext::new(Arc::clone(&self.phases.spec), context, metrics))

@@ -33,7 +33,7 @@ const FIRST_BUCKETS_PER_GROUP: usize = 4;
 /// The groups that a top-N needs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct TopCounts {
-    limit: usize,
+    pub(super) limit: usize,
     /// The index of the count in the results.
     column: usize,
     /// Its index in the partial states, without their keys.
