@@ -52,6 +52,7 @@ SHAPES = {
     "head_under_min": Shape("SELECT «min|max»(«id|price|day») FROM (SELECT * FROM «$sales|$returns» $first(«9|2500»))"),
     "head_of_one_file": Shape("SELECT o.store, e.id FROM (SELECT * FROM $stores WHERE qty > 0 AND year > 2021 AND flag = «true|false» $first(5)) o JOIN $events e ON o.store = e.store", setting="small-batches"),
     "first_groups": Shape(f"SELECT item, store, count(*) AS n FROM $sales s WHERE $where(s:sales) GROUP BY item, store ORDER BY n «|DESC» {for_oracle(', item, store')} LIMIT «5|70»"),
+    "top_counts": Shape("SELECT k, «|sum(i),» count(«*|nullif(i % 7, 0)») AS n FROM (SELECT i, (CASE WHEN i % «3|40» = 0 THEN nullif(i % 1000 * (i % 13), 0) ELSE i END)«|::VARCHAR» AS k FROM range(600000) r(i)) GROUP BY k ORDER BY n DESC, k LIMIT «1|10|300» «|OFFSET 20»", setting="small-batches"),
     "shared_head": Shape("WITH c AS (SELECT store, sum(id) AS s FROM (SELECT * FROM $sales $first(70)) GROUP BY store) SELECT a.store, b.s FROM c a JOIN c b ON a.s = b.s AND a.store = b.store", size=LARGE, setting="csv"),
     "first_floats": Shape("SELECT DISTINCT odd FROM $sales ORDER BY odd «|DESC» LIMIT «1|3»"),
     "constant_branch": Shape("SELECT 1 UNION ALL SELECT store FROM $customers, (SELECT count(*) AS n FROM $items WHERE qty > 0) WHERE n «<|>» store", size=LARGE, setting="cluster"),
