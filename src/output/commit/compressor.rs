@@ -11,13 +11,18 @@ use flate2::write::GzEncoder;
 use parking_lot::Mutex;
 
 use super::background_sync::SyncingFile;
-use super::block_compressor::{BlockCompressor, Codec};
+use super::parallel_gzip::{BLOCK_LEN_BYTES, ParallelGzip};
 use crate::format::{Compression, FileOptions};
 
-/// Higher levels of Zstandard gain from a window that exceeds a block, and need much memory.
-const PARALLEL_ZSTD_LEVEL_MAX: i32 = 9;
 /// More threads would wait for the one that fills their blocks.
 const THREADS_MAX: usize = 16;
+
+/// A codec with its level. Zstandard runs on one thread: blocks would need a frame each, and some
+/// readers silently stop after the first.
+pub(super) enum Codec {
+    Gzip(flate2::Compression),
+    Zstd(i32),
+}
 
 /// Compresses the output with the codec that the extension of the target names.
 pub(super) enum Compressor {
@@ -25,7 +30,7 @@ pub(super) enum Compressor {
     Syncing(SyncingFile),
     /// Nothing has been written, so the level and the number of threads can still change.
     Unstarted(File, Codec, usize),
-    Parallel(Box<BlockCompressor<File>>),
+    Parallel(Box<ParallelGzip<File>>),
     Gzip(GzEncoder<File>),
     Zstd(zstd::Encoder<'static, File>),
     Finished,
@@ -61,7 +66,7 @@ impl Compressor {
         let Compressor::Unstarted(_, codec, thread_count) = self else {
             return level.map_or(Ok(()), |level| Compression::None.check_level(level).map(drop));
         };
-        match (&mut *codec, level) {
+        match (codec, level) {
             (_, None) => {}
             (Codec::Gzip(current), Some(level)) => {
                 *current = flate2::Compression::new(Compression::Gzip.check_level(level)?.into());
@@ -70,20 +75,18 @@ impl Compressor {
                 *current = Compression::Zstd.check_level(level)?.into();
             }
         }
-        if !matches!(*codec, Codec::Zstd(level) if level > PARALLEL_ZSTD_LEVEL_MAX) {
-            // A thread needs its input, its output and its tables, in the memory of a row group.
-            let memory_bytes = options.row_group_len_bytes.unwrap_or(usize::MAX);
-            let room = memory_bytes / (4 * codec.block_len_bytes());
-            *thread_count = options.thread_count.min(room).min(THREADS_MAX);
-        }
+        // A thread needs its input, its output and its tables, in the memory of a row group.
+        let memory_bytes = options.row_group_len_bytes.unwrap_or(usize::MAX);
+        let room = memory_bytes / (4 * BLOCK_LEN_BYTES);
+        *thread_count = options.thread_count.min(room).min(THREADS_MAX);
         Ok(())
     }
 
     /// Creates the encoder, unless there is one.
     fn start(&mut self) -> io::Result<&mut Self> {
         *self = match std::mem::replace(self, Compressor::Finished) {
-            Compressor::Unstarted(file, codec, thread_count @ 2..) => {
-                Compressor::Parallel(Box::new(BlockCompressor::new(file, codec, thread_count)))
+            Compressor::Unstarted(file, Codec::Gzip(level), thread_count @ 2..) => {
+                Compressor::Parallel(Box::new(ParallelGzip::new(file, level, thread_count)))
             }
             Compressor::Unstarted(file, Codec::Gzip(level), _) => {
                 Compressor::Gzip(GzEncoder::new(file, level))

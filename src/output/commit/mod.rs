@@ -15,7 +15,6 @@
 
 pub(super) mod atomic_file;
 mod background_sync;
-mod block_compressor;
 mod case_folding;
 mod change;
 mod compressor;
@@ -33,6 +32,7 @@ mod markers;
 mod origins;
 mod overwrite_guard;
 mod own_files;
+mod parallel_gzip;
 mod partitions;
 mod pending;
 mod prepared;
