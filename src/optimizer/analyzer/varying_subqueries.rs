@@ -93,7 +93,7 @@ fn share_uncorrelated(plan: LogicalPlan) -> Result<LogicalPlan> {
                 seen.push(rows);
             } else if !is_dependent(&rows)? && shared.iter().all(|(known, _)| *known != rows) {
                 let marked = make_repeatable(rows.as_ref().clone(), &mut last_id)?;
-                shared.push((rows, marked));
+                shared.extend(is_repeatable(&marked).then_some((rows, marked)));
             }
         }
         Ok(false)
@@ -101,6 +101,12 @@ fn share_uncorrelated(plan: LogicalPlan) -> Result<LogicalPlan> {
     if shared.is_empty() {
         return Ok(plan);
     }
+    // Marking a subquery changes those within it, which may have copies elsewhere. They go first.
+    let all = Vec::from_iter(shared.iter().map(|(rows, _)| Arc::clone(rows)));
+    let is_shared = |node: &LogicalPlan| {
+        Ok(matches!(node, LogicalPlan::Subquery(it) if all.contains(&it.subquery)))
+    };
+    shared.retain(|(rows, _)| !any_node(rows, is_shared).unwrap_or(false));
     let replace = |part: Expr| {
         let rows = subquery_of(&part).map(|it| &it.subquery);
         Ok(match shared.iter().find(|(known, _)| Some(known) == rows) {
@@ -108,7 +114,12 @@ fn share_uncorrelated(plan: LogicalPlan) -> Result<LogicalPlan> {
             None => Transformed::no(part),
         })
     };
-    plan.transform_down_deep(|node| with_expressions(node, replace)).data()
+    let plan = plan.transform_down_deep(|node| with_expressions(node, replace))?;
+    if plan.transformed && shared.len() < all.len() {
+        share_uncorrelated(plan.data)
+    } else {
+        Ok(plan.data)
+    }
 }
 
 /// Moves the correlated subqueries of one node that have copies below it. The schema stays the same.
@@ -161,7 +172,10 @@ impl Hoisted {
     /// Whether the expression means the same within a subquery, which may be changed.
     fn is_visible_in(&self, subquery: &LogicalPlan) -> Result<bool> {
         let hides = |node: &LogicalPlan| {
-            Ok(self.has_operand(node) || Marker::from_plan(node).is_some() && is_dependent(node)?)
+            let is_scope = matches!(node, LogicalPlan::Join(_))
+                || any_expr(node, |part| Ok(subquery_of(part).is_some()))?;
+            Ok(is_scope && node.inputs().into_iter().any(|it| self.has_operand(it))
+                || Marker::from_plan(node).is_some() && is_dependent(node)?)
         };
         Ok(!any_node(subquery, hides)?)
     }

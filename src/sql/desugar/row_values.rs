@@ -108,7 +108,7 @@ fn any_row(fields: &[Expr], op: &BinaryOperator, subquery: &Query, negated: bool
 }
 
 fn field_names(width: usize) -> impl Iterator<Item = Ident> {
-    (0..width).map(|number| Ident::new(format!("{HIDDEN}value{number}")))
+    (0..width).map(|number| Ident::new(format!("{HIDDEN}compared{number}")))
 }
 
 /// The fields of a row of the subquery, as the condition of [`exists_row`] names them.

@@ -243,6 +243,10 @@ fn guard_values(
         {
             return Transformed::no(value);
         }
+        // A part of an unused value could become a common subexpression before it is pruned.
+        if !demands.iter().any(has_result) {
+            return Transformed::yes(only_if(lit(false), value));
+        }
         let readers = demands.iter().zip(on_input).filter(|(demand, _)| has_result(demand));
         // The first condition that rejects a row must keep its operands.
         let is_earlier = |it: &&Condition<'_>| !it.sources.iter().any(|idx| results.contains(idx));

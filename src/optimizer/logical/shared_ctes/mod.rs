@@ -28,7 +28,7 @@ use swath_exec::shared_subplan::SharedTable;
 use swath_plan::cte_marker::{Marker, Sharing};
 use swath_plan::inspect::any_node;
 use swath_plan::outer_refs::outer_columns;
-use swath_plan::repeatable::make_repeatable;
+use swath_plan::repeatable::{is_repeatable, make_repeatable};
 
 use crate::passes::Passes;
 use crate::synthetic_scan::{ScanId, scan_in_place_of};
@@ -51,6 +51,11 @@ pub struct SharedCte {
 }
 
 impl SharedCte {
+    /// Whether its copies could disagree.
+    fn varies(&self) -> bool {
+        self.marker.sharing == Sharing::Required || !is_repeatable(&self.plan)
+    }
+
     fn is_read_by(&self, scan: &TableScan) -> bool {
         scan.table_name == self.name && cost::is_shared(scan)
     }
@@ -134,8 +139,7 @@ pub fn optimize(
             if earlier.is_empty() && rejected.len() > rejected_count {
                 break;
             }
-            if cte.marker.sharing == Sharing::Required && any_node(&cte.plan, guards::needs_guard)?
-            {
+            if cte.varies() && any_node(&cte.plan, guards::needs_guard)? {
                 let others = Vec::from_iter(shared.iter().chain([&cte]));
                 let complete = readers
                     .iter()

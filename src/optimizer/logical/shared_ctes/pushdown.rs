@@ -11,7 +11,6 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan}
 use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_exec::shared_subplan::column_name;
 use swath_plan::builders::{columns_of, filter, projected};
-use swath_plan::cte_marker::Sharing;
 use swath_plan::expr_properties::can_fail;
 use swath_plan::inspect::any_node;
 use swath_plan::outer_refs::with_subquery;
@@ -34,7 +33,7 @@ pub(super) fn restrict(
     if columns.is_empty() {
         columns.extend(cte.columns.first());
     }
-    let is_guarded = cte.marker.sharing == Sharing::Required && may_lose_guard(cte, scans)?;
+    let is_guarded = cte.varies() && may_lose_guard(cte, scans)?;
     let (rows, mut filters) = match is_guarded {
         true => add_guards(cte, scans)?,
         false => (cte.analyzed.clone(), Vec::new()),
