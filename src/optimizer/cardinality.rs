@@ -276,9 +276,10 @@ fn estimate_scan(scan: &TableScan) -> Option<Estimate> {
     let statistics = provider.statistics()?;
     let row_count = *statistics.num_rows.get_value()? as f64;
     let schema = provider.schema();
-    let is_read = |idx: usize| scan.projection.as_ref().is_none_or(|read| read.contains(&idx));
-    let domains = (schema.fields().iter().zip(&statistics.column_statistics).enumerate())
-        .filter_map(|(idx, column)| is_read(idx).then_some(column))
+    let read = scan.projection.clone().unwrap_or_else(|| (0..schema.fields().len()).collect());
+    let domains = read
+        .into_iter()
+        .filter_map(|idx| schema.fields().get(idx).zip(statistics.column_statistics.get(idx)))
         .filter_map(|(field, column)| {
             let name = Column::new(Some(scan.table_name.clone()), field.name().clone());
             Some((name, domain(field.data_type(), column, row_count)?))

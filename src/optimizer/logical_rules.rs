@@ -132,6 +132,7 @@ pub(crate) static RULES: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         rule(stale_schemas::StaleSchemas, Subquery),
         correct_keys(),
         rule(OptimizeProjections::new(), Always)
+            .guard(shortcuts::optimize_projections)
             .rerun(Rerun::OtherPlanOr(triggers::prunable_again)),
         rule(case_to_filter::RULE, Node(triggers::aggregated_case)).for_speed(),
         rule(eliminate_group_keys::RULE, Node(triggers::computed_group_key)).for_speed(),
