@@ -13,18 +13,13 @@ use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
-use swath_plan::inspect::{any_expr, any_node, schema_within};
+use swath_plan::inspect::{any_expr, any_node, is_subquery, schema_within};
 
 pub(super) type Plan = Arc<dyn ExecutionPlan>;
 
 /// The remaining stack size at which the stack grows, and by how much.
 pub(super) const STACK_RED_ZONE_BYTES: usize = 128 * 1024;
 pub(super) const STACK_GROWTH_BYTES: usize = 2 * 1024 * 1024;
-
-pub(super) fn is_subquery(expr: &Expr) -> bool {
-    use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
-    matches!(expr, Exists(_) | InSubquery(_) | ScalarSubquery(_) | SetComparison(_))
-}
 
 /// Whether an expression of one plan node has a subquery.
 pub(super) fn has_subquery(node: &LogicalPlan) -> Result<bool> {

@@ -13,8 +13,7 @@ use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::traverse::Traverse;
-
-use crate::tree::is_subquery;
+use swath_plan::inspect::is_subquery;
 
 /// Larger expressions are not remembered: each of their columns is searched in a schema, and they
 /// are copied and compared by recursion.

@@ -25,6 +25,12 @@ pub fn unaliased(expr: &Expr) -> &Expr {
     }
 }
 
+/// Whether an expression is a subquery, or a test of its rows.
+pub fn is_subquery(expr: &Expr) -> bool {
+    use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
+    matches!(expr, Exists(_) | InSubquery(_) | ScalarSubquery(_) | SetComparison(_))
+}
+
 /// Whether any node of a plan or of its subqueries matches. The references to a CTE share the nodes
 /// of its plan, which are visited only once.
 pub fn any_node(

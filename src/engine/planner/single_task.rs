@@ -10,7 +10,7 @@ use swath_dataset::provider::file_bytes;
 use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
 use swath_functions::registry::{Property, has_property};
 use swath_plan::input_order::follows_input_order;
-use swath_plan::inspect::{any_expr, any_node};
+use swath_plan::inspect::{any_expr, any_node, is_subquery};
 
 /// The assumed size of a row that is not in a file.
 const ROW_BYTES: u64 = 32;
@@ -22,6 +22,7 @@ pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> b
         any_node(plan, |node| any_expr(node, |expr| Ok(is_it(expr)))).unwrap_or(false)
     };
     let len_bytes = match streamed_bytes(plan, false, false) {
+        // A subquery may run as a join, which several tasks would reorder.
         Some(len @ 1..) if has(is_expensive) && !has(is_subquery) => {
             len.saturating_mul(EXPENSIVE_FACTOR)
         }
@@ -30,12 +31,6 @@ pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> b
         None => return false,
     };
     len_bytes < len_max_bytes as u64 || has(draws_in_order)
-}
-
-/// A subquery may run as a join, which several tasks would reorder.
-fn is_subquery(expr: &Expr) -> bool {
-    use Expr::{Exists, InSubquery, ScalarSubquery, SetComparison};
-    matches!(expr, ScalarSubquery(_) | InSubquery(_) | Exists(_) | SetComparison(_))
 }
 
 /// A sequence, and a sample with a seed, must give each row the same number in every run.

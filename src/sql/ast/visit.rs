@@ -104,10 +104,7 @@ visit_with_closure! {
 
 /// Converts a result to control flow: an error ends the traversal.
 pub fn flow<T, E>(result: Result<T, E>) -> ControlFlow<E, T> {
-    match result {
-        Ok(value) => ControlFlow::Continue(value),
-        Err(error) => ControlFlow::Break(error),
-    }
+    result.map_or_else(ControlFlow::Break, ControlFlow::Continue)
 }
 
 /// The error that ended a traversal, if one did.
@@ -120,62 +117,52 @@ pub fn result<T, E>(flow: ControlFlow<E, T>) -> Result<T, E> {
 
 /// Whether any expression satisfies `is_wanted`, including those of subqueries.
 pub fn has(part: &impl Visit, mut is_wanted: impl FnMut(&Expr) -> bool) -> bool {
-    let found = visit_expressions(part, |expr| match is_wanted(expr) {
-        true => ControlFlow::Break(()),
-        false => ControlFlow::Continue(()),
-    });
-    found.is_break()
+    visit_expressions(part, |expr| break_if(is_wanted(expr))).is_break()
 }
 
-/// Whether any expression outside subqueries satisfies `is_wanted`. A subquery has its own tables,
-/// windows and groups.
-pub(crate) fn has_outside_subqueries(
-    part: &impl Visit,
-    is_wanted: impl FnMut(&Expr) -> bool,
-) -> bool {
-    struct Finder<F>(F, usize);
-    impl<F: FnMut(&Expr) -> bool> Visitor for Finder<F> {
-        type Break = ();
-        fn pre_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
-            self.1 += 1;
-            ControlFlow::Continue(())
-        }
-        fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
-            self.1 -= 1;
-            ControlFlow::Continue(())
-        }
-        fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
-            if self.1 == 0 && (self.0)(expr) {
-                ControlFlow::Break(())
-            } else {
+pub(crate) fn break_if(is_found: bool) -> ControlFlow<()> {
+    if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+}
+
+/// A closure for the expressions outside subqueries, and the number of open subqueries.
+struct Outside<F>(F, usize);
+
+macro_rules! visit_outside_subqueries {
+    ($trait:ident::$method:ident, $query:ty, $expr:ty) => {
+        impl<B, F: FnMut($expr) -> ControlFlow<B>> $trait for Outside<F> {
+            type Break = B;
+            fn pre_visit_query(&mut self, _: $query) -> ControlFlow<B> {
+                self.1 += 1;
                 ControlFlow::Continue(())
             }
+            fn post_visit_query(&mut self, _: $query) -> ControlFlow<B> {
+                self.1 -= 1;
+                ControlFlow::Continue(())
+            }
+            fn $method(&mut self, expr: $expr) -> ControlFlow<B> {
+                if self.1 == 0 { (self.0)(expr) } else { ControlFlow::Continue(()) }
+            }
         }
-    }
-    walk(part, &mut Finder(is_wanted, 0)).is_break()
+    };
+}
+
+visit_outside_subqueries!(Visitor::pre_visit_expr, &Query, &Expr);
+visit_outside_subqueries!(VisitorMut::post_visit_expr, &mut Query, &mut Expr);
+
+/// Like [`has`], outside subqueries, which have their own tables, windows and groups.
+pub(crate) fn has_outside_subqueries(
+    part: &impl Visit,
+    mut is_wanted: impl FnMut(&Expr) -> bool,
+) -> bool {
+    walk(part, &mut Outside(|expr: &Expr| break_if(is_wanted(expr)), 0)).is_break()
 }
 
 /// Changes each expression outside subqueries, children first, up to the first error.
 pub(crate) fn change_outside_subqueries<E>(
     part: &mut impl VisitMut,
-    change: impl FnMut(&mut Expr) -> Result<(), E>,
+    mut change: impl FnMut(&mut Expr) -> Result<(), E>,
 ) -> Result<(), E> {
-    struct Changer<F, E>(F, usize, std::marker::PhantomData<E>);
-    impl<E, F: FnMut(&mut Expr) -> Result<(), E>> VisitorMut for Changer<F, E> {
-        type Break = E;
-        fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<E> {
-            self.1 += 1;
-            ControlFlow::Continue(())
-        }
-        fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<E> {
-            self.1 -= 1;
-            ControlFlow::Continue(())
-        }
-        fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<E> {
-            flow(if self.1 == 0 { (self.0)(expr) } else { Ok(()) })
-        }
-    }
-    result(walk_mut(part, &mut Changer(change, 0, std::marker::PhantomData)))
+    result(walk_mut(part, &mut Outside(|expr: &mut Expr| flow(change(expr)), 0)))
 }
 
 /// The place for the alias of a table, if it is of a kind that can have one.

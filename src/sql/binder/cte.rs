@@ -25,7 +25,7 @@ use super::set_operation::{cast_and_rename, check_same_width, field_names, proje
 use super::using_key::{self, KeyItem};
 use super::{Binder, Result, error_at};
 use crate::ast::inspect::is_by_name;
-use crate::ast::visit::visit_relations;
+use crate::ast::visit::{break_if, visit_relations};
 use crate::types::assignment::assignment_cast;
 
 /// In the step of a recursion `t`, `recurring.t` is its result so far.
@@ -243,11 +243,7 @@ fn mentions_table(body: &ast::SetExpr, name: &str) -> bool {
     let recurring = format!("{RECURRING}.{name}");
     let is_self_reference =
         |written: &str| is_same_name(written, name) || is_same_name(written, &recurring);
-    let found = visit_relations(body, |table| match is_self_reference(&written_name(table)) {
-        true => ControlFlow::Break(()),
-        false => ControlFlow::Continue(()),
-    });
-    found.is_break()
+    visit_relations(body, |table| break_if(is_self_reference(&written_name(table)))).is_break()
 }
 
 /// The rows of earlier iterations, in which any column may be NULL.

@@ -15,6 +15,7 @@ use swath_common::traverse::Traverse;
 use swath_common::units::HIDDEN;
 use swath_plan::builders::projected;
 use swath_plan::expr_properties::is_volatile_call;
+pub(super) use swath_plan::inspect::is_subquery;
 use swath_plan::outer_refs::{outer_columns, subquery_of};
 use swath_plan::repeatable;
 
@@ -218,10 +219,6 @@ pub(super) fn is_window(expr: &Expr) -> bool {
 
 pub(super) fn is_unnest(expr: &Expr) -> bool {
     matches!(expr, Expr::Unnest(_))
-}
-
-pub(super) fn is_subquery(expr: &Expr) -> bool {
-    subquery_of(expr).is_some() || matches!(expr, Expr::SetComparison(_))
 }
 
 /// Whether a call or a subquery may return another value each time it is evaluated.
