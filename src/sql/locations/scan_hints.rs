@@ -10,7 +10,7 @@ use swath_dataset::file_selection::ScanHints;
 use swath_functions::operators::compares;
 
 use crate::ast::inspect::{has_wildcard, is_called, passes_columns_on};
-use crate::ast::visit::{has, visit_relations, walk, walk_mut};
+use crate::ast::visit::{break_if, has, visit_relations, walk, walk_mut};
 use crate::binder::identifiers::{constraint_of, written_name};
 use crate::statement::Statement;
 use crate::statement::change::ChangeKind;
@@ -132,10 +132,6 @@ pub fn picks_unnamed_columns(statement: &Statement) -> bool {
     walk(statement, &mut Picks).is_break()
 }
 
-fn break_if(is_found: bool) -> ControlFlow<()> {
-    if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-}
-
 /// The join keys of a statement that are not expressions.
 #[derive(Default)]
 pub struct NamedJoinKeys {
@@ -186,7 +182,7 @@ pub fn may_compare_columns(statement: &Statement) -> bool {
     let mut count = 0;
     let found = visit_relations(statement, |_| {
         count += 1;
-        if count > 1 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        break_if(count > 1)
     });
     let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
     found.is_break()

@@ -21,9 +21,9 @@ use super::{DropObjects, Statement};
 macro_rules! steps {
     ($module:ident, $visit:ident, $visitor:ident, $($mutable:ident)?) => {
         mod $module {
-            use std::ops::ControlFlow;
+            use datafusion::sql::sqlparser::ast::{Expr, ObjectName, Query, SetExpr, TypedString};
 
-            use datafusion::sql::sqlparser::ast::{ObjectName, Query, $visit, $visitor};
+            use super::{ControlFlow, $visit, $visitor};
 
             pub(super) fn part<V: $visitor>(
                 node: &$($mutable)? impl $visit,
@@ -47,6 +47,37 @@ macro_rules! steps {
             ) -> ControlFlow<V::Break> {
                 visitor.pre_visit_query(query)?;
                 query.with.visit(visitor)
+            }
+
+            /// Like `part`, but faster on VALUES: sqlparser also walks the span of each literal.
+            pub(super) fn rows<V: $visitor>(
+                query: &$($mutable)? Query,
+                visitor: &mut V,
+            ) -> ControlFlow<V::Break> {
+                enter(query, visitor)?;
+                match &$($mutable)? *query.body {
+                    SetExpr::Values(values) => for row in &$($mutable)? values.rows {
+                        for cell in &$($mutable)? row.content {
+                            if !matches!(cell, Expr::Value(_) | Expr::TypedString(_)) {
+                                cell.visit(visitor)?;
+                                continue;
+                            }
+                            visitor.pre_visit_expr(cell)?;
+                            if let Expr::Value(value) | Expr::TypedString(TypedString { value, .. }) = cell {
+                                visitor.pre_visit_value(value)?;
+                                visitor.post_visit_value(value)?;
+                            }
+                            visitor.post_visit_expr(cell)?;
+                        }
+                    },
+                    body => body.visit(visitor)?,
+                }
+                query.order_by.visit(visitor)?;
+                query.limit_clause.visit(visitor)?;
+                query.fetch.visit(visitor)?;
+                query.settings.visit(visitor)?;
+                query.pipe_operators.visit(visitor)?;
+                visitor.post_visit_query(query)
             }
         }
     };
@@ -141,7 +172,9 @@ traverse! { visitor;
         relation(table, visitor)?;
         match kind {
             ChangeKind::Insert(Insert { columns: _, source, on_conflict, is_copy: _ }) => {
-                part(source, visitor)?;
+                if let Some(source) = source {
+                    rows(source, visitor)?;
+                }
                 if let Some(OnConflict { key: _, resolution: Resolution::Update(clause), is_shorthand: _ }) = on_conflict {
                     part(clause, visitor)?;
                 }

@@ -1,7 +1,5 @@
 //! INSERT, UPDATE and DELETE.
 
-use std::ops::ControlFlow;
-
 use datafusion::sql::sqlparser::ast::{
     AssignmentTarget, Expr, Ident, ObjectName, Query, SetExpr, TableFactor, TableWithJoins, With,
 };
@@ -13,7 +11,7 @@ use swath_common::error::{Error, Result};
 use super::query::{is_query_in_parens, parse_query};
 use super::{Checked, from, join, merge, position, refuse, sample, select};
 use crate::ast::build;
-use crate::ast::visit::visit_relations;
+use crate::ast::visit::{break_if, visit_relations};
 use crate::binder::identifiers::{ctes_of, name_parts, normalize, written_name};
 use crate::parser::cursor::{Cursor, Parse, is_any_keyword};
 use crate::statement::change::{
@@ -47,11 +45,7 @@ pub(super) fn attach_ctes(change: &mut Change, with: With) -> Result<()> {
     let scope = Query { with: Some(with), ..build::select_query(build::select([], [])) };
     let find_cte = |name: &ObjectName| {
         let name = written_name(name).to_lowercase();
-        if ctes_of(&scope).any(|cte| cte == name) {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        }
+        break_if(ctes_of(&scope).any(|cte| cte == name))
     };
     match &mut change.kind {
         ChangeKind::Insert(Insert { source, .. }) => {
