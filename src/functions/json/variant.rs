@@ -10,7 +10,7 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray, StringViewBuilder};
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::compute::{cast, is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, ScalarUDF, lit};
@@ -59,7 +59,7 @@ fn function(name: &str) -> ScalarUDF {
 /// Converts values to VARIANT, given their JSON. Those that JSON lacks become the same strings as
 /// in a scan.
 pub(super) fn from_values(values: &ArrayRef, documents: &ArrayRef) -> Result<ArrayRef> {
-    let mut documents = cast(documents, &DataType::Utf8View)?;
+    let mut documents = nullif(&cast(documents, &DataType::Utf8View)?, &is_null(values)?)?;
     if values.data_type().is_binary() {
         let blobs = cast(values, &DataType::LargeBinary)?;
         let encode = |bytes: &[u8]| format!("\"{}\"", STANDARD.encode(bytes));
