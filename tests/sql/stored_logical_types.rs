@@ -153,9 +153,15 @@ fn a_blob_returns_from_text_files() {
         r"MAP {'ab': 'a\xFF'::BLOB}",
     ] {
         for file in ["a.json", "a.csv"] {
-            check_loads(values, file, "", &["INSERT INTO", "COPY", "COPY INTO"]);
+            // COPY INTO needs a cast for any nested value in a CSV file.
+            let count = if file == "a.csv" && !values.starts_with('\'') { 2 } else { 3 };
+            check_loads(values, file, "", &["INSERT INTO", "COPY", "COPY INTO"][..count]);
         }
     }
+    Scratch::new().check(
+        "CREATE TABLE t AS SELECT unnest([NULL, 'a'::BLOB]) AS b; COPY t TO '@/a.csv'; \
+         COPY t FROM '@/a.csv' (HEADER); SELECT count(*) = 4 AND count(b) = 2 FROM t",
+    );
     for part in ["v.b", "v.l[1]", "unnest(v.l)", "unhex(v.b)"] {
         Scratch::new().check(&format!(
             "COPY (SELECT {{'b': b, 'l': [b], 's': 'ab'}} AS v FROM (SELECT 'ab'::BLOB AS b)) TO '@/a.json'; \

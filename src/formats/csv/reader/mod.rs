@@ -148,7 +148,11 @@ impl CsvReader {
             .zip(sources)
             .map(|(wanted, source)| match (wanted, source) {
                 (Wanted::RowNumber, _) => Column::RowNumber(Int64Builder::new()),
-                (Wanted::Column(spec), Some(idx)) => {
+                (Wanted::Column(mut spec), Some(idx)) => {
+                    if input.width == 1 && spec.data_type.is_binary() {
+                        // A NULL is written as `""` there, because an empty line is not a row.
+                        spec.null_words.get_or_insert_with(|| ["", "\\N"].map(String::from).into());
+                    }
                     let builder = Box::new(ColumnBuilder::for_reader(spec, input.on_error));
                     Column::Field { idx: *idx, builder, chunks: Vec::new() }
                 }
