@@ -189,6 +189,7 @@ fn nanoseconds_are_kept() {
         check(&session, &places, ["z", other], "2024-01-01 10:00:00.123456789");
         check(&session, EQUALITIES, ["z", other], "false");
     }
+    check(&session, &["coalesce(@, #)"], ["z", "'9999-12-31'"], "2024-01-01 10:00:00.123456+");
     check(&session, &["coalesce(@, #)"], ["s", "now()"], "2024-01-01 10:00:00.123456789");
     for other in ["d", "DATE '9999-12-31'"] {
         check(&session, &["ts IN (@, #)", "ts BETWEEN @ AND #"], ["z", other], "false");

@@ -12,7 +12,7 @@ use datafusion::arrow::datatypes::{
     DataType, Float64Type, TimeUnit, TimestampMicrosecondType, TimestampNanosecondType,
 };
 use datafusion::common::Result;
-use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::error::{Error, ErrorCode};
 use swath_common::sql_type::sql_type_name;
 
 use super::common_type::DOUBLE_DIGITS;
@@ -47,20 +47,6 @@ pub(super) fn check_time_parts(strings: &StringViewArray, target: &DataType) -> 
     Err(Error::data(format!("cannot convert {text} to {name} without losing its {part}"))
         .with_code(ErrorCode::InvalidDatetimeFormat)
         .hint(format!("cast the string to the type that it needs, such as x::{wider}"))
-        .into())
-}
-
-/// Fails if a timestamp in nanoseconds has digits that microseconds lack.
-pub(super) fn check_no_nanos(times: &ArrayRef) -> Result<()> {
-    if times.as_primitive::<TimestampNanosecondType>().iter().flatten().all(|it| it % 1_000 == 0) {
-        return Ok(());
-    }
-    let name = sql_type_name(times.data_type());
-    Err(Error::data("a timestamp has nanoseconds, but the values beside it may lie after 2262")
-        .with_code(ErrorCode::DatetimeOverflow)
-        .with_detail(Detail::FarTimestamp)
-        .hint(format!("to keep the nanoseconds, cast the other values to {name}"))
-        .hint("to keep all years, cast the timestamp to TIMESTAMPTZ(6) or TIMESTAMP")
         .into())
 }
 

@@ -152,8 +152,7 @@ impl ScalarUDFImpl for StringCast {
             return Ok(PreimageResult::None);
         };
         let source = info.get_data_type(column)?;
-        let truncates =
-            !self.caster.has_mode(Mode::Lossless) && !self.caster.has_mode(Mode::Compared);
+        let truncates = !self.caster.has_mode(Mode::Compared);
         let Some((first, end)) = instants_cast_to(value, &source, truncates) else {
             return Ok(PreimageResult::None);
         };

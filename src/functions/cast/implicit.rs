@@ -16,7 +16,7 @@ use crate::datetime::units::{Extent, extent_of, has_nanos, is_fine_literal};
 pub enum Mode {
     /// A number in a string is not rounded.
     Plain,
-    /// A string keeps all parts of its time too, and a timestamp its nanoseconds.
+    /// A string keeps all parts of its time too.
     Lossless,
     /// The result only has to compare like the value: with timestamps in nanoseconds, for
     /// equality with those in microseconds, or with decimals as a DOUBLE.

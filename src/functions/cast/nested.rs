@@ -43,12 +43,6 @@ impl Caster {
                 exact_values::clamp_to_nanos(values, target)
             }
             (Timestamp(TimeUnit::Nanosecond, _), Timestamp(TimeUnit::Microsecond, _))
-                if self.has_mode(Mode::Lossless) =>
-            {
-                exact_values::check_no_nanos(values)?;
-                Caster::new(false).cast_any(values, target)
-            }
-            (Timestamp(TimeUnit::Nanosecond, _), Timestamp(TimeUnit::Microsecond, _))
                 if self.has_mode(Mode::Compared) =>
             {
                 exact_values::separate_from_micros(values, target)
