@@ -133,10 +133,12 @@ fn intermediate_results_take_far_dates() {
         ] {
             check(&session, &parts, [value, ""], "9999");
             check(&session, &["@", "strftime(@, '%F')"], [value, ""], "9999-12-31");
-            for other in ["now()", "'9999-01-01'", "d - 1"] {
+            for other in ["now()", "z", "'9999-01-01'", "d - 1"] {
                 check(&session, &["(@) > #", "(@) NOT IN (#, #)"], [value, other], "true");
             }
         }
+        check(&session, &["@ > #", "# BETWEEN z AND @"], ["coalesce(d, z)", "now()"], "true");
+        assert!(session.query(&select("@ = #", ["coalesce(d, z)", "d - 1"])).is_err());
         for value in ["coalesce(d, z)", "greatest(ts, z)", "if(yes, d, z)", "d + z::TIME"] {
             check(&session, &parts, [value, ""], "9999");
         }

@@ -15,7 +15,7 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, cast, lit};
 use swath_common::traverse::Traverse;
 use swath_functions::cast::from_string::cast_constant;
-use swath_functions::cast::implicit::{self, as_written};
+use swath_functions::cast::implicit::{self, Mode, as_written};
 use swath_functions::datetime::units::{Extent, extent_of, is_coarse};
 use swath_plan::inspect::compares;
 
@@ -75,8 +75,51 @@ fn rewrite(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         }
         Ok(Transformed::yes(operand))
     })?;
-    let is_useful = converter.has_coarse_column && (is_exact || truncates(&expr));
-    Ok(if is_useful { converted } else { Transformed::no(expr) })
+    match expr {
+        _ if !converter.has_coarse_column => Ok(Transformed::no(expr)),
+        _ if is_exact || truncates(&expr) => Ok(converted),
+        Expr::Cast(_) | Expr::ScalarFunction(_) => Ok(Transformed::no(expr)),
+        comparison => clamp_comparison(comparison, schema),
+    }
+}
+
+/// A comparison that needs nanoseconds clamps far values instead. Two of those would be equal, so
+/// only one side may have any.
+fn clamp_comparison(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let mut are_far = Vec::new();
+    let clamped = expr.clone().map_children(|mut operand| {
+        // Other rules clamp a cast.
+        let is_cast = matches!(operand, Expr::Cast(_)) && extent_of(&operand) > Extent::Fine;
+        are_far.push(clamp(&mut operand, schema) || is_cast);
+        Ok(Transformed::yes(operand))
+    })?;
+    Ok(if are_far[0] && are_far[1..].contains(&true) { Transformed::no(expr) } else { clamped })
+}
+
+/// Clamps the results that are computed from coarse columns. Returns whether there are any.
+fn clamp(time: &mut Expr, schema: &DFSchema) -> bool {
+    let (mut converter, mut micros) =
+        (Converter { schema, has_coarse_column: false }, time.clone());
+    let target @ DataType::Timestamp(Nanosecond, _) = converter.type_of(time) else { return false };
+    if converter.convert(&mut micros) && converter.has_coarse_column {
+        *time = Mode::Compared.cast(micros, target);
+        return true;
+    }
+    choices(time).into_iter().fold(false, |is_far, choice| clamp(choice, schema) | is_far)
+}
+
+/// The operands of which an operation returns one.
+fn choices(time: &mut Expr) -> Vec<&mut Expr> {
+    match time {
+        Expr::Case(case) => {
+            let results = case.when_then_expr.iter_mut().map(|(_, result)| result);
+            results.chain(&mut case.else_expr).map(Box::as_mut).collect()
+        }
+        Expr::ScalarFunction(call) if matches!(call.name(), "coalesce" | "greatest" | "least") => {
+            call.args.iter_mut().collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 struct Converter<'a> {
@@ -123,11 +166,11 @@ impl Converter<'_> {
             *time = inner.expr.as_ref().clone();
             return Some(self.convert(time));
         }
+        let all = choices(time);
+        if !all.is_empty() {
+            return Some(self.convert_all(all.into_iter()));
+        }
         match time {
-            Expr::Case(case) => {
-                let results = case.when_then_expr.iter_mut().map(|(_, result)| result);
-                Some(self.convert_all(results.chain(&mut case.else_expr).map(Box::as_mut)))
-            }
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Plus | Operator::Minus, right }) => {
                 if !matches!(self.type_of(right), DataType::Time64(_)) {
                     return self.has_whole_micros(right).then(|| self.convert(left));
@@ -136,7 +179,6 @@ impl Converter<'_> {
                 Some(self.convert(left) && self.has_whole_micros(right))
             }
             Expr::ScalarFunction(call) => match (call.func.name(), &mut call.args[..]) {
-                ("coalesce" | "greatest" | "least", all) => Some(self.convert_all(all.iter_mut())),
                 ("at_time_zone", [time, _]) if self.type_of(time).is_temporal() => {
                     Some(self.convert(time))
                 }
