@@ -80,7 +80,9 @@ fn all_computed(
 ) -> Result<bool> {
     let visited = node.apply_expressions(|expr| {
         let value = if let Expr::Alias(alias) = expr { alias.expr.as_ref() } else { expr };
-        Ok(match matches!(value, Expr::Column(_) | Expr::Literal(..)) || is_match(expr)? {
+        // Constant folding may remove the alias of a literal.
+        let is_plain = matches!(value, Expr::Column(_)) || matches!(expr, Expr::Literal(..));
+        Ok(match is_plain || is_match(expr)? {
             true => TreeNodeRecursion::Continue,
             false => TreeNodeRecursion::Stop,
         })
