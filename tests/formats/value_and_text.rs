@@ -141,6 +141,10 @@ fn the_text_follows_a_field_through_nested_values() {
         "list_sort([[$]])[1][1]",
         "list_transform([{a: $, b: day}], s -> s.a)[1]",
         "list_filter([day, $], (d, i) -> i = 2)[1]",
+        "list_transform([day, $], (d, i) -> d)[2]",
+        "list_reduce([day, $], (a, b) -> greatest(a, b))",
+        "mode($) OVER ()",
+        "(list(DISTINCT $) OVER ())[1]",
         "TRY($)",
     ] {
         // A computed value has no text, although it lies beside a field.

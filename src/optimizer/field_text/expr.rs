@@ -125,7 +125,7 @@ impl Rewriter<'_> {
                 self.text_of_aggregate(call.clone(), name, text.pop()?)
             }
             (Expr::WindowFunction(call), Some((name, _))) => {
-                self.text_of_window(WindowFunction::clone(call), name, text)
+                self.text_of_window(WindowFunction::clone(call), name, text, schema)
             }
             (_, Some(("coalesce" | "nvl", _))) => {
                 Some(build_case(None, values.into_iter().map(Expr::is_not_null), text))
@@ -191,6 +191,7 @@ impl Rewriter<'_> {
         mut call: WindowFunction,
         name: &str,
         text: Vec<Expr>,
+        schema: &DFSchema,
     ) -> Option<Expr> {
         let (value, mut text) = (call.params.args.first()?.clone(), text.into_iter());
         if matches!(name, "min" | "max") {
@@ -199,7 +200,18 @@ impl Rewriter<'_> {
             return self.call("get_field", vec![Expr::from(call), lit("c1")]);
         }
         if name == "mode" || call.params.distinct {
-            return None;
+            let wanted = Expr::from(call.clone());
+            let pair = self.call("struct", vec![value.clone(), text.next()?])?;
+            call.params.args[0] = if_not_null(value, pair);
+            if name == "array_agg" {
+                return self.look_up_pairs(wanted, &Expr::from(call), schema);
+            }
+            // The most frequent spelling may be that of another value.
+            let part =
+                |name: &str| self.call("get_field", vec![Expr::from(call.clone()), lit(name)]);
+            let (is_same, text) = (part("c0")?.eq(wanted.clone()), part("c1")?);
+            let printed = convert(wanted, &text.get_type(schema).ok()?, schema);
+            return Some(build_case(None, std::iter::once(is_same), vec![text, printed]));
         }
         call.params.args[0] = if_not_null(value, text.next()?);
         if let Some(default) = text.next() {

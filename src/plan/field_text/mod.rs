@@ -79,6 +79,9 @@ pub fn passed_operands(expr: &Expr) -> Vec<&Expr> {
         (_, Some(("array_append" | "array_prepend" | "array_push_front" | "map_concat", args))) => {
             args.iter().collect()
         }
+        (_, Some(("list_reduce", [list, Expr::Lambda(step)]))) if returns_parameter(&step.body) => {
+            vec![list]
+        }
         (_, Some((name, args))) => {
             let has = |property| has_property(name, property);
             match has(UnifiesArguments) || has(ListsArguments) || has(CombinesLists) {
@@ -87,6 +90,12 @@ pub fn passed_operands(expr: &Expr) -> Vec<&Expr> {
             }
         }
     }
+}
+
+fn returns_parameter(body: &Expr) -> bool {
+    let passed = passed_operands(body);
+    matches!(body, Expr::LambdaVariable(_))
+        || !passed.is_empty() && passed.into_iter().all(returns_parameter)
 }
 
 /// The operands on whose order the result of an expression depends.

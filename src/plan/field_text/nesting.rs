@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::expr::Lambda;
 use swath_common::nested_types::{element_of, fields_of};
-use swath_functions::list::higher_order::{CAUGHT, NUMBERED};
+use swath_functions::list::higher_order::{CAUGHT, NAMED, NUMBERED};
 use swath_functions::struct_map::lookup;
 
 use super::call_parts;
@@ -29,8 +29,8 @@ pub enum Nesting<'a> {
     Returns(&'a Expr, &'static [usize]),
     /// Its result has the fields of these structs.
     Combines(&'a [Expr]),
-    /// It returns the results of a lambda, for each item if there is a list.
-    Applies(Option<&'a Expr>, &'a Lambda),
+    /// It returns the results of a lambda for these operands, or for the items of a list.
+    Applies(&'a [Expr], &'a Lambda),
 }
 
 impl<'a> Nesting<'a> {
@@ -49,8 +49,9 @@ impl<'a> Nesting<'a> {
                 Nesting::Returns(value, &[])
             }
             ("struct_insert" | "struct_update" | "struct_concat", args) => Nesting::Combines(args),
-            ("array_transform", [list, Expr::Lambda(it)]) => Nesting::Applies(Some(list), it),
-            (CAUGHT, [Expr::Lambda(lambda)]) => Nesting::Applies(None, lambda),
+            ("array_transform" | CAUGHT | NAMED, [operands @ .., Expr::Lambda(lambda)]) => {
+                Nesting::Applies(operands, lambda)
+            }
             _ => return None,
         })
     }

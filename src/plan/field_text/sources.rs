@@ -99,7 +99,7 @@ struct Search<'a> {
     /// The plans that outer references may refer to.
     outer: Vec<&'a LogicalPlan>,
     anchors: &'a [(String, LogicalPlan)],
-    /// The parameters of the enclosing lambdas, each with the list whose items it stands for.
+    /// The parameters of the enclosing lambdas, each with the operand that supplies its values.
     parameters: Vec<(&'a String, &'a Expr)>,
     pending: Vec<(&'a LogicalPlan, usize, Path)>,
     found: Trace<'a>,
@@ -150,8 +150,8 @@ impl<'a> Search<'a> {
         let mut operands: Vec<(&'a Expr, Path)> = match (expr, Nesting::from_call(expr)) {
             (_, Some(Nesting::Builds(_))) if is_exact && path.is_empty() => Vec::new(),
             (_, Some(nesting)) => {
-                if let Nesting::Applies(list, lambda) = nesting {
-                    self.parameters.extend(lambda.params.first().zip(list));
+                if let Nesting::Applies(given, lambda) = nesting {
+                    self.parameters.extend(lambda.params.iter().zip(given));
                 }
                 nesting.follow(expr, path, &type_of).unwrap_or_default()
             }
