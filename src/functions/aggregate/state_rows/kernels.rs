@@ -127,21 +127,21 @@ impl Pass<'_> {
         // A group index has 32 bits. With narrow factors, the compiler omits overflow checks.
         let start_of = move |group: usize| group as u32 as usize * width;
         let (values, groups) = (&values[self.rows.clone()], &self.groups[self.rows.clone()]);
-        let later = self.rows.start + PREFETCH_ROWS..self.rows.end + PREFETCH_ROWS;
+        let mut done = 0;
         if self.prefetches
             && self.selected.is_none()
-            && let Some(later) = self.groups.get(later)
+            && let Some(later) = self.groups.get(self.rows.start + PREFETCH_ROWS..)
         {
             for ((group, value), later) in groups.iter().zip(values).zip(later) {
                 prefetch(words, start_of(*later) + (WORDS - 1));
                 let start = start_of(*group);
                 apply(&mut words[start..start + WORDS], *group, *value);
             }
-            return;
+            done = groups.len().min(later.len());
         }
         masked_rows::for_each(
-            values,
-            groups,
+            &values[done..],
+            &groups[done..],
             self.selected,
             #[inline(always)]
             move |group, value| {

@@ -98,7 +98,8 @@ impl StateRows {
             state.mark_values(old_count..group_count, groups, selected.as_ref());
             updates.push((steps, selected));
         }
-        let prefetches = self.words.len() > WORDS_IN_CACHE_MAX;
+        // A table that gets few rows at a time takes turns with others, which evict it.
+        let prefetches = self.words.len() > WORDS_IN_CACHE_MAX || old_count > groups.len() * 2;
         let pass_rows = if prefetches { PASS_ROWS } else { groups.len().max(1) };
         for start in (0..groups.len()).step_by(pass_rows) {
             let len = pass_rows.min(groups.len() - start);
