@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::utils::list_ndims;
+use datafusion::common::utils::{base_type, list_ndims};
 use datafusion::common::{DFSchema, DFSchemaRef, Result};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::{
@@ -34,7 +34,10 @@ impl Rewriter<'_> {
         schema: &DFSchemaRef,
     ) -> Result<Transformed<Expr>> {
         expr.transform_up(|mut part| {
-            if let Some(text) = printed_operand(&part).and_then(|it| self.text_of(it, schema)) {
+            // A whole struct or map prints its values, as it does in JSON.
+            if let Some(text) = printed_operand(&part).and_then(|it| self.text_of(it, schema))
+                && !text.get_type(schema.as_ref()).is_ok_and(|it| base_type(&it).is_nested())
+            {
                 self.reads_text = true;
                 return part.map_children(|_| Ok(Transformed::yes(text.clone())));
             }
