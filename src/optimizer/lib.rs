@@ -36,7 +36,6 @@ use physical::{memoize_expr, nan_pruning, parquet_filter_pushdown, predicate_reo
 use workarounds::{join_literal_order, regex_match_all, unwrap_lossy_cast};
 
 pub(crate) mod analyzer;
-mod barrier;
 pub(crate) mod cardinality;
 mod driver;
 pub mod field_text;
