@@ -18,6 +18,7 @@ SHAPES = {
     "decimal_kernels": Shape("SELECT cust, round(«price|price * price», «0|1»), «floor|ceil»(price), price::«INTEGER|BIGINT|DOUBLE|DECIMAL(9, 1)» FROM $customers"),
     "cheap_case": Shape("SELECT id, «CASE WHEN tag = 'a' THEN note WHEN qty > 3 THEN «code|'a constant of some length'|NULL» «|ELSE note|ELSE 'x'» END|CASE WHEN flag THEN «price|NULL» WHEN store IN (1, 2) THEN 0.50 «|ELSE price» END|CASE WHEN flag THEN day ELSE DATE '2024-01-01' END» FROM $sales"),
     "time_buckets": Shape("SELECT id, time_bucket(INTERVAL «1 SECOND|7 MINUTE|1 HOUR|3 DAY», ts) FROM $sales"),
+    "bucket_dates": Shape("SELECT id, time_bucket(INTERVAL «1|7» DAY, day)::DATE FROM $sales"),
     "constant_rows": Shape(f"SELECT «k, x, s|count(*), sum(x), max(s)» FROM (VALUES {ROWS}) v(k, x, s) «|JOIN $stores t ON t.store = k|WHERE x > 1»"),
     "masked_sums": Shape("SELECT cust % «3|40», sum(nullif(cust % 50, 7))::BIGINT, sum(price) FILTER (WHERE cust % «2|40» <> 1) FROM $customers GROUP BY 1"),
 }  # fmt: skip

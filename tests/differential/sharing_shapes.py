@@ -24,6 +24,7 @@ def crosstab(function: str, condition: str, value: str) -> str:
 
 
 SHAPES = {
+    "copied_subquery": Shape("SELECT id, coalesce((SELECT store FROM $sales WHERE store = «1|2» LIMIT 1), id) FROM $returns"),
     "cte_with_filters": Shape(f"WITH c AS «||MATERIALIZED» («{SUMMARY}|{JOINED}|{RANKED}») {USE} UNION ALL {USE} «|UNION ALL {USE}»"),
     "cte_spilled": Shape(f"WITH c AS («{JOINED}|{RANKED}») {USE} UNION ALL SELECT store, count(x), max(n) FROM c GROUP BY store", setting="spill"),
     "cte_in_subqueries": Shape(f"WITH c AS ({SUMMARY}) SELECT store, tag, n FROM c a WHERE «n > (SELECT avg(n) FROM c b WHERE b.store = a.store)|n «|NOT» IN (SELECT n + 1 FROM c WHERE {CONDITION})|EXISTS (FROM c b WHERE b.tag = a.tag AND b.n > a.n)»"),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, Float64Array, StringViewArray, TimestampNanosecondArray,
+    ArrayRef, AsArray, BooleanArray, Float64Array, StringViewArray, TimestampNanosecondArray,
 };
 use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::nullif;
