@@ -15,6 +15,7 @@ use swath_common::traverse::Traverse;
 use swath_common::units::HIDDEN;
 use swath_plan::builders::{column, columns_of, projected};
 use swath_plan::field_text::{Source, find_sources};
+use swath_plan::inspect::unaliased;
 
 use super::expr::if_not_null;
 use super::matched_keys::MatchedKey;
@@ -152,6 +153,13 @@ fn extract_calls(expr: Expr, calls: &mut Vec<Expr>) -> Result<Expr> {
     let replaced = expr.transform_down(|part| {
         if !matches!(part, Expr::AggregateFunction(_) | Expr::WindowFunction(_)) {
             return Ok(Transformed::no(part));
+        }
+        // DataFusion would move a repeated window call into a projection, where it cannot run.
+        if matches!(part, Expr::WindowFunction(_))
+            && let Some(known) = calls.iter().find(|it| *unaliased(it) == part)
+        {
+            let (table, name) = known.qualified_name();
+            return Ok(Transformed::yes(Expr::Column(Column::new(table, name))));
         }
         let name = format!("{HIDDEN}text{}", calls.len());
         calls.push(part.alias(&name));
