@@ -86,6 +86,27 @@ fn a_subquery_with_ties_runs_once_in_a_join_condition() {
 }
 
 #[test]
+fn a_limit_in_percent_counts_the_rows_that_it_returns() {
+    const DRAWN: &str =
+        "SELECT i, count(*) OVER () AS n FROM range(1000) r(i) WHERE random() < 0.5";
+    let session = session();
+    for (end, expected) in [
+        ("LIMIT 100%", "n"),
+        ("ORDER BY i DESC LIMIT 50%", "n // 2"),
+        ("ORDER BY i % 3 LIMIT 100% OFFSET 7", "n - 7"),
+    ] {
+        let sql = format!("SELECT count(*) = max({expected}) FROM ({DRAWN} {end})");
+        assert_eq!(run(&session, &sql), [["true"]], "{sql}");
+    }
+    for end in ["LIMIT 40%", "LIMIT 40% OFFSET 2", "ORDER BY -id LIMIT 30% OFFSET 1", "LIMIT 0%"] {
+        let query = |filter: &str| {
+            rows(&session.query(&format!("SELECT id FROM t WHERE {filter} {end}")).expect(end))
+        };
+        assert_eq!(query("random() < 2"), query("true"), "{end}");
+    }
+}
+
+#[test]
 fn the_filters_of_its_readers_guard_a_shared_plan() {
     const CASTS: &str =
         "(SELECT kind, unit, v, v::INT AS n, v::DATE AS d, v::INT > 0 AS b FROM facts)";

@@ -4,14 +4,20 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, cast, lit};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::{Error, ErrorCode};
+use swath_plan::repeatable::is_repeatable;
 
-use super::plans::{contains, is_subquery, limit_rows};
+use super::plans::{
+    HelperNames, contains, filter_rows, is_subquery, last_column, limit_rows, sort_rows,
+};
 use super::relation::Relation;
 use super::scope::Outer;
 use super::set_operation::keys_by_position;
+use super::windows::add_window;
 use super::{Binder, Result, recurse};
 use crate::ast::build;
 use crate::ast::inspect::args_of_call;
@@ -120,14 +126,17 @@ impl Binder<'_> {
         offset: Option<&ast::Expr>,
         outer: Outer<'_>,
     ) -> Result<Relation> {
+        let skip = offset.map(|offset| self.bind_row_count(offset, outer)).transpose()?;
         let fetch = match count {
-            None if offset.is_none() => return Ok(rows),
-            Some(count) if let Some(percent) = limit_percentage(count) => {
-                Some(self.count_percent(&rows, &percent)?)
+            None if skip.is_none() => return Ok(rows),
+            Some(count) if let Some(percent) = limit_percentage(count)? => {
+                if !is_repeatable(&rows.plan) {
+                    return self.filter_percent(rows, percent, skip);
+                }
+                Some(self.count_percent(&rows, percent)?)
             }
             count => count.map(|count| self.bind_row_count(count, outer)).transpose()?,
         };
-        let skip = offset.map(|offset| self.bind_row_count(offset, outer)).transpose()?;
         let rows = rows.sorted();
         Ok(Relation { plan: limit_rows(rows.plan, skip, fetch), ..rows })
     }
@@ -159,27 +168,40 @@ impl Binder<'_> {
     }
 
     /// The number of rows that `LIMIT n %` keeps.
-    fn count_percent(&mut self, rows: &Relation, percent: &str) -> Result<Expr> {
-        let share = percent.parse::<f64>().ok().filter(|share| (0.0..=100.0).contains(share));
-        let share = share.ok_or_else(|| {
-            Error::sql(format!("LIMIT {percent} %: the percentage must be between 0 and 100"))
-                .with_code(ErrorCode::InvalidParameterValue)
-        })?;
+    fn count_percent(&mut self, rows: &Relation, percent: f64) -> Result<Expr> {
         let counted =
             Aggregate::try_new(Arc::new(rows.plan.clone()), Vec::new(), vec![self.count_rows()?])?;
         Ok(match self.values_of(LogicalPlan::Aggregate(counted), "a query with LIMIT %")?[..] {
-            [ScalarValue::Int64(Some(count))] => lit((count as f64 * share / 100.0) as i64),
+            [ScalarValue::Int64(Some(count))] => lit((count as f64 * percent / 100.0) as i64),
             _ => lit(0_i64),
         })
+    }
+
+    /// `LIMIT n %` of a plan that is not repeatable, whose rows are counted as they are read.
+    fn filter_percent(&self, rows: Relation, percent: f64, skip: Option<Expr>) -> Result<Relation> {
+        let (keys, mut names) = (rows.sort_keys(), HelperNames::new(&rows.plan, "limit"));
+        let count = WindowFunction::new(self.state.udaf("count")?, vec![lit(1_i64)]);
+        let mut plan = add_window(rows.plan, count.into(), &names.take())?;
+        let kept = cast(last_column(&plan), DataType::Float64) * lit(percent) / lit(100.0);
+        if skip.is_some() {
+            plan = limit_rows(sort_rows(plan, keys.clone()), skip, None);
+        }
+        let plan = self.number_rows(plan, Vec::new(), keys, &names.take())?;
+        let is_kept = cast(last_column(&plan), DataType::Float64).lt_eq(kept);
+        Ok(Relation { plan: filter_rows(plan, Some(is_kept))?, is_sorted: false, ..rows }.sorted())
     }
 }
 
 /// The number in `LIMIT n %`. A view in a catalog may spell that as `LIMIT percent_of_rows(n)`.
-fn limit_percentage(count: &ast::Expr) -> Option<String> {
-    match args_of_call(count, "percent_of_rows").as_deref() {
-        Some([percent]) => Some(percent.to_string()),
-        _ => percentage_in(count).map(String::from),
-    }
+fn limit_percentage(count: &ast::Expr) -> Result<Option<f64>> {
+    let text = match (args_of_call(count, "percent_of_rows").as_deref(), percentage_in(count)) {
+        (Some([percent]), _) => percent.to_string(),
+        (_, Some(percent)) => percent.to_string(),
+        _ => return Ok(None),
+    };
+    let percent = text.parse().ok().filter(|percent| (0.0..=100.0).contains(percent));
+    let error = || Error::sql(format!("LIMIT {text} %: the percentage must be between 0 and 100"));
+    Ok(Some(percent.ok_or_else(|| error().with_code(ErrorCode::InvalidParameterValue))?))
 }
 
 /// The count, the offset and the BY keys of LIMIT or FETCH. `one` is the count of
