@@ -36,6 +36,7 @@ use physical::{memoize_expr, nan_pruning, parquet_filter_pushdown, predicate_reo
 use workarounds::{join_literal_order, regex_match_all, unwrap_lossy_cast};
 
 pub(crate) mod analyzer;
+mod barrier;
 pub(crate) mod cardinality;
 mod driver;
 pub mod field_text;
@@ -59,7 +60,6 @@ pub use driver::analyze_and_optimize;
 pub use logical_rules::logical;
 pub use physical_rules::physical;
 use rule::{ExprRule, OperatorRule};
-use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 
 /// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are

@@ -37,6 +37,7 @@ use swath_common::traverse::Traverse;
 
 use crate::PlanTarget::{self, Cluster, Local, Plain};
 use crate::driver::uses_triggers;
+use crate::physical::cached_statistics::CachedStatistics;
 use crate::physical::{
     late_materialization, list_unnest, memoize_expr, memory_partitions, nan_pruning,
     parquet_filter_pushdown, partition_wise_aggregate, partitioned_top_n, predicate_reorder,
@@ -70,7 +71,7 @@ pub fn physical(target: PlanTarget) -> Vec<Rule> {
         rule(sort_properties::RULE),
         rule(OutputRequirements::new_add_mode()),
         rule(AggregateStatistics::new()).on(global_aggregate),
-        rule(JoinSelection::new()).on(undecided_join),
+        rule(CachedStatistics(JoinSelection::new())).on(undecided_join),
         rule(LimitedDistinctAggregation::new()),
         with_barriers(FilterPushdown::new()).on(|node, _| node.is::<FilterExec>()),
         // After filters are pushed down, and before exchanges are inserted.
@@ -79,7 +80,7 @@ pub fn physical(target: PlanTarget) -> Vec<Rule> {
         rule(WindowTopN::new()),
         rule(union_order::RULE),
         rule(memory_partitions::RULE),
-        rule(EnsureRequirements::new()).on(partitions_or_requirements),
+        rule(CachedStatistics(EnsureRequirements::new())).on(partitions_or_requirements),
         rule(CombinePartialFinalAggregate::new()),
         rule(OptimizeAggregateOrder::new()).on(ordered_aggregate),
         rule(ProjectionPushdown::new()),

@@ -10,7 +10,7 @@ pub fn with_divisor<T>(divisor: u32, planning: impl FnOnce() -> T) -> T {
     DIVISOR.sync_scope(divisor, planning)
 }
 
-/// A number of rows or bytes.
+/// A number of rows, bytes or joins.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Threshold(u32);
 

@@ -251,6 +251,13 @@ fn long_lists_and_chains_equal_their_short_forms() {
     for (long, short) in [
         (
             format!(
+                "SELECT t0.id, t24.a FROM t t0 {} ORDER BY t0.id DESC LIMIT 9",
+                list(24, "LEFT JOIN t t@ ON t@.id = t#.id - 1", " ")
+            ),
+            "SELECT id + 24, a FROM t WHERE id BETWEEN 267 AND 275",
+        ),
+        (
+            format!(
                 "SELECT x20, x60 FROM (SELECT a AS x0, {} FROM t)",
                 list(60, "x# + k AS x@", ", ")
             ),

@@ -2,6 +2,7 @@
 //!
 //! | Rule | Only for speed | Effect |
 //! |---|---|---|
+//! | `cached_statistics` | no | The statistics of a long chain of joins are derived once for a rule |
 //! | `divide_row_groups` | yes | Several tasks read one row group if expensive functions follow |
 //! | `hash_window` | yes | Windows partition by hashing and evaluate whole columns |
 //! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
@@ -23,6 +24,7 @@
 //!
 //! `hash_window`, `range_join` and `parquet_scan` run after all other rules; see [`super::passes`].
 
+pub(crate) mod cached_statistics;
 pub(crate) mod divide_row_groups;
 pub(crate) mod hash_window;
 pub(crate) mod late_materialization;

@@ -11,22 +11,21 @@
 //!   substituted into them, as the rule does to a filter that passes them all.
 
 use std::collections::HashSet;
-use std::fmt;
 use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use swath_common::traverse::Traverse;
+
+use crate::barrier;
 
 /// DataFusion's rule, with barriers.
 #[derive(Debug)]
@@ -48,7 +47,7 @@ impl PhysicalOptimizerRule for GuardedFilterPushdown {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let plan = plan.transform_up(|plan| {
             Ok(if has_limit(&plan) || has_duplicate_names(&plan) || grows_filters(&plan) {
-                Transformed::yes(Arc::new(FilterBarrierExec(plan)) as Arc<dyn ExecutionPlan>)
+                Transformed::yes(barrier::add(plan, None))
             } else {
                 Transformed::no(plan)
             })
@@ -57,11 +56,7 @@ impl PhysicalOptimizerRule for GuardedFilterPushdown {
             return self.0.optimize(plan.data, config);
         }
         crate::trace::record_rule("filter_barriers");
-        crate::replace_operators(self.0.optimize(plan.data, config)?, |plan| {
-            Ok(plan
-                .downcast_ref::<FilterBarrierExec>()
-                .map(|FilterBarrierExec(inner)| Arc::clone(inner)))
-        })
+        barrier::remove_all(self.0.optimize(plan.data, config)?)
     }
 }
 
@@ -109,52 +104,4 @@ fn has_duplicate_names(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let schema = plan.schema();
     let mut names = HashSet::with_capacity(schema.fields().len());
     !schema.fields().iter().all(|field| names.insert(field.name().as_str()))
-}
-
-/// A temporary operator that blocks filter pushdown, as `ExecutionPlan` does by default.
-#[derive(Debug)]
-struct FilterBarrierExec(Arc<dyn ExecutionPlan>);
-
-impl DisplayAs for FilterBarrierExec {
-    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("FilterBarrierExec")
-    }
-}
-
-impl ExecutionPlan for FilterBarrierExec {
-    fn name(&self) -> &'static str {
-        "FilterBarrierExec"
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.0.properties()
-    }
-
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        vec![&self.0]
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn with_new_children(
-        self: Arc<Self>,
-        mut children: Vec<Arc<dyn ExecutionPlan>>,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(children
-            .pop()
-            .map_or(self as Arc<dyn ExecutionPlan>, |child| Arc::new(FilterBarrierExec(child))))
-    }
-
-    fn execute(
-        &self,
-        partition: usize,
-        context: Arc<TaskContext>,
-    ) -> Result<SendableRecordBatchStream> {
-        self.0.execute(partition, context)
-    }
 }
