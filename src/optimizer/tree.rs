@@ -17,9 +17,11 @@ use swath_plan::inspect::{any_expr, any_node, is_subquery, schema_within};
 
 pub(super) type Plan = Arc<dyn ExecutionPlan>;
 
-/// The remaining stack size at which the stack grows, and by how much.
-pub(super) const STACK_RED_ZONE_BYTES: usize = 128 * 1024;
-pub(super) const STACK_GROWTH_BYTES: usize = 2 * 1024 * 1024;
+/// Runs one step of a recursion, on a new stack if little is left. Long chains of joins, unions or
+/// operators are deep.
+pub(super) fn recurse<T>(step: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(256 << 10, 4 << 20, step)
+}
 
 /// Whether an expression of one plan node has a subquery.
 pub(super) fn has_subquery(node: &LogicalPlan) -> Result<bool> {
@@ -38,7 +40,7 @@ pub(super) fn rewrite_in_place(
         let new = rewrite(take(plan))?;
         (*plan, is_changed) = (new.data, new.transformed);
     }
-    stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || {
+    recurse(|| {
         for_each_input(plan, |input| {
             let schema = Arc::clone(input.schema());
             if rewrite_in_place(input, order, rewrite)? {

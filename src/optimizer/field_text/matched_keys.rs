@@ -12,6 +12,8 @@ use swath_plan::builders::columns_of;
 use swath_plan::field_text::{Reach, Source, trace};
 use swath_plan::inspect::any_node;
 
+use crate::tree::recurse;
+
 /// A column of a table whose text is matched after it has passed a node that forms groups.
 pub(super) struct MatchedKey {
     pub(super) node: LogicalPlan,
@@ -48,7 +50,7 @@ pub(super) fn find_matched_keys(
     for (idx, input) in inputs.iter().enumerate() {
         // The right side of a lateral join refers to the left one.
         let outer = [&inputs[..idx.min(1)], outer].concat();
-        found.extend(stacker::maybe_grow(256 << 10, 4 << 20, || find_matched_keys(input, &outer))?);
+        found.extend(recurse(|| find_matched_keys(input, &outer))?);
     }
     Ok(found)
 }

@@ -35,6 +35,7 @@ use swath_plan::using_key::has_key;
 use swath_plan::work_table::WorkTable;
 
 use self::matched_keys::{MatchedKey, find_matched_keys};
+use crate::tree::recurse;
 
 /// What the rewrite must know about tables.
 #[derive(Clone, Copy)]
@@ -123,7 +124,7 @@ impl Rewriter<'_> {
 
     /// The columns keep their names, but text columns may come between them.
     fn rewrite_plan(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan> {
-        stacker::maybe_grow(256 << 10, 4 << 20, || match plan {
+        recurse(|| match plan {
             LogicalPlan::TableScan(scan) => {
                 Ok(self.rewrite_scan(scan)?.unwrap_or_else(|| plan.clone()))
             }

@@ -35,7 +35,7 @@ use swath_plan::cte_marker::Marker;
 use swath_plan::inspect::{any_expr, any_node, schema_within};
 
 use crate::trace;
-use crate::tree::{Plan, with_expressions};
+use crate::tree::{Plan, recurse, with_expressions};
 
 /// The same table with the [`categorical_values`] of its columns, if it can be read in that way.
 pub type DecodeTable = fn(&dyn TableProvider) -> Option<Arc<dyn TableProvider>>;
@@ -158,7 +158,7 @@ impl Decoder {
         if let Some(known) = id.and_then(|id| self.ctes.get(&id)) {
             return Ok(known.clone());
         }
-        let decoded = stacker::maybe_grow(256 << 10, 4 << 20, || self.decode_node(plan))?;
+        let decoded = recurse(|| self.decode_node(plan))?;
         self.ctes.extend(id.map(|id| (id, decoded.clone())));
         Ok(decoded)
     }

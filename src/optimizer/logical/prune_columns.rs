@@ -15,6 +15,8 @@ use swath_common::traverse::Traverse;
 use swath_plan::cte_marker::{Marker, Sharing};
 use swath_plan::inspect::{any_expr, any_node};
 
+use crate::tree::recurse;
+
 type Names = HashSet<String>;
 
 /// Prunes a bound plan, whose own columns stay.
@@ -43,7 +45,7 @@ impl Pruner {
         plan: LogicalPlan,
         used: Option<&mut Names>,
     ) -> Result<Transformed<LogicalPlan>> {
-        stacker::maybe_grow(256 << 10, 4 << 20, || self.prune_node(plan, used))
+        recurse(|| self.prune_node(plan, used))
     }
 
     fn prune_node(

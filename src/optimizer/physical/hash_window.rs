@@ -25,7 +25,7 @@ use swath_exec::property_barrier::PropertyBarrierExec;
 use swath_exec::window::{HashWindowExec, OutputOrder, Window};
 use swath_functions::registry::{Property, has_property};
 
-use crate::tree::{Plan, has_windows};
+use crate::tree::{Plan, has_windows, recurse};
 
 /// Replaces the windows of a plan that [`HashWindowExec`] supports.
 ///
@@ -37,7 +37,7 @@ pub(crate) fn use_hash_windows(plan: Plan) -> Result<Plan> {
 
 fn rewrite(plan: &Plan, needs_order: bool) -> Result<Plan> {
     // Plans of many joins or unions are deep.
-    stacker::maybe_grow(128 << 10, 2 << 20, || {
+    recurse(|| {
         if let (Some(window), &[input]) = (Window::from_plan(plan), &plan.children()[..]) {
             return replace_window(window, input, needs_order);
         }

@@ -32,7 +32,7 @@ use swath_exec::input_order::{
 use swath_exec::ordered_coalesce::{HEAD_ROWS_MAX, MorselExec, OrderedCoalesceExec, file_scan};
 
 use crate::trace;
-use crate::tree::{Plan, replace_operators};
+use crate::tree::{Plan, recurse, replace_operators};
 
 /// Where rows must be in order. Each level includes those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -292,9 +292,4 @@ fn map_inputs(plan: &Plan, rewrite: impl Fn(&Plan) -> Result<Plan>) -> Result<Pl
         true => Ok(Arc::clone(plan)),
         false => replace_children_if_necessary(Arc::clone(plan), inputs),
     }
-}
-
-/// Plans of many joins or unions are deep.
-fn recurse<T>(step: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(128 << 10, 2 << 20, step)
 }

@@ -21,7 +21,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use swath_common::traverse::Traverse;
 
-use crate::tree::{STACK_GROWTH_BYTES, STACK_RED_ZONE_BYTES, map_named_expressions};
+use crate::tree::{map_named_expressions, recurse};
 
 /// The name of the identity function, which appears in no executed plan.
 const NAME: &str = "swath_apart";
@@ -92,7 +92,7 @@ impl ListCounts {
     }
 
     fn wrap_lists(&mut self, expr: Expr) -> Result<Transformed<Expr>> {
-        stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || match expr {
+        recurse(|| match expr {
             Expr::InList(list) => {
                 let nth = self.next(&list.expr);
                 Ok(wrap_list(list, nth))
@@ -117,7 +117,7 @@ impl ListCounts {
         expr: Expr,
         merged: &HashMap<Expr, i64>,
     ) -> Result<Transformed<Expr>> {
-        stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || {
+        recurse(|| {
             if let Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }) = &expr {
                 return expr.map_children(|side| self.wrap_disjuncts(side, merged));
             }
@@ -174,7 +174,7 @@ fn list_operand(expr: &Expr) -> Option<&Expr> {
 
 /// Counts the terms of a disjunction that test each operand.
 fn count_disjuncts(expr: &Expr, counts: &mut HashMap<Expr, usize>) {
-    stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || {
+    recurse(|| {
         if let Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) = expr {
             count_disjuncts(left, counts);
             count_disjuncts(right, counts);

@@ -27,6 +27,7 @@ use swath_plan::inspect::{schema_within, unaliased};
 use swath_plan::outer_refs::{lateral_of, used_columns};
 
 use super::SharedCte;
+use crate::tree::recurse;
 
 /// A filter can double in size at each projection that it passes.
 const CONDITION_NODES_MAX: usize = 10_000;
@@ -118,9 +119,7 @@ fn push_down(
     let mut below = below.into_iter();
     let node = guarded.data.map_children(|input| {
         let demands = below.next().unwrap_or_default();
-        stacker::maybe_grow(256 << 10, 4 << 20, || {
-            push_down(input, &demands, needs_filter, filters)
-        })
+        recurse(|| push_down(input, &demands, needs_filter, filters))
     })?;
     match guarded.transformed || node.transformed {
         true => update_nullability(node.data).map(Transformed::yes),
