@@ -42,7 +42,11 @@ pub fn may_contain_label(bytes: &[u8]) -> bool {
     is_found
 }
 
+/// The floor of the Latin stems is the lowest, so text that rules them out has no others either.
 fn search_stems(text: &[u8], visit: &mut dyn FnMut(usize, &str)) {
+    if !LATIN_STEMS.may_occur(text) {
+        return;
+    }
     LATIN_STEMS.search(text, visit);
     STATISTIC_STEMS.search(text, visit);
     if !text.is_ascii() {

@@ -4,6 +4,7 @@
 //! looks up the buckets that have its low four bits at that position. (The Teddy algorithm of
 //! Hyperscan, with one lookup for each byte instead of two.)
 
+use swath_common::cpu::with_best_instructions;
 use wide::u8x16;
 
 /// The number of bytes of a stem that are looked up.
@@ -40,6 +41,28 @@ impl Stems {
             bucket += 1;
         }
         Stems { buckets, tables, floor }
+    }
+
+    /// Whether any two bytes of the text could be the first and the third of a stem. In a table of
+    /// numbers and short codes none can, which is much faster to find out than to search it.
+    pub(crate) fn may_occur(&self, text: &[u8]) -> bool {
+        const BLOCK_LEN: usize = 512;
+        let (thirds, floor) = (text.get(2..).unwrap_or_default(), self.floor);
+        with_best_instructions(
+            #[inline(always)]
+            move || {
+                for (firsts, thirds) in text.chunks(BLOCK_LEN).zip(thirds.chunks(BLOCK_LEN)) {
+                    let mut greatest = 0;
+                    for at in 0..firsts.len().min(thirds.len()) {
+                        greatest = greatest.max(firsts[at].min(thirds[at]));
+                    }
+                    if greatest > floor {
+                        return true;
+                    }
+                }
+                false
+            },
+        )
     }
 
     /// Visits each occurrence with its offset, in ascending order.
@@ -150,6 +173,18 @@ mod tests {
                 stems.search(&text, &mut |at, _| found.push(at));
                 stems.search_with(&text, &mut |at, _| found.push(at), |it| stems.test_narrow(it));
                 assert_eq!(found, [before; 2], "{word}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_text_without_words_is_ruled_out() {
+        let stems = Stems::new(b'@', &[&["sum", "I alt"], &["計"]]);
+        let filler = "id07,2024-01-05T10:30:00Z,-1.5e3\n".repeat(40);
+        for len in 0..filler.len() {
+            assert!(!stems.may_occur(&filler.as_bytes()[..len]), "{len}");
+            for (word, after) in [("SUM", ""), ("I alt", ",1"), ("計", &filler)] {
+                assert!(stems.may_occur([&filler[..len], word, after].concat().as_bytes()));
             }
         }
     }
