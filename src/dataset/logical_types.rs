@@ -1,5 +1,7 @@
 //! The logical types of the columns of files: those that are declared to a reader, and those that
-//! Parquet files record.
+//! Parquet and Arrow files record.
+
+use std::collections::BTreeMap;
 
 use datafusion::catalog::TableProvider;
 use swath_common::logical_type::{LogicalType, LogicalTypes};
@@ -51,13 +53,11 @@ impl Dataset {
         types
     }
 
-    /// The types that its Parquet files record.
+    /// The types that its Parquet and Arrow files record.
     pub fn recorded_logical_types(&self) -> LogicalTypes {
         let distinct = Vec::from_iter(self.distinct_layouts());
         let layouts = || distinct.iter().copied();
-        let has_recorded =
-            layouts().filter_map(FileLayout::parquet).any(|file| !file.logical_types().is_empty());
-        if !has_recorded {
+        if layouts().filter_map(FileLayout::logical_types).all(BTreeMap::is_empty) {
             return Vec::new();
         }
         // All files that have the column must record the same type.
@@ -67,7 +67,7 @@ impl Dataset {
                 let idx = layout.position_of_column(column);
                 let idx = idx.filter(|idx| !layout.column_type(*idx).is_null())?;
                 let name = &layout.columns[idx].name;
-                Some(layout.parquet().and_then(|file| file.logical_types().get(name)))
+                Some(layout.logical_types().and_then(|types| types.get(name)))
             });
             let first = types.next()??;
             types.all(|other| other == Some(first)).then(|| first.clone())

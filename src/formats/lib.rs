@@ -8,7 +8,7 @@
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
 pub mod archive;
-pub(crate) mod arrow_ipc;
+pub mod arrow_ipc;
 pub mod column_cache;
 pub mod compression;
 pub mod convert;
@@ -27,6 +27,7 @@ mod prefetch;
 pub mod source_file;
 pub mod text;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -39,6 +40,7 @@ pub use file_format::FilePart;
 pub(crate) use file_format::{Capabilities, Detection, FileFormat};
 use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
+use swath_common::logical_type::LogicalType;
 use swath_common::notes::{FileNote, Notes};
 use text::type_inference::Evidence;
 
@@ -151,8 +153,8 @@ pub struct FileLayout {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[expect(clippy::large_enum_variant, reason = "a layout is on the heap, and files share it")]
 pub enum FormatDetails {
-    /// The format needs nothing besides the columns.
-    None,
+    /// The logical types that the file records, by column name.
+    Arrow(BTreeMap<String, LogicalType>),
     /// The cells that hold the table.
     Excel(excel::SheetLayout),
     /// The dialect and the start of the data.
@@ -195,6 +197,15 @@ impl FileLayout {
         }
     }
 
+    /// The logical types that the file records, by column name. `None` if its format has none.
+    pub fn logical_types(&self) -> Option<&BTreeMap<String, LogicalType>> {
+        match &self.details {
+            FormatDetails::Arrow(types) => Some(types),
+            FormatDetails::Parquet(parquet) => Some(parquet.logical_types()),
+            _ => None,
+        }
+    }
+
     /// How the file is read, for the keys of cached results. Options can make the same bytes yield
     /// other rows.
     pub fn reading_key(&self) -> String {
@@ -203,7 +214,7 @@ impl FileLayout {
             FormatDetails::Excel(sheet) => format!("{sheet:?}"),
             FormatDetails::Json(json) => json.reading_key(),
             FormatDetails::Parquet(ParquetLayout { view: Some(view), .. }) => view.key(),
-            FormatDetails::None | FormatDetails::Parquet(_) => String::new(),
+            FormatDetails::Arrow(_) | FormatDetails::Parquet(_) => String::new(),
         }
     }
 

@@ -201,7 +201,7 @@ impl OutputFormat {
     #[doc(hidden)]
     pub fn mark_types(self, schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
         match self {
-            Self::Parquet => super::mark_logical_types(schema, types),
+            Self::Parquet | Self::Arrow => super::mark_logical_types(schema, types),
             _ => SchemaRef::clone(schema),
         }
     }

@@ -81,6 +81,7 @@ fn files_and_variables_keep_the_types() {
         for (value, part) in [(value.to_string(), "v"), (format!("[{value}]"), "v[1]")] {
             for route in [
                 "COPY (SELECT $v AS v) TO '@/a.parquet'; COPY (FROM '@/a.parquet') TO '@/b.parquet'; SELECT $c FROM '@/b.parquet'",
+                "COPY (SELECT $v AS v) TO '@/a.arrow'; COPY (FROM '@/a.arrow') TO '@/b.arrow'; SELECT $c FROM '@/b.arrow'",
                 #[cfg(feature = "delta")]
                 "COPY (SELECT $v AS v) TO '@/lake' (FORMAT delta, OVERWRITE); SELECT $c FROM '@/lake'",
                 "SET VARIABLE x = (SELECT $v); SELECT $c FROM (SELECT getvariable('x') AS v)",
@@ -105,6 +106,17 @@ fn the_files_of_a_directory_agree_on_their_types() {
              UPDATE '@/d' SET k = 5 WHERE k = 3; \
              SELECT count(*) = 2 FROM (SELECT DISTINCT name, logical_type \
                  FROM parquet_schema('@/d') WHERE name IN ('u', 'j'))"
+        ));
+    }
+}
+
+#[test]
+fn rows_that_join_arrow_files_take_their_types() {
+    for (first, later, count) in [("$u::UUID", "$u", 2), ("lower($u)", "$u::UUID", 0)] {
+        Scratch::new().check(&format!(
+            "COPY (SELECT {first} AS u, 1 AS k) TO '@/d' (FORMAT arrow, PARTITION_BY k); \
+             COPY (SELECT {later} AS u, 2 AS k) TO '@/d' (FORMAT arrow, APPEND); \
+             SELECT count(*) = {count} FROM '@/d' WHERE u = $u"
         ));
     }
 }

@@ -24,7 +24,8 @@ pub(super) async fn find_stored_types(planner: &Planner<'_>, target: &Target) ->
     if let Some(write) = target.as_delta().filter(|_| target.if_exists().keeps_existing_files()) {
         stored = write.table.layout()?.map(|layout| (layout.logical_types(), layout.logical));
     }
-    let joined = target.joined().filter(|_| target.format == OutputFormat::Parquet);
+    let keeps_types = matches!(target.format, OutputFormat::Parquet | OutputFormat::Arrow);
+    let joined = target.joined().filter(|_| keeps_types);
     if let Some(first) = joined.and_then(|it| it.first.as_ref()) {
         stored = open_stored(planner, first)
             .await

@@ -9,9 +9,8 @@ use datafusion::arrow::datatypes::{
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::logical_type::LogicalType;
 use swath_common::sql_type::sql_type_name;
+use swath_formats::arrow_ipc::marked_type;
 use swath_storage::delta::write::LOGICAL_TYPE;
-
-use crate::encode::parquet_logical::marked_type;
 
 /// The columns with the types that Delta stores, nullable at every level. The only metadata is
 /// the logical type of a column that has a mark.

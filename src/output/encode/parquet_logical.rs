@@ -20,31 +20,26 @@ use swath_common::logical_type::LogicalType;
 use swath_common::nested_values::map_values_at;
 use swath_common::units::quote_literal;
 use swath_common::values::uuid_text::parse_uuid;
+use swath_formats::arrow_ipc::{LOGICAL_TYPE_MARK, marked_type};
 use swath_formats::parquet::LOGICAL_TYPES_KEY;
 
 use super::parquet_nodes::node_id;
 use super::parquet_template::ParquetTemplate;
 
-/// The key in the metadata of a field that tells the writer its logical type. It is not written.
-const MARK: &str = "swath.logical_type";
 const UUID_LEN_BYTES: i32 = 16;
 /// How many characters of an invalid value an error shows.
 const SHOWN_LEN_MAX: usize = 40;
 
-/// The schema with which the Parquet writer keeps the logical types of its columns.
+/// The schema with which the Parquet or Arrow writer keeps the logical types of its columns.
 pub fn mark_logical_types(schema: &Schema, types: &[Option<LogicalType>]) -> SchemaRef {
     let mut fields = schema.fields().to_vec();
     for (field, logical_type) in fields.iter_mut().zip(types) {
         if let Some(logical_type) = logical_type {
             let encoded = serde_json::json!(logical_type).to_string();
-            Arc::make_mut(field).metadata_mut().insert(MARK.to_string(), encoded);
+            Arc::make_mut(field).metadata_mut().insert(LOGICAL_TYPE_MARK.to_string(), encoded);
         }
     }
     Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
-}
-
-pub(crate) fn marked_type(field: &Field) -> Option<LogicalType> {
-    serde_json::from_str(field.metadata().get(MARK)?).ok()
 }
 
 pub(crate) struct LogicalColumns {
@@ -61,7 +56,7 @@ impl LogicalColumns {
         for field in fields {
             let wanted = template.and_then(|template| template.find_logical_type(field));
             let wanted = wanted.unwrap_or_else(|| marked_type(field));
-            field.metadata_mut().remove(MARK);
+            field.metadata_mut().remove(LOGICAL_TYPE_MARK);
             let kept = LogicalType::kept_in_files(wanted, field.data_type(), &mut |leaf| {
                 annotations
                     .push(leaf.is_some_and(LogicalType::is_document).then_some(Annotation::Json));

@@ -18,11 +18,11 @@ use parquet::file::metadata::{ColumnChunkMetaData, KeyValue};
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
 use serde_json::{Value, json};
 use swath_common::logical_type::LogicalType;
+use swath_formats::arrow_ipc::marked_type;
 use swath_formats::parquet::ParquetLayout;
 use swath_formats::parquet::original::{map_leaf_types, value_field};
 use swath_formats::parquet::raw_types::has_raw_values;
 
-use super::parquet_logical::marked_type;
 use super::parquet_nodes::{optional_node, with_ids_of};
 
 /// The metadata keys in which other tools store a schema. They prefer it to the Parquet schema, but
