@@ -49,7 +49,7 @@ use parking_lot::Mutex;
 use swath_common::values::canonical_nan;
 use swath_formats::file_bundle::{FileBundle, scanned_files};
 use swath_formats::file_source::{FilePlan, READ_BYTES};
-use swath_formats::parquet::decode::{PagePool, Usage};
+use swath_formats::parquet::decode::Usage;
 use swath_formats::parquet::{Footer, ParquetReaderFactory};
 
 pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
@@ -262,7 +262,6 @@ impl FileSource for SelectiveParquetSource {
             has_dynamic_filter: self.dynamic_filters().next().is_some(),
             read_bytes: MetricBuilder::new(self.metrics()).counter(READ_BYTES, partition),
             read_ahead,
-            pages: Arc::new(PagePool::new(self.columns.len())),
             state: Mutex::default(),
         });
         let opener = Arc::new(Opener { task: Arc::clone(&task), fallback });
@@ -323,7 +322,6 @@ struct Task {
     has_dynamic_filter: bool,
     read_bytes: Count,
     read_ahead: Option<Arc<Mutex<ReadAhead>>>,
-    pages: Arc<PagePool>,
     state: Mutex<TaskState>,
 }
 

@@ -174,7 +174,7 @@ impl FileReader {
         let predicates = &self.filters.predicates;
         for (input, column) in self.program.file_columns() {
             let chunks = column.leaves.iter().map(|it| metadata.column(it.leaf));
-            readers[input] = Some(ShapeReader::new(column, metadata, &self.task.pages));
+            readers[input] = Some(ShapeReader::new(column, metadata));
             let len_bytes: f64 = chunks.clone().map(|it| it.uncompressed_size() as f64).sum();
             widths[input] = len_bytes / row_count.max(1) as f64;
             // After a selective filter, most pages of the other columns are not needed.

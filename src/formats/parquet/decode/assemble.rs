@@ -18,7 +18,7 @@ use super::column::ColumnReader;
 use super::convert::convert;
 use super::levels::Levels;
 use super::shape::{Child, ColumnShape, Node};
-use super::{ByteSource, CodeSet, Decoded, Decoding, Dictionary, Failure, Matches, PagePool};
+use super::{ByteSource, CodeSet, Decoded, Decoding, Dictionary, Failure, Matches};
 
 /// The reader of a [`ColumnShape`] in one row group.
 pub struct ShapeReader {
@@ -27,8 +27,8 @@ pub struct ShapeReader {
 }
 
 impl ShapeReader {
-    pub fn new(shape: &ColumnShape, group: &RowGroupMetaData, pool: &Arc<PagePool>) -> Self {
-        let leaves = shape.leaves.iter().map(|leaf| ColumnReader::new(leaf, group, pool)).collect();
+    pub fn new(shape: &ColumnShape, group: &RowGroupMetaData) -> Self {
+        let leaves = shape.leaves.iter().map(|leaf| ColumnReader::new(leaf, group)).collect();
         ShapeReader { root: shape.root.clone(), leaves }
     }
 

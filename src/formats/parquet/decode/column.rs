@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{NullBufferBuilder, new_empty_array};
-use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
+use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use datafusion::arrow::compute::concat;
 use parquet::file::metadata::RowGroupMetaData;
 use swath_common::cpu::with_best_instructions;
@@ -24,7 +24,7 @@ use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
 use super::validity::Validity;
-use super::{Decoding, Failure, FlatColumn, INVALID_CODE, PagePool, Storage, TRUNCATED};
+use super::{Decoding, Failure, FlatColumn, INVALID_CODE, Storage, TRUNCATED};
 use crate::parquet::int96;
 
 /// A dictionary of fixed-width values is decoded if each is expected to be read this many times.
@@ -46,7 +46,6 @@ pub(super) struct ColumnReader {
     column: FlatColumn,
     row_count: usize,
     pages: PageReader,
-    pool: Arc<PagePool>,
     page: Option<Page>,
     /// The first row of the page whose header is read next.
     next_row: usize,
@@ -61,8 +60,6 @@ pub(super) struct ColumnReader {
     codes: Vec<u32>,
     nulls: NullBufferBuilder,
     has_codes: Option<bool>,
-    /// The codes of the last call. The next one overwrites them if nothing else refers to them.
-    last_codes: Option<Buffer>,
     /// For a list, the rows whose first entry was consumed.
     started_rows: usize,
     /// The definition level of the last entry of the page that was loaded last.
@@ -72,7 +69,7 @@ pub(super) struct ColumnReader {
 }
 
 impl ColumnReader {
-    pub(super) fn new(column: &FlatColumn, group: &RowGroupMetaData, pool: &Arc<PagePool>) -> Self {
+    pub(super) fn new(column: &FlatColumn, group: &RowGroupMetaData) -> Self {
         ColumnReader {
             column: column.clone(),
             row_count: match column.is_repeated() {
@@ -80,7 +77,6 @@ impl ColumnReader {
                 false => group.num_rows() as usize,
             },
             pages: PageReader::new(group.column(column.leaf)),
-            pool: Arc::clone(pool),
             page: None,
             next_row: 0,
             dictionary_header: None,
@@ -91,7 +87,6 @@ impl ColumnReader {
             codes: Vec::new(),
             nulls: NullBufferBuilder::new(0),
             has_codes: None,
-            last_codes: None,
             started_rows: 0,
             last_definition: 0,
             levels: Levels::default(),
@@ -296,10 +291,13 @@ impl ColumnReader {
 
     /// The page that has a row, with the rows before it consumed.
     fn seek(&mut self, source: &mut dyn ByteSource, row: usize) -> Decoding<Page> {
-        // A used page is dropped first, so that the next one can have its memory.
-        let mut page = match self.page.take().filter(|page| row < page.rows.end) {
-            Some(page) => page,
-            None => self.load_page(source, row)?,
+        let mut page = match self.page.take() {
+            Some(page) if row < page.rows.end => page,
+            // Its memory is still in the processor's cache, unless an array points into it.
+            used => {
+                let body = used.and_then(|page| page.values.bytes.into_vec().ok());
+                self.load_page(source, row, body.unwrap_or_default())?
+            }
         };
         let count = page.count_values(&(page.rows.start..row));
         self.skip_values(&mut page, count)?;
@@ -315,7 +313,12 @@ impl ColumnReader {
         }
     }
 
-    fn load_page(&mut self, source: &mut dyn ByteSource, row: usize) -> Decoding<Page> {
+    fn load_page(
+        &mut self,
+        source: &mut dyn ByteSource,
+        row: usize,
+        mut body: Vec<u8>,
+    ) -> Decoding<Page> {
         let header = loop {
             let header = self.pages.next_header(source)?;
             match header.kind {
@@ -345,7 +348,7 @@ impl ColumnReader {
             self.dictionary_page = Some(self.read_dictionary_page(source)?);
         }
         let rows = self.next_row - header.value_count..self.next_row;
-        let (mut body, raw) = self.pages.read_body(source, &header, &self.pool)?;
+        let raw = self.pages.read_body(source, &header, &mut body)?;
         let (mut levels, leaf) = (Levels::default(), &self.column.nesting);
         let (validity, start) = match header.kind {
             _ if leaf.defined == 0 => (None, 0),
@@ -366,15 +369,14 @@ impl ColumnReader {
             // A page of NULLs may have no bytes at all.
             codes = Some(HybridDecoder::new(body.get(start).copied().unwrap_or(0), start + 1)?);
         } else if header.encoding != PLAIN {
-            let plain =
-                to_plain(header.encoding, self.column.storage, &body[start..], count, source)?;
-            (body, position) = (Buffer::from_vec(plain), 0);
+            body = to_plain(header.encoding, self.column.storage, &body[start..], count, source)?;
+            position = 0;
         } else if self.column.storage == Storage::Bits {
             position *= 8;
         } else {
             self.check_values(source, &body[start..], count);
         }
-        let values = PlainValues { bytes: body, position };
+        let values = PlainValues { bytes: Buffer::from_vec(body), position };
         Ok(Page { levels, validity, rows, values, codes })
     }
 
@@ -391,9 +393,10 @@ impl ColumnReader {
         let header = header
             .filter(|header| matches!(header.encoding, PLAIN | PLAIN_DICTIONARY))
             .ok_or(Failure::Malformed("a page refers to a dictionary that is missing"))?;
-        let (body, _) = self.pages.read_body(source, header, &self.pool)?;
-        self.check_values(source, &body, header.value_count);
-        Ok(body)
+        let (mut body, count) = (Vec::new(), header.value_count);
+        self.pages.read_body(source, header, &mut body)?;
+        self.check_values(source, &body, count);
+        Ok(Buffer::from_vec(body))
     }
 
     fn dictionary_len(&self) -> usize {
@@ -452,16 +455,10 @@ impl ColumnReader {
             return self.plain.read(&mut page.values, count, selected);
         };
         let (bytes, known) = (page.values.bytes.as_slice(), self.codes.len());
-        let last_codes =
-            self.last_codes.take().filter(|codes| codes.capacity() / size_of::<u32>() == count);
         match selected {
             None => {
-                if known == 0
-                    && let Some(Ok(codes)) = last_codes.map(Buffer::into_vec::<u32>)
-                {
-                    self.codes = codes;
-                }
-                self.codes.resize(known + count, 0);
+                // Unlike `resize`, this is inlined and becomes a `memset`.
+                self.codes.extend((0..count).map(|_| 0_u32));
                 decoder.read(bytes, &mut self.codes[known..])
             }
             Some(selected) => decoder.read_selected(bytes, count, selected, &mut self.codes),
@@ -481,9 +478,7 @@ impl ColumnReader {
                 return Err(INVALID_CODE);
             }
             if let Some(dictionary) = self.dictionary_for(self.expected_reads)? {
-                let codes =
-                    ScalarBuffer::from(insert_null_codes(codes, nulls.as_ref(), len as u32));
-                self.last_codes = nulls.is_none().then(|| codes.inner().clone());
+                let codes = insert_null_codes(codes, nulls.as_ref(), len as u32).into();
                 return Ok(Decoded::Codes { dictionary, codes, may_have_nulls: nulls.is_some() });
             }
             let bytes = self.dictionary_page.clone().expect("it is read before a page of codes");

@@ -24,7 +24,6 @@ mod hybrid;
 mod levels;
 mod null_codes;
 mod page;
-mod page_pool;
 mod plain;
 mod shape;
 mod snappy;
@@ -43,7 +42,6 @@ pub use self::decoded::{Decoded, Dictionary, Matches};
 pub use self::hybrid::read_hybrid;
 use self::levels::Nesting;
 pub(crate) use self::page::ByteSource;
-pub use self::page_pool::PagePool;
 pub use self::shape::{ColumnShape, Usage};
 use super::diagnose::undecodable;
 

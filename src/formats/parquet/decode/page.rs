@@ -6,7 +6,6 @@ use std::cell::RefCell;
 use std::io::Read;
 use std::ops::Range;
 
-use datafusion::arrow::buffer::Buffer as ArrowBuffer;
 use parquet::basic::Compression;
 use parquet::file::metadata::ColumnChunkMetaData;
 use swath_common::error::{Place, Result};
@@ -14,7 +13,7 @@ use swath_common::error::{Place, Result};
 use super::super::buffer_pool::Buffer;
 use super::super::thrift::{FALSE, Thrift};
 use super::super::validate_metadata::check_dictionary_size;
-use super::{Decoding, Failure, PagePool, snappy};
+use super::{Decoding, Failure, snappy};
 
 /// The length of a read that has to include a header, which is rarely longer than 100 bytes.
 const HEADER_READ_BYTES: usize = 4096;
@@ -114,13 +113,13 @@ impl PageReader {
         }
     }
 
-    /// Decompresses a page into a buffer of the pool. Also returns the levels of a version 2 page.
+    /// Decompresses a page into `body`. Returns the levels of a version 2 page.
     pub(super) fn read_body(
         &mut self,
         source: &mut dyn ByteSource,
         header: &PageHeader,
-        pool: &PagePool,
-    ) -> Decoding<(ArrowBuffer, &[u8])> {
+        body: &mut Vec<u8>,
+    ) -> Decoding<&[u8]> {
         const MALFORMED: Failure = Failure::Malformed("cannot decompress a page");
         if header.kind == PageKind::Dictionary {
             check_dictionary_size(header.len as u64, header.value_count as u64)
@@ -137,21 +136,22 @@ impl PageReader {
         let (levels, values) =
             stored.split_at_checked(repetitions_len + definitions_len).ok_or(MALFORMED)?;
         let len = header.len.checked_sub(levels.len()).ok_or(MALFORMED)?;
-        let mut body = pool.take(len);
+        body.clear();
+        if body.capacity() < len {
+            // Growing the buffer would copy it and double its size.
+            *body = Vec::new();
+        }
         if header.is_stored_raw || codec == Compression::UNCOMPRESSED {
             body.extend_from_slice(values);
         } else if len > 0 {
-            decompress(codec, values, &mut body, len)
-                .filter(|()| body.len() == len)
-                .ok_or(MALFORMED)?;
+            decompress(codec, values, body, len).filter(|()| body.len() == len).ok_or(MALFORMED)?;
         }
-        let (body, levels_len) = (pool.share(body), levels.len());
+        let levels_len = levels.len();
         if levels_len == 0 {
             self.release_before(header.body.end);
-            return Ok((body, &[]));
+            return Ok(&[]);
         }
-        let start = (header.body.start - self.buffer_start) as usize;
-        Ok((body, &self.buffer.as_ref()[start..][..levels_len]))
+        Ok(&self.buffer.as_ref()[(header.body.start - self.buffer_start) as usize..][..levels_len])
     }
 
     /// Returns a large buffer to the pool if little of it lies beyond `offset`, so that the columns

@@ -15,7 +15,6 @@ use bytes::Bytes;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use parquet::basic::Compression;
 
-use super::super::PagePool;
 use super::super::page::{PageKind, PageReader};
 use super::super::transcode::{BIT_PACKED, DELTA_BYTE_ARRAY, DELTA_LENGTH_BYTE_ARRAY};
 use super::nested;
@@ -112,7 +111,7 @@ fn can_compare(sample: &Sample, mut bytes: Bytes, rows: &ArrayRef) -> bool {
             || has_unchecked_lengths
             || has_collection(&mut Thrift(&bytes[header_start as usize..]), true)
             || header.value_count > entry_count
-            || pages.read_body(&mut bytes, &header, &PagePool::new(0)).is_err()
+            || pages.read_body(&mut bytes, &header, &mut Vec::new()).is_err()
         {
             return false;
         }

@@ -22,7 +22,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use swath_common::error::{Error, Result};
 
-use super::super::{ByteSource, CodeSet, ColumnShape, Decoded, PagePool, ShapeReader, Usage};
+use super::super::{ByteSource, CodeSet, ColumnShape, Decoded, ShapeReader, Usage};
 
 /// A seeded xorshift generator.
 pub(crate) struct Random(u64);
@@ -226,10 +226,6 @@ impl Sample {
         self.metadata.metadata().row_group(0)
     }
 
-    fn reader(&self) -> ShapeReader {
-        ShapeReader::new(&self.column, self.row_group(), &Arc::new(PagePool::new(1)))
-    }
-
     fn row_count(&self) -> usize {
         self.row_group().num_rows() as usize
     }
@@ -247,7 +243,7 @@ impl Sample {
 
     /// All rows as our decoder reads them.
     pub(super) fn read(&self, mut bytes: Bytes) -> Result<ArrayRef> {
-        let mut reader = self.reader();
+        let mut reader = ShapeReader::new(&self.column, self.row_group());
         Ok(validated(&reader.read(&mut bytes, 0..self.row_count(), None)?, self.row_count()))
     }
 
@@ -258,7 +254,7 @@ impl Sample {
         mut bytes: Bytes,
         expected: Option<&ArrayRef>,
     ) -> Result<()> {
-        let (mut reader, mut start) = (self.reader(), 0);
+        let (mut reader, mut start) = (ShapeReader::new(&self.column, self.row_group()), 0);
         while start < self.row_count() {
             let len_max = random.pick(&[8, 70, 900, 900]);
             let len = (1 + random.below(len_max)).min(self.row_count() - start);
