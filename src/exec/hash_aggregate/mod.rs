@@ -8,8 +8,8 @@
 //! ```
 //!
 //! Groups move from table to table without an exchange of batches. Under memory pressure they spill
-//! to disk by hash partition. Simple aggregates share one row of states for each group, and each
-//! other aggregate has a `GroupsAccumulator`.
+//! to disk by hash partition. Aggregate states are held by DataFusion's accumulators and ours, as
+//! in DataFusion's own operator.
 
 use std::sync::Arc;
 

@@ -69,7 +69,7 @@ pub(super) fn execute_partial(
                 if bypasses {
                     let states = RecordBatch::try_new(
                         Arc::clone(spec.state_schema()),
-                        spec.convert_to_states(&rows)?,
+                        table.groups.convert_to_states(&rows)?,
                     )?;
                     return Ok(Some((futures::stream::iter([Ok(states)]).boxed(), (input, true))));
                 }

@@ -11,7 +11,6 @@ use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::expressions::{CastExpr, Literal};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, aggregate_expressions};
-use swath_functions::aggregate::state_rows::StateRows;
 
 use super::filters::Filters;
 use super::input::GroupingSet;
@@ -32,8 +31,6 @@ pub(super) struct GroupingSpec {
     /// keeps buffered rows narrow.
     pub(super) widen_to: Vec<Vec<Option<DataType>>>,
     filters: Filters,
-    /// Empty rows for the aggregates that need no `GroupsAccumulator`.
-    pub(super) state_rows: Vec<StateRows>,
     state_schema: SchemaRef,
     pub(super) hasher: KeyHasher,
     has_strings: bool,
@@ -51,13 +48,6 @@ fn strip_widening_cast<'a>(
     let is_wider = from.is_integer() && to.primitive_width() > from.primitive_width();
     let is_lossless = is_wider && (to.is_signed_integer() || *to == DataType::Float64);
     is_lossless.then(|| (cast.expr(), to.clone()))
-}
-
-/// An aggregate with FILTER keeps its accumulator, which gets only the rows that pass.
-fn state_rows(aggregate: &AggregateExec) -> Vec<StateRows> {
-    let calls = aggregate.aggr_expr().iter().map(Arc::as_ref).enumerate();
-    let has_filter = |idx: usize| aggregate.filter_expr().get(idx).is_some_and(Option::is_some);
-    StateRows::for_calls(calls.filter(|(idx, _)| !has_filter(*idx)))
 }
 
 impl GroupingSpec {
@@ -98,7 +88,6 @@ impl GroupingSpec {
             arguments,
             widen_to,
             filters,
-            state_rows: state_rows(partial),
             state_schema,
             hasher,
             has_strings,
@@ -117,7 +106,6 @@ impl GroupingSpec {
         Ok(GroupingSpec {
             keys: phase.group_expr().input_exprs(),
             sets: Vec::new(),
-            state_rows: state_rows(phase),
             aggregates: phase.aggr_expr().to_vec(),
             widen_to: arguments.iter().map(|columns| vec![None; columns.len()]).collect(),
             filters: Filters::new(vec![None; arguments.len()], &input),

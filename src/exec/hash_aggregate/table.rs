@@ -2,7 +2,6 @@
 //! them.
 
 use std::borrow::Cow;
-use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt32Array};
@@ -19,7 +18,6 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use swath_common::hash_index::UNKNOWN;
 use swath_functions::aggregate::grouped;
-use swath_functions::aggregate::state_rows::{StateInput, StateRows};
 
 use super::filters::true_rows;
 use super::rows::Rows;
@@ -40,12 +38,10 @@ pub(super) struct FinishedGroups {
 /// A hash table of groups with their accumulators.
 pub(super) struct Groups {
     keys: TableKeys,
-    state_rows: Vec<StateRows>,
-    /// The other aggregates, each with its index.
-    accumulators: Vec<(usize, Box<dyn GroupsAccumulator>)>,
+    accumulators: Vec<Box<dyn GroupsAccumulator>>,
     widen_to: Vec<Vec<Option<DataType>>>,
-    /// The columns of each aggregate in a batch of partial states.
-    state_columns: Vec<Range<usize>>,
+    /// How many columns the state of each aggregate has.
+    state_widths: Vec<usize>,
     key_count: usize,
     merges_states: bool,
     /// The group index of each row of the current batch.
@@ -78,63 +74,21 @@ fn widen(column: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
     })
 }
 
-/// The arguments of an aggregate as widened columns of `len` rows: the `gathered` ones, or all.
-fn argument_columns(
-    arguments: &[ColumnarValue],
-    widen_to: &[Option<DataType>],
-    gathered: Option<&UInt32Array>,
-    len: usize,
-) -> Result<Vec<ArrayRef>> {
-    let columns = arguments.iter().zip(widen_to).map(|(argument, widen_to)| {
-        let column = match (argument, gathered) {
-            (ColumnarValue::Array(column), Some(rows)) => take(column, rows, None)?,
-            _ => argument.to_array(len)?,
-        };
-        match widen_to {
-            Some(to) => widen(&column, to),
-            None => Ok(column),
-        }
-    });
-    columns.collect()
-}
-
 impl GroupingSpec {
     fn create_groups(&self) -> Result<Groups> {
         let key_count = self.key_count();
-        let (mut accumulators, mut state_columns, mut start) = (Vec::new(), Vec::new(), key_count);
-        let mut in_rows = self.state_rows.iter().flat_map(StateRows::calls).copied().peekable();
-        for (idx, call) in self.aggregates.iter().enumerate() {
-            if in_rows.next_if_eq(&idx).is_none() {
-                accumulators.push((idx, grouped::create_accumulator(call)?));
-            }
-            let end = start + call.state_fields()?.len();
-            state_columns.push(start..end);
-            start = end;
-        }
+        let types = self.key_types();
+        let widths = self.aggregates.iter().map(|call| Ok(call.state_fields()?.len()));
+        let accumulators = self.aggregates.iter().map(|call| grouped::create_accumulator(call));
         Ok(Groups {
-            keys: TableKeys::new(&self.key_types())?,
-            state_rows: self.state_rows.clone(),
-            accumulators,
+            keys: TableKeys::new(&types)?,
+            accumulators: accumulators.collect::<Result<_>>()?,
             widen_to: self.widen_to.clone(),
-            state_columns,
+            state_widths: widths.collect::<Result<_>>()?,
             key_count,
             merges_states: self.merges_states,
             row_groups: Vec::new(),
         })
-    }
-
-    /// Keys and partial states with one group for each row.
-    pub(super) fn convert_to_states(&self, rows: &Rows) -> Result<Vec<ArrayRef>> {
-        let mut states = rows.keys.clone();
-        for (idx, call) in self.aggregates.iter().enumerate() {
-            let columns =
-                argument_columns(&rows.arguments[idx], &self.widen_to[idx], None, rows.len())?;
-            let filter =
-                rows.filters[idx].as_ref().map(|filter| BooleanArray::from(true_rows(filter)));
-            let accumulator = grouped::create_accumulator(call)?;
-            states.extend(accumulator.convert_to_state(&columns, filter.as_ref())?);
-        }
-        Ok(states)
     }
 }
 
@@ -178,9 +132,9 @@ impl Groups {
 
     /// The allocated bytes.
     pub(super) fn size(&self) -> usize {
-        let accumulators = self.accumulators.iter().map(|(_, accumulator)| accumulator.size());
-        let states: usize = accumulators.chain(self.state_rows.iter().map(StateRows::size)).sum();
-        self.keys.size() + states + self.row_groups.capacity() * size_of::<usize>()
+        let accumulators =
+            self.accumulators.iter().map(|accumulator| accumulator.size()).sum::<usize>();
+        self.keys.size() + accumulators + self.row_groups.capacity() * size_of::<usize>()
     }
 
     /// Aggregates rows, adding groups as needed.
@@ -199,15 +153,13 @@ impl Groups {
     /// Preallocates for the [`Groups::entry_counts`] of another table.
     pub(super) fn preallocate(&mut self, entry_counts: &[usize]) {
         self.keys.preallocate(entry_counts);
-        let group_count = entry_counts.last().copied().unwrap_or(0);
-        self.state_rows.iter_mut().for_each(|rows| rows.reserve(group_count));
     }
 
     /// Preallocates for this many more groups, up to what fits in the CPU cache.
     pub(super) fn preallocate_groups(&mut self, count: usize) {
         let mut entry_counts = self.entry_counts();
         entry_counts.last_mut().into_iter().for_each(|len| *len += count.min(1 << 17));
-        self.keys.preallocate(&entry_counts);
+        self.preallocate(&entry_counts);
     }
 
     /// The number of distinct strings in each string key column, followed by the number of groups.
@@ -234,28 +186,20 @@ impl Groups {
         misses.iter().for_each(|row| groups[*row as usize] = 0);
         let misses = rows.gather(&misses.into())?;
         let is_partial = hit_count < rows.len();
-        self.accumulate(&rows, is_partial.then_some(&hits))?;
+        self.accumulate(&rows, is_partial.then(|| BooleanArray::from(hits)).as_ref())?;
         Ok(misses)
     }
 
-    /// Adds the `selected` rows, or all, to the states of the groups in `row_groups`.
-    fn accumulate(&mut self, rows: &Rows, selected: Option<&BooleanBuffer>) -> Result<()> {
-        let mask_of = |idx: usize| match (rows.filters[idx].as_ref().map(true_rows), selected) {
-            (Some(filter), Some(selected)) => Some(&filter & selected),
-            (filter, selected) => filter.or_else(|| selected.cloned()),
-        };
-        let widen_to = &self.widen_to;
-        for state_rows in &mut self.state_rows {
-            let inputs = state_rows.calls().iter().map(|&idx| {
-                let columns =
-                    argument_columns(&rows.arguments[idx], &widen_to[idx], None, rows.len())?;
-                Ok(StateInput { columns, selected: mask_of(idx) })
-            });
-            let inputs = inputs.collect::<Result<Vec<_>>>()?;
-            state_rows.add(&inputs, self.merges_states, &self.row_groups, self.keys.len())?;
-        }
-        for (idx, accumulator) in &mut self.accumulators {
-            let (arguments, mut mask) = (&rows.arguments[*idx], mask_of(*idx));
+    /// Feeds the `selected` rows, or all, to the accumulators of the groups in `row_groups`.
+    fn accumulate(&mut self, rows: &Rows, selected: Option<&BooleanArray>) -> Result<()> {
+        let aggregates = self.accumulators.iter_mut().zip(&rows.arguments).zip(&rows.filters);
+        for (((accumulator, arguments), filter), widen_to) in aggregates.zip(&self.widen_to) {
+            let mut mask = match (filter.as_ref().map(true_rows), selected) {
+                (Some(filter), Some(selected)) => Some(&filter & selected.values()),
+                (filter, selected) => {
+                    filter.or_else(|| selected.map(|selected| selected.values().clone()))
+                }
+            };
             let mut groups = Cow::Borrowed(&self.row_groups[..]);
             // Accumulators test a filter row by row, so the rows of a selective one are gathered.
             let mut gathered = None;
@@ -268,8 +212,17 @@ impl Groups {
                 mask = Some(BooleanBuffer::new_set(rows.len()));
                 gathered = Some(UInt32Array::from(rows));
             }
-            let columns =
-                argument_columns(arguments, &widen_to[*idx], gathered.as_ref(), groups.len())?;
+            let columns = arguments.iter().zip(widen_to).map(|(argument, widen_to)| {
+                let column = match (argument, &gathered) {
+                    (ColumnarValue::Array(column), Some(rows)) => take(column, rows, None)?,
+                    _ => argument.to_array(groups.len())?,
+                };
+                Ok(match widen_to {
+                    Some(to) => widen(&column, to)?,
+                    None => column,
+                })
+            });
+            let columns = columns.collect::<Result<Vec<_>>>()?;
             let filter = mask.map(BooleanArray::from);
             match self.merges_states {
                 true => accumulator.merge_batch(&columns, &groups, self.keys.len())?,
@@ -281,18 +234,35 @@ impl Groups {
         Ok(())
     }
 
+    /// Keys and partial states with one group for each row, without using the table.
+    pub(super) fn convert_to_states(&self, rows: &Rows) -> Result<Vec<ArrayRef>> {
+        let mut states = rows.keys.clone();
+        for (idx, accumulator) in self.accumulators.iter().enumerate() {
+            let columns =
+                rows.arguments[idx].iter().zip(&self.widen_to[idx]).map(|(argument, widen_to)| {
+                    let column = argument.to_array(rows.len())?;
+                    widen_to
+                        .as_ref()
+                        .map_or_else(|| Ok(Arc::clone(&column)), |to| widen(&column, to))
+                });
+            let filter =
+                rows.filters[idx].as_ref().map(|filter| BooleanArray::from(true_rows(filter)));
+            states.extend(
+                accumulator
+                    .convert_to_state(&columns.collect::<Result<Vec<_>>>()?, filter.as_ref())?,
+            );
+        }
+        Ok(states)
+    }
+
     /// Merges partial states, whose first columns are the keys.
     pub(super) fn merge(&mut self, states: &[ArrayRef]) -> Result<()> {
-        self.keys.intern(&states[..self.key_count], &mut self.row_groups)?;
-        let state_of = |idx: usize| &states[self.state_columns[idx].clone()];
-        for state_rows in &mut self.state_rows {
-            let input =
-                |idx: &usize| StateInput { columns: state_of(*idx).to_vec(), selected: None };
-            let inputs = Vec::from_iter(state_rows.calls().iter().map(input));
-            state_rows.add(&inputs, true, &self.row_groups, self.keys.len())?;
-        }
-        for (idx, accumulator) in &mut self.accumulators {
-            accumulator.merge_batch(state_of(*idx), &self.row_groups, self.keys.len())?;
+        let (keys, mut rest) = states.split_at(self.key_count);
+        self.keys.intern(keys, &mut self.row_groups)?;
+        for (accumulator, width) in self.accumulators.iter_mut().zip(&self.state_widths) {
+            let (state, others) = rest.split_at(*width);
+            accumulator.merge_batch(state, &self.row_groups, self.keys.len())?;
+            rest = others;
         }
         Ok(())
     }
@@ -347,7 +317,10 @@ impl Table {
 
     /// Finishes the table, with the partial states of its aggregates.
     pub(super) fn into_states(self) -> Result<FinishedGroups> {
-        self.finish(true)
+        self.finish(|accumulator, columns| {
+            columns.extend(accumulator.state(EmitTo::All)?);
+            Ok(())
+        })
     }
 
     /// Finishes the table, and streams the final results of its aggregates.
@@ -356,28 +329,24 @@ impl Table {
         schema: &SchemaRef,
         batch_size: usize,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let groups = self.finish(false)?;
+        let groups = self.finish(|accumulator, columns| {
+            columns.push(accumulator.evaluate(EmitTo::All)?);
+            Ok(())
+        })?;
         Ok(futures::stream::iter(groups.into_batches(Arc::clone(schema), batch_size)).boxed())
     }
 
-    fn finish(self, as_states: bool) -> Result<FinishedGroups> {
-        let Table { groups: Groups { keys, state_rows, accumulators, .. }, mut reservation } = self;
+    fn finish(
+        self,
+        emit: impl Fn(&mut dyn GroupsAccumulator, &mut Vec<ArrayRef>) -> Result<()>,
+    ) -> Result<FinishedGroups> {
+        let Table { groups: Groups { keys, mut accumulators, .. }, mut reservation } = self;
         let keys = keys.finish()?;
-        let mut outputs: Vec<(usize, Vec<ArrayRef>)> = Vec::new();
+        let mut columns = Vec::new();
         // Some accumulators cannot emit zero groups.
-        if keys.len() > 0 {
-            for rows in state_rows {
-                outputs.extend(rows.finish(as_states)?);
-            }
-            for (idx, mut accumulator) in accumulators {
-                outputs.push(match as_states {
-                    true => (idx, accumulator.state(EmitTo::All)?),
-                    false => (idx, vec![accumulator.evaluate(EmitTo::All)?]),
-                });
-            }
+        for accumulator in accumulators.iter_mut().filter(|_| keys.len() > 0) {
+            emit(accumulator.as_mut(), &mut columns)?;
         }
-        outputs.sort_by_key(|(idx, _)| *idx);
-        let columns = Vec::from_iter(outputs.into_iter().flat_map(|(_, columns)| columns));
         let size = keys.size() + columns.iter().map(Array::get_array_memory_size).sum::<usize>();
         reservation.try_resize(size.min(reservation.bytes));
         Ok(FinishedGroups { keys, columns, _reservation: reservation })

@@ -57,7 +57,7 @@ pub(crate) fn state_fields(name: &str) -> Vec<FieldRef> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct CompensatedAvg {
+struct CompensatedAvg {
     inner: Avg,
     aliases: Vec<String>,
     signature: Signature,

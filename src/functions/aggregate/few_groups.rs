@@ -6,7 +6,7 @@
 
 use datafusion::arrow::buffer::BooleanBuffer;
 
-pub(super) const GROUPS_MAX: usize = 128;
+const GROUPS_MAX: usize = 128;
 const LANES: usize = 4;
 /// Smaller batches do not repay the partial totals.
 const ROWS_MIN: usize = 1024;

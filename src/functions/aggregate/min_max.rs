@@ -28,7 +28,7 @@ pub(crate) fn min() -> AggregateUDF {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct MinMax<F> {
+struct MinMax<F> {
     inner: F,
     is_max: bool,
 }

@@ -28,7 +28,6 @@ pub mod percentile_external;
 pub(crate) mod quantile_cont;
 pub(crate) mod quantile_disc;
 pub mod quantiles;
-pub mod state_rows;
 pub mod statistical;
 pub(crate) mod string_agg;
 pub mod string_interner;

@@ -57,7 +57,7 @@ pub fn sum() -> AggregateUDF {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct ExactSum {
+struct ExactSum {
     inner: Sum,
     signature: Signature,
 }
@@ -629,9 +629,15 @@ impl GroupTotals {
             groups,
             rows,
             #[inline(always)]
-            move |group, value: T| match add_to_halves(lows[group], highs[group], value.into()) {
-                Some(halves) => (lows[group], highs[group]) = halves,
-                None => *flag = true,
+            move |group, value: T| {
+                // Flipping the sign bit makes the lower half unsigned, by adding 2^63 to the total.
+                let low = (lows[group] ^ i64::MIN).cast_unsigned();
+                match (i128::from(highs[group]) << 64 | i128::from(low)).checked_add(value.into()) {
+                    Some(sum) => {
+                        (lows[group], highs[group]) = (sum as i64 ^ i64::MIN, (sum >> 64) as i64);
+                    }
+                    None => *flag = true,
+                }
             },
         );
         if has_overflowed { overflow(&self.result) } else { Ok(()) }
@@ -700,17 +706,8 @@ impl GroupTotals {
     }
 }
 
-/// Adds to the total `high * 2^64 + low`, and returns its new halves unless it overflows.
-#[inline(always)]
-pub(super) fn add_to_halves(low: i64, high: i64, value: i128) -> Option<(i64, i64)> {
-    // Flipping the sign bit makes the lower half unsigned, by adding 2^63 to the total.
-    let low = (low ^ i64::MIN).cast_unsigned();
-    let sum = (i128::from(high) << 64 | i128::from(low)).checked_add(value)?;
-    Some((sum as i64 ^ i64::MIN, (sum >> 64) as i64))
-}
-
 #[cold]
-pub(super) fn defer(deferred: &mut Vec<(usize, i128)>, group: usize, value: i128) {
+fn defer(deferred: &mut Vec<(usize, i128)>, group: usize, value: i128) {
     deferred.push((group, value));
 }
 
@@ -726,7 +723,7 @@ pub(crate) fn counted_rows(
 
 /// An array of ones. Those of about the size of a pre-aggregation table share their memory, because
 /// hundreds of such tables may wait to be merged.
-pub(super) fn ones(len: usize) -> UInt64Array {
+fn ones(len: usize) -> UInt64Array {
     const SHARED_LEN: usize = 1 << 17;
     static SHARED: LazyLock<UInt64Array> = LazyLock::new(|| vec![1; SHARED_LEN].into());
     match (SHARED_LEN / 2..=SHARED_LEN).contains(&len) {
