@@ -42,7 +42,6 @@ mod formats {
             mod null_codes;
             mod snappy;
             mod unpack;
-            mod validity;
             use crate::stubs as plain;
 
             mod fuzzing {

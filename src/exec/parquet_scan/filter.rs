@@ -182,13 +182,8 @@ impl Predicate {
             }
         };
         let kept_count = passes.count_set_bits();
-        self.record(row_count, kept_count);
-        Ok((kept_count < row_count).then(|| set_indices(&passes)))
-    }
-
-    /// Counts rows that were tested, and those of them that passed.
-    pub(super) fn record(&mut self, row_count: usize, kept_count: usize) {
         self.selectivity.record(row_count, kept_count, self.origin.is_some());
+        Ok((kept_count < row_count).then(|| set_indices(&passes)))
     }
 
     fn evaluate_values(&self, arrays: Vec<ArrayRef>, row_count: usize) -> Result<BooleanBuffer> {
@@ -202,20 +197,6 @@ impl Predicate {
     /// Looks up the result for each code; `None` if the dictionary is not evaluated.
     fn evaluate_codes(&mut self, columns: &[&Decoded]) -> Option<BooleanBuffer> {
         let [Decoded::Codes { dictionary, codes, .. }] = columns else { return None };
-        if let Some(set) = self.passing_codes(dictionary, codes.len()) {
-            return Some(set.test(codes));
-        }
-        *self.on_dictionary.as_mut()?.row_count.as_mut()? += codes.len();
-        None
-    }
-
-    /// The codes of the only input that pass; `None` if the next `row_count` rows are to be
-    /// evaluated one by one.
-    pub(super) fn passing_codes(
-        &mut self,
-        dictionary: &Arc<Dictionary>,
-        row_count: usize,
-    ) -> Option<&CodeSet> {
         let known =
             self.on_dictionary.take().filter(|known| Arc::ptr_eq(&known.dictionary, dictionary));
         let mut known = known.unwrap_or_else(|| DictionaryResult {
@@ -223,11 +204,10 @@ impl Predicate {
             row_count: Some(0),
             passes: None,
         });
+        known.row_count = known.row_count.map(|count| count + codes.len());
         let values = &dictionary.values;
         if known.passes.is_none()
-            && known
-                .row_count
-                .is_some_and(|count| is_dictionary_due(count + row_count, values.len()))
+            && known.row_count.is_some_and(|count| is_dictionary_due(count, values.len()))
         {
             match self.evaluate_values(vec![Arc::clone(values)], values.len()) {
                 Ok(passes) => known.passes = Some(CodeSet::new(&passes)),
@@ -235,7 +215,7 @@ impl Predicate {
                 Err(_) => known.row_count = None,
             }
         }
-        self.on_dictionary.insert(known).passes.as_ref()
+        Some(self.on_dictionary.insert(known).passes.as_ref()?.test(codes))
     }
 }
 

@@ -13,7 +13,7 @@ use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroup
 use futures::StreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
 use swath_common::string_view;
-use swath_formats::parquet::decode::{Decoded, FlatColumn, Matches, ShapeReader};
+use swath_formats::parquet::decode::{Decoded, FlatColumn, ShapeReader};
 use swath_formats::parquet::{Footer, Reader};
 use swath_storage::object_store::Lease;
 
@@ -71,7 +71,7 @@ struct Window {
     rows: Range<usize>,
     /// Offsets in `rows`; `None` for all.
     selected: Option<UInt32Array>,
-    /// For each input, its values in these rows, if it was decoded. Empty until one is read.
+    /// For each input, its values in these rows, if it was decoded.
     columns: Vec<Option<Decoded>>,
 }
 
@@ -250,18 +250,18 @@ impl FileReader {
         group: &mut Group,
         window: &mut Window,
     ) -> Result<()> {
-        if self.filter_encoded(idx, group, window)? {
-            return Ok(());
-        }
         let inputs = self.filters.predicates[idx].inputs.clone();
         let columns = inputs.iter().map(|input| self.decode(*input, group, window));
         let columns = columns.collect::<Result<Vec<_>>>()?;
         let kept = self.filters.predicates[idx]
             .evaluate(&columns.iter().collect::<Vec<_>>(), window.len())?;
         let Some(kept) = kept.map(UInt32Array::from) else { return Ok(()) };
+        let later = &self.filters.predicates[idx + 1..];
         for (input, slot) in window.columns.iter_mut().enumerate() {
             let Some(column) = slot.take() else { continue };
-            if self.is_used_after(input, idx) {
+            if self.program.projected.0.contains(&input)
+                || later.iter().any(|it| it.inputs.contains(&input))
+            {
                 *slot = Some(column.take(&kept)?);
             }
         }
@@ -273,42 +273,6 @@ impl FileReader {
             None => kept,
         });
         Ok(())
-    }
-
-    /// Lets the decoder apply a predicate to dictionary codes; `false` if it cannot. The window then
-    /// ends where the codes do, so this requires that none of its columns has been read.
-    fn filter_encoded(
-        &mut self,
-        idx: usize,
-        group: &mut Group,
-        window: &mut Window,
-    ) -> Result<bool> {
-        let [input] = self.filters.predicates[idx].inputs[..] else { return Ok(false) };
-        let needs_values = self.is_used_after(input, idx);
-        let (predicate, source) = (&mut self.filters.predicates[idx], &mut self.source);
-        if window.selected.is_none()
-            && window.columns.is_empty()
-            && let Some(reader) = &mut group.readers[input]
-            && let Some(dictionary) = reader.dictionary_at(source, window.rows.start)?
-            && let Some(set) = predicate.passing_codes(&dictionary, window.len())
-        {
-            let Matches { rows, selected, values } =
-                reader.read_matching(source, window.rows.clone(), set, needs_values)?;
-            predicate.record(rows.len(), selected.len());
-            window.columns.resize(self.program.inputs.len(), None);
-            window.columns[input] = values;
-            window.selected = (selected.len() < rows.len()).then(|| selected.into());
-            group.rows.start = rows.end;
-            window.rows = rows;
-            return Ok(true);
-        }
-        Ok(false)
-    }
-
-    /// Whether the projection or a later predicate refers to an input.
-    fn is_used_after(&self, input: usize, predicate: usize) -> bool {
-        self.program.projected.0.contains(&input)
-            || self.filters.predicates[predicate + 1..].iter().any(|it| it.inputs.contains(&input))
     }
 
     /// The values of an input in the selected rows.

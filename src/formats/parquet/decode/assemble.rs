@@ -18,7 +18,7 @@ use super::column::ColumnReader;
 use super::convert::convert;
 use super::levels::Levels;
 use super::shape::{Child, ColumnShape, Node};
-use super::{ByteSource, CodeSet, Decoded, Decoding, Dictionary, Failure, Matches};
+use super::{ByteSource, Decoded, Decoding, Failure};
 
 /// The reader of a [`ColumnShape`] in one row group.
 pub struct ShapeReader {
@@ -50,39 +50,6 @@ impl ShapeReader {
             false => assemble(&mut self.root, &leaves).map(Decoded::Values),
         });
         read.map_err(|failure| failure.in_file(source.file_name()))
-    }
-
-    /// The dictionary, if [`Self::read_matching`] can start at this row, which must not have been
-    /// read yet.
-    ///
-    /// # Errors
-    /// When the file cannot be read or is malformed.
-    pub fn dictionary_at(
-        &mut self,
-        source: &mut dyn ByteSource,
-        row: usize,
-    ) -> Result<Option<Arc<Dictionary>>> {
-        if !self.root.children.is_empty() {
-            return Ok(None);
-        }
-        let dictionary = self.leaves[0].dictionary_at(source, row);
-        dictionary.map_err(|failure| failure.in_file(source.file_name()))
-    }
-
-    /// Finds the rows whose codes in the dictionary from [`Self::dictionary_at`] are in a set. It
-    /// stops before a page that has no codes.
-    ///
-    /// # Errors
-    /// When the file cannot be read or is malformed.
-    pub fn read_matching(
-        &mut self,
-        source: &mut dyn ByteSource,
-        rows: Range<usize>,
-        set: &CodeSet,
-        needs_values: bool,
-    ) -> Result<Matches> {
-        let matches = self.leaves[0].read_matching(source, rows, set, needs_values);
-        matches.map_err(|failure| failure.in_file(source.file_name()))
     }
 }
 

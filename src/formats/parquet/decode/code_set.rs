@@ -1,8 +1,7 @@
 //! The dictionary codes that pass a predicate, and the kernels that test codes against them.
 //!
-//! A test gives a flag of one byte for each code, so that a run of any length can be written at any
-//! position. Flags are packed into bits afterwards. No kernel uses gather instructions, which are
-//! slower than scalar loads on many processors.
+//! A test gives a flag of one byte for each code, and flags are packed into bits afterwards. No
+//! kernel uses gather instructions, which are slower than scalar loads on many processors.
 
 use std::ops::Range;
 
@@ -13,7 +12,7 @@ use wide::u8x16;
 /// The flag of a code that is in the set. That of any other is zero.
 const MEMBER: u8 = u8::MAX;
 /// The number of flags that are packed at a time.
-pub(super) const FLAG_BLOCK_LEN: usize = 4096;
+const FLAG_BLOCK_LEN: usize = 4096;
 
 /// A set of the codes of one dictionary.
 pub struct CodeSet {
@@ -42,15 +41,6 @@ impl CodeSet {
         }
     }
 
-    pub(super) fn has_null(&self) -> bool {
-        self.flags.last() == Some(&MEMBER)
-    }
-
-    /// The flags of the codes that a page may have.
-    pub(super) fn value_flags(&self) -> &[u8] {
-        &self.flags[..self.flags.len() - 1]
-    }
-
     /// For each decoded code of the dictionary, whether it is in the set.
     pub fn test(&self, codes: &[u32]) -> BooleanBuffer {
         let mut words = Vec::with_capacity(codes.len().div_ceil(64));
@@ -70,7 +60,7 @@ impl CodeSet {
 
     /// Returns the greatest code, and writes the flag of each code unless that one is out of range.
     #[inline(always)]
-    pub(super) fn write_flags(&self, mut codes: &[u32], flags: &mut [u8]) -> usize {
+    fn write_flags(&self, mut codes: &[u32], flags: &mut [u8]) -> usize {
         let (table, mut flags) = (self.flags.as_slice(), &mut flags[..codes.len()]);
         let greatest = greatest_code(codes) as usize;
         if greatest >= table.len() {
@@ -122,7 +112,7 @@ pub(super) fn greatest_code(codes: &[u32]) -> u32 {
 
 /// Appends a bit for each of the first `count` flags. Further flags fill the last word.
 #[inline(always)]
-pub(super) fn pack_flags(flags: &[u8], count: usize, words: &mut Vec<u64>) {
+fn pack_flags(flags: &[u8], count: usize, words: &mut Vec<u64>) {
     for block in &flags.as_chunks::<64>().0[..count.div_ceil(64)] {
         words.push(equal_bytes(block, u8x16::splat(MEMBER)).to_le());
     }
@@ -195,7 +185,6 @@ mod tests {
             for shape in shapes {
                 let is_member = |code| if code == null_code { has_null } else { shape(code) };
                 let set = CodeSet::new(&BooleanBuffer::collect_bool(null_code + 1, is_member));
-                assert_eq!(set.has_null(), has_null);
                 for len in [0, 1, 31, 32, 65, FLAG_BLOCK_LEN + 33] {
                     for end in [null_code, null_code + 1] {
                         let codes: Vec<u32> = (0..len).map(|_| random.below(end) as u32).collect();

@@ -12,11 +12,10 @@ use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use datafusion::arrow::compute::concat;
 use parquet::file::metadata::RowGroupMetaData;
 use swath_common::cpu::with_best_instructions;
-use swath_common::selection::set_indices;
 
-use super::code_set::{CodeSet, greatest_code};
+use super::code_set::greatest_code;
 use super::convert::convert;
-use super::decoded::{Decoded, Dictionary, Matches};
+use super::decoded::{Decoded, Dictionary};
 use super::hybrid::{HybridDecoder, read_bits};
 use super::levels::{Levels, at_least, count_at_least};
 use super::null_codes::insert_null_codes;
@@ -24,7 +23,7 @@ use super::page::{ByteSource, PageHeader, PageKind, PageReader};
 use super::plain::{PlainDecoder, PlainValues, decoder_for};
 use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY, to_plain};
 use super::validity::Validity;
-use super::{Decoding, Failure, FlatColumn, INVALID_CODE, Storage, TRUNCATED};
+use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
 use crate::parquet::int96;
 
 /// A dictionary of fixed-width values is decoded if each is expected to be read this many times.
@@ -107,64 +106,6 @@ impl ColumnReader {
             false => self.read_rows(source, rows, selected)?,
         };
         Ok((values, std::mem::take(&mut self.levels)))
-    }
-
-    /// See [`super::ShapeReader::dictionary_at`].
-    pub(super) fn dictionary_at(
-        &mut self,
-        source: &mut dyn ByteSource,
-        row: usize,
-    ) -> Decoding<Option<Arc<Dictionary>>> {
-        if self.column.is_repeated() || self.column.keeps_levels {
-            return Ok(None);
-        }
-        let page = self.seek(source, row)?;
-        match self.page.insert(page).codes.is_some() {
-            true => self.dictionary_for(self.row_count),
-            false => Ok(None),
-        }
-    }
-
-    /// See [`super::ShapeReader::read_matching`].
-    pub(super) fn read_matching(
-        &mut self,
-        source: &mut dyn ByteSource,
-        rows: Range<usize>,
-        set: &CodeSet,
-        needs_values: bool,
-    ) -> Decoding<Matches> {
-        let (mut next, mut selected) = (rows.start, Vec::new());
-        while next < rows.end {
-            let mut page = self.seek(source, next)?;
-            // A copy of the decoder tests the codes, so that the page can still read the matches.
-            let Some(mut tester) = page.codes else {
-                self.page = Some(page);
-                break;
-            };
-            let part = next..page.rows.end.min(rows.end);
-            let count = page.count_values(&part);
-            let bits = tester.test(&page.values.bytes, count, set)?;
-            let found = match &page.validity {
-                Some(validity) => set_indices(&validity.spread(&part, &bits, set.has_null())),
-                None => set_indices(&bits),
-            };
-            if needs_values && !found.is_empty() {
-                if page.validity.is_some() && !set.has_null() {
-                    self.nulls.append_n_non_nulls(found.len());
-                    self.read_values(&mut page, count, Some(&set_indices(&bits)))?;
-                } else {
-                    self.consume(&mut page, part.len(), Some(&found))?;
-                }
-            }
-            match (next - rows.start) as u32 {
-                0 => selected = found,
-                offset => selected.extend(found.iter().map(|row| row.wrapping_add(offset))),
-            }
-            (page.codes, page.rows.start, next) = (Some(tester), part.end, part.end);
-            self.page = Some(page);
-        }
-        let values = needs_values.then(|| self.finish(true)).transpose()?;
-        Ok(Matches { rows: rows.start..next, selected, values })
     }
 
     fn read_rows(
@@ -403,11 +344,11 @@ impl ColumnReader {
         self.dictionary_header.as_ref().map_or(0, |header| header.value_count)
     }
 
-    /// The dictionary, unless this many values are cheaper to take from its page.
-    fn dictionary_for(&mut self, read_count: usize) -> Decoding<Option<Arc<Dictionary>>> {
+    /// The dictionary, unless the expected values are cheaper to take from its page.
+    fn dictionary_if_due(&mut self) -> Decoding<Option<Arc<Dictionary>>> {
         let len = self.dictionary_len();
-        let is_due =
-            self.column.storage == Storage::ByteArray || read_count / READS_PER_VALUE_MIN >= len;
+        let is_due = self.column.storage == Storage::ByteArray
+            || self.expected_reads / READS_PER_VALUE_MIN >= len;
         if let Some(bytes) = self.dictionary_page.take_if(|_| is_due) {
             self.dictionary = Some(Arc::new(Dictionary::decode(&self.column, bytes, len)?));
         }
@@ -475,9 +416,9 @@ impl ColumnReader {
                 || greatest_code(&codes),
             );
             if greatest as usize >= len && !codes.is_empty() {
-                return Err(INVALID_CODE);
+                return Err(Failure::Malformed("a dictionary code is out of range"));
             }
-            if let Some(dictionary) = self.dictionary_for(self.expected_reads)? {
+            if let Some(dictionary) = self.dictionary_if_due()? {
                 let codes = insert_null_codes(codes, nulls.as_ref(), len as u32).into();
                 return Ok(Decoded::Codes { dictionary, codes, may_have_nulls: nulls.is_some() });
             }

@@ -1,6 +1,5 @@
 //! What the decoder returns: values, or codes with their dictionary.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -38,16 +37,6 @@ impl Dictionary {
         let (without_null, views) = (without_nulls(&values), Arc::clone(&values));
         Ok(Dictionary { values: convert(values, &column.data_type)?, views, without_null })
     }
-}
-
-/// The rows whose dictionary codes are in a set.
-pub struct Matches {
-    /// The rows that were tested.
-    pub rows: Range<usize>,
-    /// The offsets in `rows` of those that match.
-    pub selected: Vec<u32>,
-    /// Their values, if they were requested.
-    pub values: Option<Decoded>,
 }
 
 /// Some rows of a column.

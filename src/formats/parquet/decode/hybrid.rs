@@ -4,16 +4,15 @@
 use datafusion::arrow::buffer::BooleanBuffer;
 use swath_common::cpu::with_best_instructions;
 
-use super::code_set::{CodeSet, FLAG_BLOCK_LEN, pack_flags};
 use super::unpack::{unpack, value_at, word_at};
-use super::{Decoding, Failure, INVALID_CODE, TRUNCATED, read_varint};
+use super::{Decoding, Failure, TRUNCATED, read_varint};
 
 /// A repeated value is written this many times at once, so that no branch depends on the length of
 /// a short run. The next runs overwrite the excess.
 const FILL_LEN: usize = 32;
 /// If fewer than one in this many values is selected, they are unpacked one by one.
 const SPARSE_RATIO: usize = 8;
-/// The values that are unpacked at a time to be tested or selected. They stay in the L1 cache.
+/// The values that are unpacked at a time to be selected. They stay in the L1 cache.
 const BLOCK_LEN: usize = 2048;
 
 /// A position in encoded values. The bytes are passed to each call.
@@ -235,62 +234,6 @@ impl HybridDecoder {
         }
         Ok(done)
     }
-
-    /// Consumes `count` dictionary codes, and returns for each whether it is in the set.
-    pub(super) fn test(
-        &mut self,
-        bytes: &[u8],
-        count: usize,
-        set: &CodeSet,
-    ) -> Decoding<BooleanBuffer> {
-        let mut words = Vec::with_capacity(count.div_ceil(64));
-        let (mut codes, mut flags) = ([0; BLOCK_LEN], [0; FLAG_BLOCK_LEN + 64]);
-        for start in (0..count).step_by(FLAG_BLOCK_LEN) {
-            let len = FLAG_BLOCK_LEN.min(count - start);
-            self.advance(
-                #[inline(always)]
-                |decoder| decoder.test_runs(bytes, len, set, &mut codes, &mut flags),
-            )?;
-            pack_flags(&flags, len, &mut words);
-        }
-        Ok(BooleanBuffer::new(words.into(), 0, count))
-    }
-
-    /// Writes the flags of `count` codes. `codes` is scratch space.
-    #[inline(always)]
-    fn test_runs(
-        &mut self,
-        bytes: &[u8],
-        count: usize,
-        set: &CodeSet,
-        codes: &mut [u32; BLOCK_LEN],
-        flags: &mut [u8; FLAG_BLOCK_LEN + 64],
-    ) -> Decoding<()> {
-        let (table, mut done) = (set.value_flags(), 0);
-        while done < count {
-            let (run, len) = self.next(bytes, BLOCK_LEN.min(count - done))?;
-            match run {
-                Run::Repeated(code) => {
-                    let Some(flag) = table.get(code as usize) else { return Err(INVALID_CODE) };
-                    flags[done..][..len].fill(*flag);
-                }
-                Run::Packed { start, next } => {
-                    unpack(&bytes[start..], self.width, next, &mut codes[..len]);
-                    if set.write_flags(&codes[..len], &mut flags[done..]) >= table.len() {
-                        return Err(INVALID_CODE);
-                    }
-                }
-            }
-            done += len;
-            while let Some((code, len)) = self.next_short_repeat(bytes, count.wrapping_sub(done)) {
-                let Some(flag) = table.get(code as usize) else { return Err(INVALID_CODE) };
-                // The run has fewer than 64 values. The next runs overwrite the excess.
-                flags[done % FLAG_BLOCK_LEN..][..64].fill(*flag);
-                done = done.wrapping_add(len);
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Decodes `count` values; `None` if they are malformed.
@@ -371,19 +314,14 @@ mod tests {
     }
 
     #[test]
-    fn runs_are_tested_and_selected_in_steps_of_any_length() {
+    fn runs_are_selected_in_steps_of_any_length() {
         let mut random = Random::new(1);
         for width in 0..=32_usize {
             let end = 1_usize << width.min(12);
             let (bytes, values) = random_runs(&mut random, width, end);
-            let members = BooleanBuffer::collect_bool(end + 1, |_| random.below(2) == 0);
-            let set = CodeSet::new(&members);
             for step in [61, 4096, 9001] {
-                let mut tester = HybridDecoder::new(width as u8, 0).expect("a valid width");
-                let mut reader = tester;
+                let mut reader = HybridDecoder::new(width as u8, 0).expect("a valid width");
                 for part in values.chunks(step) {
-                    let bits = tester.test(&bytes, part.len(), &set).expect("valid runs");
-                    assert!(bits.iter().eq(part.iter().map(|code| members.value(*code as usize))));
                     let (percent, mut found) = (random.pick(&[0, 1, 10, 30, 100]), Vec::new());
                     let rows: Vec<u32> =
                         (0..part.len() as u32).filter(|_| random.below(100) < percent).collect();
@@ -394,18 +332,6 @@ mod tests {
             if width == 1 {
                 let bits = read_bits(&bytes, values.len()).expect("valid runs").expect("zeros");
                 assert!(bits.iter().map(u32::from).eq(values));
-            }
-        }
-    }
-
-    #[test]
-    fn a_tested_code_must_be_in_the_dictionary() {
-        let set = CodeSet::new(&BooleanBuffer::new_set(4));
-        for code in [2_u8, 3, 4, 255] {
-            for runs in [vec![16, code], vec![8, 0, 8, code], vec![3, 0, code]] {
-                let bytes = [runs, vec![0; 16]].concat();
-                let tested = HybridDecoder::new(8, 0).expect("a width").test(&bytes, 8, &set);
-                assert_eq!(tested.is_ok(), code < 3, "{bytes:?}");
             }
         }
     }

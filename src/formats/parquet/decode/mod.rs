@@ -4,7 +4,7 @@
 //! assemble (structs, lists, maps) <- column, for each leaf of the shape
 //! column (rows, NULLs) <- page (I/O, checksum, decompression)
 //!                      <- hybrid (dictionary codes, levels), plain (values), transcode (the rest)
-//!                      <- validity (rows to values and back), code_set (filters on codes)
+//!                      <- validity (rows to values)
 //! ```
 //!
 //! The `parquet` crate reads rare types, and is the reference in the tests.
@@ -38,7 +38,7 @@ use swath_common::error::Error;
 
 pub use self::assemble::ShapeReader;
 pub use self::code_set::CodeSet;
-pub use self::decoded::{Decoded, Dictionary, Matches};
+pub use self::decoded::{Decoded, Dictionary};
 pub use self::hybrid::read_hybrid;
 use self::levels::Nesting;
 pub(crate) use self::page::ByteSource;
@@ -153,7 +153,6 @@ enum Failure {
 type Decoding<T> = Result<T, Failure>;
 
 const TRUNCATED: Failure = Failure::Malformed("a page has fewer values than it declares");
-const INVALID_CODE: Failure = Failure::Malformed("a dictionary code is out of range");
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {

@@ -1,12 +1,10 @@
 //! The validity bits of a page with a rank index. A page stores no values for NULLs, so this maps
-//! selected rows to values, and the results for values back to rows.
+//! selected rows to values.
 
 use std::ops::Range;
 
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer, ScalarBuffer};
 use swath_common::cpu::with_best_instructions;
-
-use super::unpack::word_at;
 
 /// Its methods count rows from the start of the row group.
 pub(super) struct Validity {
@@ -78,23 +76,6 @@ impl Validity {
             },
         )
     }
-
-    /// Turns a bit for each value in some rows into one for each row. A NULL gets `null_bit`.
-    pub(super) fn spread(
-        &self,
-        rows: &Range<usize>,
-        bits: &BooleanBuffer,
-        null_bit: bool,
-    ) -> BooleanBuffer {
-        let valid = self.slice(rows);
-        #[cfg(target_arch = "x86_64")]
-        if has_fast_pdep() {
-            #[expect(unsafe_code, reason = "the compiler does not know the processor")]
-            // SAFETY: the processor has BMI2 and POPCNT.
-            return unsafe { spread_with_pdep(&valid, bits, null_bit) };
-        }
-        spread_with(&valid, bits, null_bit, deposit_by_runs)
-    }
 }
 
 /// The number of set bits below the one that has the index `at` in a sequence of words.
@@ -103,57 +84,13 @@ fn count_below(word: u64, at: usize) -> u32 {
     (word & !(u64::MAX << (at % 64))).count_ones()
 }
 
-#[inline(always)]
-fn spread_with(
-    valid: &BooleanBuffer,
-    bits: &BooleanBuffer,
-    null_bit: bool,
-    deposit: impl Fn(u64, u64) -> u64,
-) -> BooleanBuffer {
-    let mut words = vec![0_u64; valid.len().div_ceil(64)];
-    let (mut row, mut value) = (valid.offset(), bits.offset());
-    let (masks, bits, filler) = (valid.values(), bits.values(), u64::from(null_bit).wrapping_neg());
-    for word in &mut words {
-        let mask = word_at(masks, row);
-        *word = (deposit(word_at(bits, value), mask) | (filler & !mask)).to_le();
-        (row, value) = (row.wrapping_add(64), value.wrapping_add(mask.count_ones() as usize));
-    }
-    BooleanBuffer::new(words.into(), 0, valid.len())
-}
-
-/// Moves the lowest bits to the positions that are set in the mask.
-#[inline(always)]
-fn deposit_by_runs(mut bits: u64, mut mask: u64) -> u64 {
-    let mut word = 0;
-    while mask != 0 && bits != 0 {
-        let start = mask.trailing_zeros();
-        let run = mask & !mask.wrapping_add(1 << start);
-        word |= (bits << start) & run;
-        (bits, mask) = (bits.unbounded_shr((run >> start).trailing_ones()), mask ^ run);
-    }
-    word
-}
-
-/// AMD's processors, which alone have SSE4a, emulated PDEP until Zen 3, which introduced VAES.
-#[cfg(target_arch = "x86_64")]
-fn has_fast_pdep() -> bool {
-    use std::arch::is_x86_feature_detected as has;
-    swath_common::cpu::has_avx2() && (!has!("sse4a") || has!("vaes"))
-}
-
-#[cfg(target_arch = "x86_64")]
-#[target_feature(enable = "bmi2,popcnt")]
-fn spread_with_pdep(valid: &BooleanBuffer, bits: &BooleanBuffer, null_bit: bool) -> BooleanBuffer {
-    spread_with(valid, bits, null_bit, |bits, mask| std::arch::x86_64::_pdep_u64(bits, mask))
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::fuzzing::sample::Random;
     use super::*;
 
     #[test]
-    fn rows_map_to_values_and_back() {
+    fn rows_map_to_values() {
         let mut random = Random::new(1);
         for percent in [0, 3, 50, 97, 100] {
             let all = BooleanBuffer::collect_bool(320, |_| random.below(100) < percent);
@@ -169,14 +106,6 @@ mod tests {
                 assert!(nulls.iter().eq(selected.clone().map(|row| valid.value(row))));
                 let ranks = selected.filter(|row| valid.value(*row)).map(|row| rank(row) as u32);
                 assert_eq!(values, Vec::from_iter(ranks));
-
-                let bits = BooleanBuffer::collect_bool(rank(len), |_| random.below(2) == 0);
-                for null_bit in [false, true] {
-                    let bit = |row| if valid.value(row) { bits.value(rank(row)) } else { null_bit };
-                    let expected = BooleanBuffer::collect_bool(len, bit);
-                    assert_eq!(validity.spread(&rows, &bits, null_bit), expected);
-                    assert_eq!(spread_with(&valid, &bits, null_bit, deposit_by_runs), expected);
-                }
             }
         }
     }

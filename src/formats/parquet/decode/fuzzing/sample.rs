@@ -1,6 +1,5 @@
 //! Random Parquet files of one column, in every type and encoding that the decoder supports.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,10 +7,9 @@ use datafusion::arrow::array::{
     ArrayRef, BooleanArray, Decimal128Array, Int64Array, ListArray, RecordBatch, StringArray,
     UInt32Array,
 };
-use datafusion::arrow::buffer::{BooleanBuffer, OffsetBuffer};
+use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, TimeUnit};
-use datafusion::common::hash_utils::{RandomState, create_hashes};
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
 use parquet::arrow::{ArrowWriter, add_encoded_arrow_schema_to_metadata};
 use parquet::basic::{Compression, Encoding};
@@ -22,7 +20,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use swath_common::error::{Error, Result};
 
-use super::super::{ByteSource, CodeSet, ColumnShape, Decoded, ShapeReader, Usage};
+use super::super::{ByteSource, ColumnShape, Decoded, ShapeReader, Usage};
 
 /// A seeded xorshift generator.
 pub(crate) struct Random(u64);
@@ -247,7 +245,7 @@ impl Sample {
         Ok(validated(&reader.read(&mut bytes, 0..self.row_count(), None)?, self.row_count()))
     }
 
-    /// Reads rows by random selections and filters, and compares them with `expected` if known.
+    /// Reads random selections of rows, and compares them with `expected` if that is known.
     pub(super) fn check_selections(
         &self,
         random: &mut Random,
@@ -258,13 +256,6 @@ impl Sample {
         while start < self.row_count() {
             let len_max = random.pick(&[8, 70, 900, 900]);
             let len = (1 + random.below(len_max)).min(self.row_count() - start);
-            if random.below(3) == 0
-                && let Some(end) =
-                    check_filter(random, &mut reader, &mut bytes, start..start + len, expected)?
-            {
-                start = end;
-                continue;
-            }
             let percent = random.pick(&[0, 1, 30, 95, 100, 100]);
             let selected: Vec<u32> =
                 (0..len as u32).filter(|_| random.below(100) < percent).collect();
@@ -282,40 +273,6 @@ impl Sample {
         }
         Ok(())
     }
-}
-
-/// Filters rows by their codes, if they have some. Returns the end of the rows that were tested.
-fn check_filter(
-    random: &mut Random,
-    reader: &mut ShapeReader,
-    bytes: &mut Bytes,
-    rows: Range<usize>,
-    expected: Option<&ArrayRef>,
-) -> Result<Option<usize>> {
-    let Some(dictionary) = reader.dictionary_at(bytes, rows.start)? else { return Ok(None) };
-    let (percent, salt) = (random.pick(&[0_u64, 5, 50, 95, 100]), random.next());
-    let (state, null_passes) = (RandomState::default(), random.below(2) == 0);
-    let evaluate = |values: &ArrayRef| {
-        let mut hashes = vec![0_u64; values.len()];
-        create_hashes([values], &state, &mut hashes).expect("hashes");
-        BooleanBuffer::collect_bool(values.len(), |row| match values.is_null(row) {
-            true => null_passes,
-            false => (hashes[row] ^ salt) % 100 < percent,
-        })
-    };
-    let set = CodeSet::new(&evaluate(&dictionary.values));
-    let matches = reader.read_matching(bytes, rows.clone(), &set, random.below(3) > 0)?;
-    assert!(rows.contains(&(matches.rows.end - 1)));
-    let found = matches.values.map(|values| validated(&values, matches.selected.len()));
-    if let Some(expected) = expected {
-        let tested = expected.slice(rows.start, matches.rows.len());
-        let passing: Vec<u32> = evaluate(&tested).set_indices().map(|row| row as u32).collect();
-        assert_eq!(matches.selected, passing, "rows {rows:?}");
-        if let Some(found) = found {
-            assert_eq!(&found, &take(&tested, &UInt32Array::from(passing), None).expect("takes"));
-        }
-    }
-    Ok(Some(matches.rows.end))
 }
 
 fn validated(rows: &Decoded, row_count: usize) -> ArrayRef {
