@@ -10,15 +10,17 @@ use std::sync::Arc;
 use datafusion::execution::SessionState;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
+use swath_common::hash_index::{HASH_START, mix};
 use swath_functions::bounds::Bounds;
 
-/// Holds the copy between statements.
+/// Holds the copy between statements, with the hash of the functions that it was made with.
 #[derive(Default)]
-pub(super) struct SpareState(Mutex<Option<SessionState>>);
+pub(super) struct SpareState(Mutex<Option<(SessionState, u64)>>);
 
 /// The state of the session at one time. It becomes the spare again when it is dropped.
 pub(crate) struct BorrowedState<'a> {
     state: Option<SessionState>,
+    functions: u64,
     spare: &'a SpareState,
 }
 
@@ -27,8 +29,9 @@ impl SpareState {
     pub(super) fn borrow(&self, context: &SessionContext, bounds: &Bounds) -> BorrowedState<'_> {
         let (spare, session) = (self.0.lock().take(), context.state_ref());
         let session = session.read();
-        let mut state = match spare.filter(|spare| has_same_functions(spare, &session)) {
-            Some(mut spare) => {
+        let functions = hash_functions(&session);
+        let mut state = match spare.filter(|(_, known)| *known == functions) {
+            Some((mut spare, _)) => {
                 *spare.config_mut() = session.config().clone();
                 spare
             }
@@ -36,7 +39,7 @@ impl SpareState {
         };
         state.mark_start_execution();
         truncate_start_time(&mut state);
-        BorrowedState { state: Some(bounds.apply(state)), spare: self }
+        BorrowedState { state: Some(bounds.apply(state)), functions, spare: self }
     }
 }
 
@@ -46,16 +49,14 @@ pub(crate) fn truncate_start_time(state: &mut SessionState) {
     *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
 }
 
-/// A copy of a map has the same order. Any other order only causes a new copy.
-fn has_same_functions(one: &SessionState, other: &SessionState) -> bool {
-    fn is_copy<T>(one: &HashMap<String, Arc<T>>, other: &HashMap<String, Arc<T>>) -> bool {
-        one.values().map(Arc::as_ptr).eq(other.values().map(Arc::as_ptr))
+/// A hash of the addresses of the functions. The spare keeps its own alive, so none is reused.
+fn hash_functions(state: &SessionState) -> u64 {
+    fn add<T>(hash: u64, functions: &HashMap<String, Arc<T>>) -> u64 {
+        functions.values().fold(hash, |hash, it| mix(hash, Arc::as_ptr(it).addr() as u64))
     }
-    is_copy(one.scalar_functions(), other.scalar_functions())
-        && is_copy(one.higher_order_functions(), other.higher_order_functions())
-        && is_copy(one.aggregate_functions(), other.aggregate_functions())
-        && is_copy(one.window_functions(), other.window_functions())
-        && is_copy(one.table_functions(), other.table_functions())
+    let hash = add(add(HASH_START, state.scalar_functions()), state.higher_order_functions());
+    let hash = add(add(hash, state.aggregate_functions()), state.window_functions());
+    add(hash, state.table_functions())
 }
 
 impl Deref for BorrowedState<'_> {
@@ -68,6 +69,6 @@ impl Deref for BorrowedState<'_> {
 
 impl Drop for BorrowedState<'_> {
     fn drop(&mut self) {
-        *self.spare.0.lock() = self.state.take();
+        *self.spare.0.lock() = self.state.take().map(|state| (state, self.functions));
     }
 }
