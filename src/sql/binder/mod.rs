@@ -42,11 +42,12 @@ use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::catalog::TableProvider;
 use datafusion::common::{DataFusionError, ScalarValue, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use datafusion::sql::sqlparser::ast::Ident;
+use datafusion::sql::sqlparser::ast::{self, Ident};
 use datafusion::sql::sqlparser::tokenizer::Span;
 use swath_common::error::{Error, Place};
 use swath_common::notes::Difference;
@@ -157,6 +158,7 @@ pub fn bind(
         prints_numbers: Cell::new(false),
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
+        cast_types: HashMap::new(),
         last_id: 0,
     };
     environment.tables.values().flatten().for_each(|it| binder.requests.add_table(&*it.provider));
@@ -225,6 +227,8 @@ struct Binder<'a> {
     alias_uses: AliasUses,
     /// The id of each written call of a volatile function.
     call_sites: HashMap<Span, usize>,
+    /// The targets of casts so far. A VALUES list repeats them in each row.
+    cast_types: HashMap<ast::DataType, DataType>,
     last_id: usize,
 }
 

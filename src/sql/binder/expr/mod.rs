@@ -206,7 +206,11 @@ impl Binder<'_> {
         kind: Option<&ast::CastKind>,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let target = type_names::plan_type(sql_type.clone(), self.state)?;
+        if !self.cast_types.contains_key(sql_type) {
+            let planned = type_names::plan_type(sql_type.clone(), self.state)?;
+            self.cast_types.insert(sql_type.clone(), planned);
+        }
+        let target = self.cast_types[sql_type].clone();
         let value = self.bind_expr(value, scope)?;
         let value = self.quote_json_leaves(value, sql_type, scope)?;
         let is_literal = kind.is_none() && matches!(sql_type, ast::DataType::Timestamp(None, _));
