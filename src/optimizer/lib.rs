@@ -28,7 +28,6 @@ use analyzer::{
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
 use datafusion::optimizer::AnalyzerRule;
-use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
@@ -62,13 +61,12 @@ pub use physical_rules::physical;
 use rule::{ExprRule, OperatorRule};
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 
-/// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are
-/// DataFusion's.
+/// The analyzer rules in their order. `TypeCoercion` is DataFusion's.
 pub fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     vec![
         Arc::new(volatile_calls::VolatileCalls),
         Arc::new(analyzer::varying_subqueries::VaryingSubqueries),
-        Arc::new(ResolveGroupingFunction::new()),
+        Arc::new(analyzer::grouping_calls::GroupingCalls),
         Arc::new(regex_match_all::RULE),
         Arc::new(analyzer::coarse_timestamps::RULE),
         Arc::new(string_casts::EXPLICIT_RULE),

@@ -50,6 +50,7 @@ DIFFERENCES = [
 
     # docs/duckdb-differences.md lists these.
     ("sum|wavg", "abs(number($*)) > 1e16"),
+    ("list_sum", "abs(number($0)) > 9e18"),
     ("corr|regr_slope", "isnan($0)"),
     ("json_keys", "json_type($1) <> 'OBJECT'"),
     ("json_keys", "json_type($1, $2) <> 'OBJECT'"),
