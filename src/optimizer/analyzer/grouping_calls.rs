@@ -21,7 +21,7 @@ pub(crate) struct GroupingCalls;
 
 impl AnalyzerRule for GroupingCalls {
     fn name(&self) -> &str {
-        "resolve_grouping_function"
+        "grouping_calls"
     }
 
     fn analyze(&self, plan: LogicalPlan, config: &ConfigOptions) -> Result<LogicalPlan> {
