@@ -1,7 +1,7 @@
 //! The definition of the logical types: JSON, VARIANT, UUID and ENUM, whose values are Arrow
 //! strings, and the nested types that contain them. `sql/types/logical.rs` has their conversions.
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::sql::sqlparser::ast;
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,15 @@ pub const VALUE: &str = "value";
 
 /// The logical types of the columns of a table. Trailing columns that have none may be missing.
 pub type LogicalTypes = Vec<Option<LogicalType>>;
+
+/// The key of a logical type in the metadata of a field. Arrow files store it, and the Parquet writer
+/// replaces it by annotations.
+pub const LOGICAL_TYPE_MARK: &str = "swath.logical_type";
+
+/// The logical type in the metadata of a field.
+pub fn marked_type(field: &Field) -> Option<LogicalType> {
+    serde_json::from_str(field.metadata().get(LOGICAL_TYPE_MARK)?).ok()
+}
 
 impl LogicalType {
     /// `None` if no field has a logical type.

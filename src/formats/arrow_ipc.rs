@@ -11,12 +11,12 @@ use datafusion::arrow::array::{
     ArrayRef, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
 };
 use datafusion::arrow::buffer::{Buffer, MutableBuffer};
-use datafusion::arrow::datatypes::{Field, SchemaRef};
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc;
 use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_length};
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::logical_type::LogicalType;
+use swath_common::logical_type::{LogicalType, marked_type};
 use swath_common::notes::Counts;
 use swath_common::values::canonical_nan::one_nan;
 
@@ -30,15 +30,6 @@ use super::{
 };
 
 type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
-
-/// The key of a logical type in the metadata of a field. Arrow files store it, and the Parquet writer
-/// replaces it by annotations.
-pub const LOGICAL_TYPE_MARK: &str = "swath.logical_type";
-
-/// The logical type in the metadata of a field.
-pub fn marked_type(field: &Field) -> Option<LogicalType> {
-    serde_json::from_str(field.metadata().get(LOGICAL_TYPE_MARK)?).ok()
-}
 
 /// The Arrow IPC format.
 pub(super) struct ArrowFormat;

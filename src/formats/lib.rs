@@ -8,7 +8,7 @@
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
 pub mod archive;
-pub mod arrow_ipc;
+mod arrow_ipc;
 pub mod column_cache;
 pub mod compression;
 pub mod convert;

@@ -197,12 +197,18 @@ pub trait RowWriter: Send {
 }
 
 impl OutputFormat {
+    /// Whether files of this format keep the logical types of their columns.
+    #[doc(hidden)]
+    pub fn keeps_logical_types(self) -> bool {
+        matches!(self, Self::Parquet | Self::Arrow)
+    }
+
     /// The schema with which the writer of this format keeps the logical types of the columns.
     #[doc(hidden)]
     pub fn mark_types(self, schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
-        match self {
-            Self::Parquet | Self::Arrow => super::mark_logical_types(schema, types),
-            _ => SchemaRef::clone(schema),
+        match self.keeps_logical_types() {
+            true => super::mark_logical_types(schema, types),
+            false => SchemaRef::clone(schema),
         }
     }
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{Field, SchemaRef};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use swath_common::error::Result;
-use swath_output::OutputFormat;
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::types::assignment::TargetColumn;
 use swath_sql::types::logical::{LogicalType, LogicalTypes};
@@ -24,8 +23,7 @@ pub(super) async fn find_stored_types(planner: &Planner<'_>, target: &Target) ->
     if let Some(write) = target.as_delta().filter(|_| target.if_exists().keeps_existing_files()) {
         stored = write.table.layout()?.map(|layout| (layout.logical_types(), layout.logical));
     }
-    let keeps_types = matches!(target.format, OutputFormat::Parquet | OutputFormat::Arrow);
-    let joined = target.joined().filter(|_| keeps_types);
+    let joined = target.joined().filter(|_| target.format.keeps_logical_types());
     if let Some(first) = joined.and_then(|it| it.first.as_ref()) {
         stored = open_stored(planner, first)
             .await

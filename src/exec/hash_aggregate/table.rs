@@ -74,6 +74,26 @@ fn widen(column: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
     })
 }
 
+/// The arguments of an aggregate as widened columns of `len` rows: the `gathered` ones, or all.
+fn argument_columns(
+    arguments: &[ColumnarValue],
+    widen_to: &[Option<DataType>],
+    gathered: Option<&UInt32Array>,
+    len: usize,
+) -> Result<Vec<ArrayRef>> {
+    let columns = arguments.iter().zip(widen_to).map(|(argument, widen_to)| {
+        let column = match (argument, gathered) {
+            (ColumnarValue::Array(column), Some(rows)) => take(column, rows, None)?,
+            _ => argument.to_array(len)?,
+        };
+        match widen_to {
+            Some(to) => widen(&column, to),
+            None => Ok(column),
+        }
+    });
+    columns.collect()
+}
+
 impl GroupingSpec {
     fn create_groups(&self) -> Result<Groups> {
         let key_count = self.key_count();
@@ -212,17 +232,7 @@ impl Groups {
                 mask = Some(BooleanBuffer::new_set(rows.len()));
                 gathered = Some(UInt32Array::from(rows));
             }
-            let columns = arguments.iter().zip(widen_to).map(|(argument, widen_to)| {
-                let column = match (argument, &gathered) {
-                    (ColumnarValue::Array(column), Some(rows)) => take(column, rows, None)?,
-                    _ => argument.to_array(groups.len())?,
-                };
-                Ok(match widen_to {
-                    Some(to) => widen(&column, to)?,
-                    None => column,
-                })
-            });
-            let columns = columns.collect::<Result<Vec<_>>>()?;
+            let columns = argument_columns(arguments, widen_to, gathered.as_ref(), groups.len())?;
             let filter = mask.map(BooleanArray::from);
             match self.merges_states {
                 true => accumulator.merge_batch(&columns, &groups, self.keys.len())?,
@@ -239,18 +249,10 @@ impl Groups {
         let mut states = rows.keys.clone();
         for (idx, accumulator) in self.accumulators.iter().enumerate() {
             let columns =
-                rows.arguments[idx].iter().zip(&self.widen_to[idx]).map(|(argument, widen_to)| {
-                    let column = argument.to_array(rows.len())?;
-                    widen_to
-                        .as_ref()
-                        .map_or_else(|| Ok(Arc::clone(&column)), |to| widen(&column, to))
-                });
+                argument_columns(&rows.arguments[idx], &self.widen_to[idx], None, rows.len())?;
             let filter =
                 rows.filters[idx].as_ref().map(|filter| BooleanArray::from(true_rows(filter)));
-            states.extend(
-                accumulator
-                    .convert_to_state(&columns.collect::<Result<Vec<_>>>()?, filter.as_ref())?,
-            );
+            states.extend(accumulator.convert_to_state(&columns, filter.as_ref())?);
         }
         Ok(states)
     }

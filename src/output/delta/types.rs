@@ -7,9 +7,8 @@ use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Schema, TimeUnit,
 };
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::logical_type::LogicalType;
+use swath_common::logical_type::{LogicalType, marked_type};
 use swath_common::sql_type::sql_type_name;
-use swath_formats::arrow_ipc::marked_type;
 use swath_storage::delta::write::LOGICAL_TYPE;
 
 /// The columns with the types that Delta stores, nullable at every level. The only metadata is

@@ -16,11 +16,10 @@ use parquet::errors::Result;
 use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use serde::de::IgnoredAny;
 use swath_common::error::{Error, ErrorCode};
-use swath_common::logical_type::LogicalType;
+use swath_common::logical_type::{LOGICAL_TYPE_MARK, LogicalType, marked_type};
 use swath_common::nested_values::map_values_at;
 use swath_common::units::quote_literal;
 use swath_common::values::uuid_text::parse_uuid;
-use swath_formats::arrow_ipc::{LOGICAL_TYPE_MARK, marked_type};
 use swath_formats::parquet::LOGICAL_TYPES_KEY;
 
 use super::parquet_nodes::node_id;

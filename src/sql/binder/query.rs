@@ -167,7 +167,7 @@ impl Binder<'_> {
         Ok(if needs_cast { cast(count, DataType::Int64) } else { count })
     }
 
-    /// The number of rows that `LIMIT n %` keeps.
+    /// The number of rows that `LIMIT n %` keeps. Counting them first spares buffering all rows.
     fn count_percent(&mut self, rows: &Relation, percent: f64) -> Result<Expr> {
         let counted =
             Aggregate::try_new(Arc::new(rows.plan.clone()), Vec::new(), vec![self.count_rows()?])?;
