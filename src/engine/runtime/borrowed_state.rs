@@ -10,17 +10,16 @@ use std::sync::Arc;
 use datafusion::execution::SessionState;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
-use swath_common::hash_index::{HASH_START, mix};
 use swath_functions::bounds::Bounds;
 
-/// Holds the copy between statements, with the hash of the functions that it was made with.
+/// Holds the copy between statements, with the addresses of the functions that it was made with.
 #[derive(Default)]
-pub(super) struct SpareState(Mutex<Option<(SessionState, u64)>>);
+pub(super) struct SpareState(Mutex<Option<(SessionState, Vec<usize>)>>);
 
 /// The state of the session at one time. It becomes the spare again when it is dropped.
 pub(crate) struct BorrowedState<'a> {
     state: Option<SessionState>,
-    functions: u64,
+    functions: Vec<usize>,
     spare: &'a SpareState,
 }
 
@@ -29,7 +28,7 @@ impl SpareState {
     pub(super) fn borrow(&self, context: &SessionContext, bounds: &Bounds) -> BorrowedState<'_> {
         let (spare, session) = (self.0.lock().take(), context.state_ref());
         let session = session.read();
-        let functions = hash_functions(&session);
+        let functions = function_addresses(&session);
         let mut state = match spare.filter(|(_, known)| *known == functions) {
             Some((mut spare, _)) => {
                 *spare.config_mut() = session.config().clone();
@@ -49,14 +48,14 @@ pub(crate) fn truncate_start_time(state: &mut SessionState) {
     *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
 }
 
-/// A hash of the addresses of the functions. The spare keeps its own alive, so none is reused.
-fn hash_functions(state: &SessionState) -> u64 {
-    fn add<T>(hash: u64, functions: &HashMap<String, Arc<T>>) -> u64 {
-        functions.values().fold(hash, |hash, it| mix(hash, Arc::as_ptr(it).addr() as u64))
+/// The spare keeps its functions alive, so none of its addresses is reused.
+fn function_addresses(state: &SessionState) -> Vec<usize> {
+    fn of<T>(functions: &HashMap<String, Arc<T>>) -> impl Iterator<Item = usize> {
+        functions.values().map(|it| Arc::as_ptr(it).addr())
     }
-    let hash = add(add(HASH_START, state.scalar_functions()), state.higher_order_functions());
-    let hash = add(add(hash, state.aggregate_functions()), state.window_functions());
-    add(hash, state.table_functions())
+    let scalar = of(state.scalar_functions()).chain(of(state.higher_order_functions()));
+    let grouped = of(state.aggregate_functions()).chain(of(state.window_functions()));
+    scalar.chain(grouped).chain(of(state.table_functions())).collect()
 }
 
 impl Deref for BorrowedState<'_> {
@@ -69,6 +68,7 @@ impl Deref for BorrowedState<'_> {
 
 impl Drop for BorrowedState<'_> {
     fn drop(&mut self) {
-        *self.spare.0.lock() = self.state.take().map(|state| (state, self.functions));
+        let functions = std::mem::take(&mut self.functions);
+        *self.spare.0.lock() = self.state.take().map(|state| (state, functions));
     }
 }
