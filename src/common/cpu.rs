@@ -25,13 +25,23 @@ pub fn with_best_instructions<T>(work: impl FnOnce() -> T) -> T {
 
 /// Starts to load an item into the processor's cache. An index out of bounds is harmless.
 #[inline(always)]
-pub fn prefetch<T: Copy>(items: &[T], index: usize) {
+pub fn prefetch<T>(items: &[T], index: usize) {
+    let first = items.as_ptr().wrapping_add(index).cast::<u8>();
+    prefetch_line(first);
+    // Such an item often ends in the next cache line.
+    if !size_of::<T>().is_power_of_two() {
+        prefetch_line(first.wrapping_add(size_of::<T>()).wrapping_sub(1));
+    }
+}
+
+#[inline(always)]
+fn prefetch_line(address: *const u8) {
     #[cfg(target_arch = "x86_64")]
     #[expect(unsafe_code, reason = "an intrinsic")]
     // SAFETY: every x86-64 processor has this instruction, and it accepts any address.
     unsafe {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        _mm_prefetch::<_MM_HINT_T0>(items.as_ptr().wrapping_add(index).cast());
+        _mm_prefetch::<_MM_HINT_T0>(address.cast());
     }
     #[cfg(target_arch = "aarch64")]
     #[expect(unsafe_code, reason = "the intrinsic is not stable")]
@@ -39,12 +49,12 @@ pub fn prefetch<T: Copy>(items: &[T], index: usize) {
     unsafe {
         std::arch::asm!(
             "prfm pldl1keep, [{address}]",
-            address = in(reg) items.as_ptr().wrapping_add(index).cast::<u8>(),
+            address = in(reg) address,
             options(nostack, preserves_flags, readonly),
         );
     }
     #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
-    std::hint::black_box(items.get(index).copied());
+    let _ = address;
 }
 
 /// [`MASK_BITS`] equal bits for each of 16 bytes, those of the first byte lowest.
@@ -177,6 +187,7 @@ mod tests {
     fn a_prefetch_accepts_any_index() {
         for index in [0, 1, usize::MAX / 16, usize::MAX] {
             prefetch(&[0_u64], index);
+            prefetch(&[[0_u64; 3]], index);
         }
     }
 }

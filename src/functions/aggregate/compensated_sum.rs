@@ -449,13 +449,14 @@ impl GroupsAccumulator for CompensatedGroupsAccumulator {
         group_count: usize,
     ) -> Result<()> {
         self.totals.resize(group_count, Total::default());
-        let (values, totals) = (values[0].as_primitive::<Float64Type>(), &mut self.totals[..]);
+        let values = values[0].as_primitive::<Float64Type>();
         masked_rows::for_each(
+            &mut self.totals,
             &values.values()[..],
             group_indices,
             sum::counted_rows(values, filter).as_ref(),
             #[inline(always)]
-            move |group, value| totals[group].add(value),
+            |total, _, value| total.add(value),
         );
         Ok(())
     }

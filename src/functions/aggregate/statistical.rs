@@ -30,6 +30,7 @@ use swath_common::error::{Error, ErrorCode};
 
 use super::compensated_sum::Sum;
 use super::higher_moments::PowerSums;
+use super::masked_rows::prefetch_state;
 use super::moment_runs::{PendingRuns, RUN_LEN, Run, add_rows, add_terms};
 use super::sum::counted_rows;
 
@@ -622,8 +623,8 @@ fn for_each_row(
                 }
             }
             None => {
-                for (row, (y, x)) in y.iter().zip(x).enumerate() {
-                    take(row, *y, *x);
+                for row in 0..y.len().min(x.len()) {
+                    take(row, y[row], x[row]);
                 }
             }
         },
@@ -763,10 +764,19 @@ impl<S: Sums> MomentsGroupsAccumulator<S> {
         let Some((mut greatest, row_count)) = self.integer_range else { return false };
         let mut are_exact = true;
         for column in values {
-            for value in column.as_primitive::<Float64Type>().values() {
-                are_exact &= (value + NO_FRACTION) - NO_FRACTION == *value;
-                greatest = if value.abs() > greatest { value.abs() } else { greatest };
-            }
+            let numbers = &column.as_primitive::<Float64Type>().values()[..];
+            (are_exact, greatest) = with_best_instructions(
+                #[inline(always)]
+                move || {
+                    // Magnitudes are ordered as their bits, whose maximum can be vectorized.
+                    let (mut differences, mut bits) = (0, greatest.to_bits().cast_signed());
+                    for value in numbers {
+                        differences |= u64::from((value + NO_FRACTION) - NO_FRACTION != *value);
+                        bits = bits.max(value.abs().to_bits().cast_signed());
+                    }
+                    (are_exact && differences == 0, f64::from_bits(bits.cast_unsigned()))
+                },
+            );
         }
         let row_count = row_count + values.first().map_or(0, |column| column.len());
         // Two values differ by at most twice the greatest magnitude.
@@ -792,7 +802,10 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
                 values,
                 filter,
                 #[inline(always)]
-                move |row, y, x| sums[group_indices[row]].add::<true>(y, x),
+                move |row, y, x| {
+                    prefetch_state(sums, group_indices, row);
+                    sums[group_indices[row]].add::<true>(y, x);
+                },
             );
         } else if S::IS_COSTLY && pending.prepare(sums, group_indices.len()) {
             for_each_row(
@@ -806,7 +819,10 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
                 values,
                 filter,
                 #[inline(always)]
-                move |row, y, x| sums[group_indices[row]].add::<false>(y, x),
+                move |row, y, x| {
+                    prefetch_state(sums, group_indices, row);
+                    sums[group_indices[row]].add::<false>(y, x);
+                },
             );
         }
         Ok(())

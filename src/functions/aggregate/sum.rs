@@ -596,19 +596,19 @@ impl GroupTotals {
             return sums.try_for_each(|(group, sum)| self.add(group, sum.into()));
         }
         let mut deferred = Vec::new();
-        let (lows, wide_rows) = (&mut self.lows[..], &mut deferred);
+        let wide_rows = &mut deferred;
         masked_rows::for_each(
+            &mut self.lows,
             values,
             groups,
             rows,
             #[inline(always)]
-            move |group, value: T| {
+            move |total: &mut i64, group, value: T| {
                 let value: i128 = value.into();
-                let (low, (sum, carries)) =
-                    (value as i64, lows[group].overflowing_add(value as i64));
+                let (low, (sum, carries)) = (value as i64, total.overflowing_add(value as i64));
                 match carries | (value != i128::from(low)) {
                     true => defer(wide_rows, group, value),
-                    false => lows[group] = sum,
+                    false => *total = sum,
                 }
             },
         );
@@ -623,18 +623,19 @@ impl GroupTotals {
         rows: Option<&BooleanBuffer>,
     ) -> Result<()> {
         let mut has_overflowed = false;
-        let (lows, highs, flag) = (&mut self.lows[..], &mut self.highs[..], &mut has_overflowed);
+        let (highs, flag) = (&mut self.highs[..], &mut has_overflowed);
         masked_rows::for_each(
+            &mut self.lows,
             values,
             groups,
             rows,
             #[inline(always)]
-            move |group, value: T| {
+            move |lower: &mut i64, group, value: T| {
                 // Flipping the sign bit makes the lower half unsigned, by adding 2^63 to the total.
-                let low = (lows[group] ^ i64::MIN).cast_unsigned();
+                let low = (*lower ^ i64::MIN).cast_unsigned();
                 match (i128::from(highs[group]) << 64 | i128::from(low)).checked_add(value.into()) {
                     Some(sum) => {
-                        (lows[group], highs[group]) = (sum as i64 ^ i64::MIN, (sum >> 64) as i64);
+                        (*lower, highs[group]) = (sum as i64 ^ i64::MIN, (sum >> 64) as i64);
                     }
                     None => *flag = true,
                 }

@@ -83,14 +83,14 @@ impl<T: ArrowPrimitiveType> GroupsAccumulator for ValueLists<T> {
     ) -> Result<()> {
         self.groups.resize_with(group_count, Vec::new);
         let values = values[0].as_primitive::<T>();
-        let (groups, capacity) = (&mut self.groups[..], &mut self.capacity);
+        let capacity = &mut self.capacity;
         masked_rows::for_each(
+            &mut self.groups,
             &values.values()[..],
             group_indices,
             sum::counted_rows(values, filter).as_ref(),
             #[inline(always)]
-            move |group: usize, value: T::Native| {
-                let list = &mut groups[group];
+            move |list: &mut Vec<T::Native>, _, value: T::Native| {
                 if list.len() == list.capacity() {
                     list.reserve(1);
                     *capacity += list.capacity() - list.len();

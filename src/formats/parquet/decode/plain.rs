@@ -7,7 +7,7 @@ use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use datafusion::arrow::datatypes::{
     ArrowNativeType, BinaryViewType, DataType, StringViewType, TimeUnit,
 };
-use swath_common::cpu::with_best_instructions;
+use swath_common::cpu::{prefetch, with_best_instructions};
 use swath_common::string_view::{INLINE_LEN_MAX, array_from_valid_views};
 
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
@@ -228,6 +228,9 @@ static INLINE_MASKS: [u128; INLINE_LEN_MAX + 1] = {
 /// The offset after the value at `position`, which may be past the end.
 #[inline(always)]
 fn end_of_value(bytes: &[u8], position: usize) -> Decoding<usize> {
+    // A large page has left the cache, and each length is needed to find the next.
+    prefetch(bytes, position.wrapping_add(2048));
+    prefetch(bytes, position.wrapping_add(2048 + 64));
     match bytes.get(position..).and_then(<[u8]>::first_chunk) {
         Some(len) => Ok(position.wrapping_add(4).saturating_add(u32::from_le_bytes(*len) as usize)),
         None => Err(TRUNCATED),
