@@ -30,6 +30,7 @@ use datafusion::physical_plan::{
 };
 use futures::{StreamExt, TryStreamExt};
 use swath_common::normalized_key::normalize;
+use swath_common::selection::set_indices;
 use swath_common::string_view;
 
 use super::hash_aggregate::group_ids::GroupIds;
@@ -221,23 +222,29 @@ async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
     Ok(Some((futures::stream::iter(output).boxed(), (rest, None, metrics))))
 }
 
-/// Buffered rows, with the group and the normalized key of each.
+/// The rows of a batch that may be kept, with the group and the normalized key of each.
 struct Candidates {
     batch: RecordBatch,
+    rows: Vec<u32>,
     groups: Vec<u32>,
     words: Vec<u64>,
 }
 
 impl Candidates {
     fn size(&self) -> usize {
-        get_record_batch_memory_size(&self.batch) + self.words.len() * size_of::<(u32, u64)>()
+        get_record_batch_memory_size(&self.batch) + self.words.len() * size_of::<(u32, u32, u64)>()
     }
 
-    /// Copies rows into one batch, so that the strings of other rows are released.
+    /// Copies the rows into one batch, so that the other rows are released.
     fn concat(parts: &[Candidates]) -> Result<Candidates> {
-        let batch = concat_batches(&parts[0].batch.schema(), parts.iter().map(|part| &part.batch))?;
+        let take = |part: &Candidates| {
+            take_record_batch(&part.batch, &UInt32Array::from(part.rows.clone()))
+        };
+        let taken = parts.iter().map(take).collect::<Result<Vec<_>, _>>()?;
+        let batch = concat_batches(&parts[0].batch.schema(), &taken)?;
         Ok(Candidates {
             batch: string_view::compact_batch(&batch)?,
+            rows: (0..batch.num_rows() as u32).collect(),
             groups: parts.iter().flat_map(|part| &part.groups).copied().collect(),
             words: parts.iter().flat_map(|part| &part.words).copied().collect(),
         })
@@ -310,21 +317,22 @@ impl TopNState {
         let (groups, group_count) = self.groups.assign(&batch)?;
         let count = self.limit.count;
         self.smallest.resize(group_count * count, u64::MAX);
-        let (has_candidates, added_count) = match count {
+        let (rows, added_count) = match count {
             1 => keep_minimum(&mut self.smallest, groups, &words),
             _ => keep_smallest(&mut self.smallest, count, groups, &words),
         };
         self.kept_rows += added_count;
         self.seen_rows += batch.num_rows();
-        if has_candidates {
-            let groups = groups.iter().map(|group| *group as u32).collect();
-            self.buffer(Candidates { batch, groups, words });
+        if !rows.is_empty() {
+            let groups = rows.iter().map(|row| groups[*row as usize] as u32).collect();
+            let words = gather(&words, &rows);
+            self.buffer(Candidates { batch, rows, groups, words });
         }
         Ok(())
     }
 
     fn buffer(&mut self, candidates: Candidates) {
-        self.buffered_rows += candidates.words.len();
+        self.buffered_rows += candidates.batch.num_rows();
         self.buffered_bytes += candidates.size();
         self.candidates.push(candidates);
     }
@@ -347,7 +355,7 @@ impl TopNState {
             .collect();
         (self.buffered_rows, self.buffered_bytes) = (0, 0);
         let (mut parts, mut part_rows) = (Vec::new(), 0);
-        for Candidates { batch, groups, words } in std::mem::take(&mut self.candidates) {
+        for Candidates { batch, rows, groups, words } in std::mem::take(&mut self.candidates) {
             // Few rows are within their bounds, so only those are examined for ties.
             let bound = |row: usize| self.smallest[groups[row] as usize * count + count - 1];
             let within = BooleanBuffer::collect_bool(words.len(), |row| words[row] <= bound(row));
@@ -359,8 +367,9 @@ impl TopNState {
                 let open = &mut open_ties[groups[row] as usize];
                 std::mem::replace(open, open.saturating_sub(1)) > 0
             };
-            let rows: Vec<u32> = within.set_indices_u32().filter(is_needed).collect();
-            let groups: Vec<u32> = rows.iter().map(|row| groups[*row as usize]).collect();
+            let mut needed = set_indices(&within);
+            needed.retain(is_needed);
+            let groups = gather(&groups, &needed);
             if groups.is_empty() {
                 continue;
             }
@@ -369,9 +378,8 @@ impl TopNState {
                 part_rows = 0;
             }
             part_rows += groups.len();
-            let words = rows.iter().map(|row| words[*row as usize]).collect();
-            let batch = take_record_batch(&batch, &UInt32Array::from(rows))?;
-            parts.push(Candidates { batch, groups, words });
+            let (rows, words) = (gather(&rows, &needed), gather(&words, &needed));
+            parts.push(Candidates { batch, rows, groups, words });
         }
         if !parts.is_empty() {
             self.buffer(Candidates::concat(&parts)?);
@@ -386,38 +394,54 @@ impl TopNState {
     }
 }
 
-/// Inserts words into the `count` smallest of their groups. Returns whether any is among them, and
-/// how many filled an empty slot.
-fn keep_smallest(all: &mut [u64], count: usize, groups: &[usize], words: &[u64]) -> (bool, usize) {
-    let (mut has_candidates, mut added_count) = (false, 0);
-    for (group, word) in groups.iter().zip(words) {
+fn gather<T: Copy>(values: &[T], indices: &[u32]) -> Vec<T> {
+    indices.iter().map(|idx| values[*idx as usize]).collect()
+}
+
+/// Inserts words into the `count` smallest of their groups. Returns the rows that may be among
+/// them, and how many filled an empty slot.
+fn keep_smallest(
+    all: &mut [u64],
+    count: usize,
+    groups: &[usize],
+    words: &[u64],
+) -> (Vec<u32>, usize) {
+    // This pass has no branches, so that its cache misses overlap.
+    let is_within = |row: usize| words[row] <= all[groups[row] * count + count - 1];
+    let mut rows = set_indices(&BooleanBuffer::collect_bool(words.len(), is_within));
+    let mut added_count = 0;
+    rows.retain(|row| {
+        let (group, word) = (groups[*row as usize], words[*row as usize]);
         let smallest = &mut all[group * count..][..count];
         let bound = smallest[count - 1];
-        if *word > bound {
-            continue;
+        if word > bound {
+            return false;
         }
-        has_candidates = true;
-        added_count += usize::from(bound == u64::MAX && *word < bound);
+        added_count += usize::from(bound == u64::MAX && word < bound);
         let mut at = count - 1;
-        while at > 0 && smallest[at - 1] > *word {
+        while at > 0 && smallest[at - 1] > word {
             smallest[at] = smallest[at - 1];
             at -= 1;
         }
-        smallest[at] = *word;
-    }
-    (has_candidates, added_count)
+        smallest[at] = word;
+        true
+    });
+    (rows, added_count)
 }
 
-/// [`keep_smallest`] for a count of 1. It has no branches, so that its cache misses overlap.
-fn keep_minimum(all: &mut [u64], groups: &[usize], words: &[u64]) -> (bool, usize) {
-    let (mut has_candidates, mut added_count) = (false, 0_usize);
-    for (group, word) in groups.iter().zip(words) {
-        let bound = all[*group];
-        all[*group] = bound.min(*word);
-        has_candidates |= *word <= bound;
-        added_count = added_count.wrapping_add(usize::from((bound == u64::MAX) & (*word < bound)));
+/// [`keep_smallest`] for a count of 1, in one pass without branches.
+fn keep_minimum(all: &mut [u64], groups: &[usize], words: &[u64]) -> (Vec<u32>, usize) {
+    let (mut rows, mut len, mut added_count) = (vec![0; words.len()], 0_usize, 0_usize);
+    for row in 0..words.len() {
+        let (smallest, word) = (&mut all[groups[row]], words[row]);
+        let bound = *smallest;
+        (*smallest, rows[len]) = (bound.min(word), row as u32);
+        len = len.wrapping_add(usize::from(word <= bound));
+        added_count = added_count.wrapping_add(usize::from((bound == u64::MAX) & (word < bound)));
     }
-    (has_candidates, added_count)
+    rows.truncate(len);
+    rows.shrink_to_fit();
+    (rows, added_count)
 }
 
 #[cfg(test)]
