@@ -108,6 +108,7 @@ SHAPES = {
     "cached_aggregate": Shape("SELECT «store|tag|due», sum(«price|qty|weight»), «min|max|count»(odd) FROM $sales GROUP BY ALL", size=SMALL, setting="reuse"),
     "cached_columns": Shape("SELECT «tag|store», max(«ts|price|code») FROM $customers GROUP BY ALL", size=LARGE, setting="csv-cached"),
     "distinct_count": Shape("SELECT store, count(DISTINCT «cust|code»), count(*), «sum(price)|max(odd)» FROM $sales GROUP BY store"),
+    "pivot_total": Shape("SELECT " + ", ".join(f"«sum(CASE WHEN store = {store} THEN price END)|count(*) FILTER (store = {store})|max(code) FILTER (store = {store})»" for store in range(6)) + "«|, count(*)|, min(day) FILTER (qty > 0)» FROM $sales s «|WHERE $where(s:sales)»"),
     "pivot": Shape("SELECT tag, " + ", ".join(f"sum(CASE WHEN store = {store} THEN price END)" for store in range(6)) + " FROM $sales GROUP BY tag"),
     "derived_keys": Shape("SELECT due, CASE WHEN due > DATE '2024-03-30' THEN «year|month»(due) END, $aggregate(s:sales) FROM $sales s GROUP BY ALL"),
     "list_head": Shape("SELECT store, list(id ORDER BY «price|code|day DESC», id)[1:3] FROM $sales GROUP BY store", size=SMALL),

@@ -74,6 +74,10 @@ impl Filters {
         Filters { filters: filters.collect(), keys }
     }
 
+    pub(super) fn uses_lookups(&self) -> bool {
+        !self.keys.is_empty()
+    }
+
     /// The filter mask of each aggregate; `None` selects all rows.
     pub(super) fn evaluate(&self, batch: &RecordBatch) -> Result<Vec<Option<BooleanArray>>> {
         let masks = self.keys.iter().map(|key| key.masks(batch.column(key.column)));

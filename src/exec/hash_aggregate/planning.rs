@@ -14,6 +14,7 @@ use swath_functions::aggregate::grouped;
 use swath_functions::aggregate::partial_state::is_combinator;
 use swath_functions::registry::{Property, has_property};
 
+use super::filters::Filters;
 use super::group_keys::GroupKeys;
 use super::input::GroupingSet;
 use super::operator::{HashAggregateExec, Phases};
@@ -64,12 +65,15 @@ fn replace_ungrouped(aggregate: &AggregateExec) -> Result<Option<Plan>> {
     let reads_rows = matches!(aggregate.mode(), AggregateMode::Partial | AggregateMode::Single);
     let fast = if reads_rows { with_fast_arguments(aggregate)? } else { None };
     let (calls, input) = (aggregate.aggr_expr(), aggregate.input_schema());
-    let can_spill = (reads_rows || merges_states(aggregate))
-        && !aggregate.group_expr().has_grouping_set()
-        && calls
-            .iter()
-            .any(|call| large_group::supports(call, &input) || grouped::one_group::is_faster(call));
-    if !can_spill {
+    let has_large_state = calls
+        .iter()
+        .any(|call| large_group::supports(call, &input) || grouped::one_group::is_faster(call));
+    let is_pivot = reads_rows
+        && Filters::new(aggregate.filter_expr().to_vec(), &aggregate.input().schema())
+            .uses_lookups();
+    let is_supported =
+        (reads_rows || merges_states(aggregate)) && !aggregate.group_expr().has_grouping_set();
+    if !(is_supported && (has_large_state || is_pivot)) {
         return Ok(fast);
     }
     let fast = fast.as_ref().and_then(|plan| plan.downcast_ref::<AggregateExec>());

@@ -30,7 +30,7 @@ pub(super) struct GroupingSpec {
     /// The type to which each argument is cast just before it is accumulated. Deferring the cast
     /// keeps buffered rows narrow.
     pub(super) widen_to: Vec<Vec<Option<DataType>>>,
-    filters: Filters,
+    pub(super) filters: Filters,
     state_schema: SchemaRef,
     pub(super) hasher: KeyHasher,
     has_strings: bool,

@@ -1,8 +1,9 @@
-//! One phase of an aggregate without GROUP BY whose states grow with the input.
+//! One phase of an aggregate without GROUP BY whose states grow with the input, or that has the
+//! filters of a pivot.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::common::Result;
 use datafusion::execution::SendableRecordBatchStream;
@@ -15,6 +16,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use swath_functions::aggregate::grouped::{distinct_count_type, one_group};
 
+use super::filters::Filters;
 use super::sharded_count::ShardedCount;
 use super::spill::SpillContext;
 use super::{large_group, merges_states};
@@ -40,7 +42,7 @@ pub(super) async fn aggregate(
             writer.write(&batch, &mut spilled)?;
             continue;
         }
-        update(&phase, &mut accumulators, &batch)?;
+        update(&phase, &context.spec.filters, &mut accumulators, &batch)?;
         let size: usize = accumulators.iter().map(|one| one.size()).sum();
         if !memory.try_resize(2 * size)
             || spilled.is_empty() && LowMemoryMode::is_on(&context.task_context)
@@ -98,12 +100,13 @@ fn create_accumulators(phase: &AggregateExec, thread_count: usize) -> Result<Acc
 
 fn update(
     phase: &AggregateExec,
+    filters: &Filters,
     accumulators: &mut [Box<dyn Accumulator>],
     batch: &RecordBatch,
 ) -> Result<()> {
     let mut start = 0;
     for ((call, filter), accumulator) in
-        phase.aggr_expr().iter().zip(phase.filter_expr()).zip(accumulators)
+        phase.aggr_expr().iter().zip(filters.evaluate(batch)?).zip(accumulators)
     {
         if merges_states(phase) {
             let end = start + call.state_fields()?.len();
@@ -111,11 +114,10 @@ fn update(
             start = end;
             continue;
         }
-        let mut rows = batch.clone();
-        if let Some(filter) = filter {
-            let mask = filter.evaluate(batch)?.into_array(batch.num_rows())?;
-            rows = filter_record_batch(batch, mask.as_boolean())?;
-        }
+        let rows = match filter {
+            Some(mask) => filter_record_batch(batch, &mask)?,
+            None => batch.clone(),
+        };
         let mut arguments = call.expressions();
         arguments.extend(call.order_bys().iter().map(|key| Arc::clone(&key.expr)));
         accumulator.update_batch(&evaluate_expressions_to_arrays(&arguments, &rows)?)?;
