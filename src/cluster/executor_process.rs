@@ -25,6 +25,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::listing::places::Places;
 use swath_dataset::{REQUESTS_MAX, in_parallel};
 use swath_exec::resources::{self, default_memory_bytes};
+use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::address::{Running, advertised_host, free_port};
@@ -339,15 +340,19 @@ async fn handle_action(
     executor: Arc<ExecutorState>,
     request: ActionRequest,
 ) -> Result<ActionResponse, Status> {
-    let files = match request {
-        ActionRequest::CheckFiles(files) => files,
+    let response = match request {
+        ActionRequest::CheckFiles(files) => {
+            spawn_blocking(move || ActionResponse::Missing(find_changed_files(&executor, &files)))
+        }
+        ActionRequest::SummarizeSplit(split) => {
+            spawn_blocking(move || ActionResponse::SplitSummary(split.summarize_first(&executor)))
+        }
         ActionRequest::Activity(job) => {
             return Ok(ActionResponse::Activity(executor.activity(job.as_deref())));
         }
         _ => return Err(Status::unimplemented("this request must be sent to the scheduler")),
     };
-    let checked = tokio::task::spawn_blocking(move || find_changed_files(&executor, &files)).await;
-    checked.map(ActionResponse::Missing).map_err(|error| Status::internal(error.to_string()))
+    response.await.map_err(|error| Status::internal(error.to_string()))
 }
 
 /// The error for the first file that differs from what the client saw, and the number of such

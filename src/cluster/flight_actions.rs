@@ -17,12 +17,14 @@ use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use swath_common::notes::Record;
 use swath_exec::stage_graph::Measured;
+use swath_formats::csv::split::SplitSummary;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::MESSAGE_LEN_MAX;
 use super::file_version::FileVersion;
 use super::job_queue::{JobRecord, Submission};
+use super::scan_codec::spread_files::FileSplits;
 use super::tls::Key;
 
 /// A request to the scheduler or an executor. The encoding is positional, so new variants go last.
@@ -50,6 +52,8 @@ pub(super) enum ActionRequest {
     CheckFiles(Vec<FileVersion>),
     /// Waits until a Ballista job has finished, or for a short time: [`ActionResponse::Done`].
     AwaitEnd(String),
+    /// Makes an executor read the quotes of a split: [`ActionResponse::SplitSummary`].
+    SummarizeSplit(Box<FileSplits>),
 }
 
 /// The response to an [`ActionRequest`].
@@ -69,6 +73,7 @@ pub(super) enum ActionResponse {
     Done,
     /// The error for the first missing or changed file, and the number of such files.
     Missing(Option<(swath_common::error::Error, u64)>),
+    SplitSummary(Option<SplitSummary>),
 }
 
 /// What the scheduler reports about a finished job.

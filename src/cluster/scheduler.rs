@@ -233,7 +233,9 @@ impl ActionHandler {
             | ActionRequest::Jobs
             | ActionRequest::Cancel(_)
             | ActionRequest::ResultChunk(..) => handle_queue_action(self.queue.as_deref(), request),
-            ActionRequest::CheckFiles(_) | ActionRequest::Activity(_) => {
+            ActionRequest::CheckFiles(_)
+            | ActionRequest::Activity(_)
+            | ActionRequest::SummarizeSplit(_) => {
                 Err(Status::unimplemented("this request must be sent to an executor"))
             }
         }

@@ -46,6 +46,7 @@ impl Cluster {
         notes: &Notes,
         progress: &RemoteProgress,
     ) -> Result<Rows> {
+        let plan = self.add_quote_states(plan).await?;
         let settings = crate::job_settings(context.session_config(), &plan);
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();

@@ -7,6 +7,7 @@ mod fetch;
 mod job;
 mod job_queue;
 mod monitor;
+mod quote_states;
 
 use std::fmt;
 use std::sync::Arc;

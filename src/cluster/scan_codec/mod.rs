@@ -5,6 +5,7 @@
 //! client saw.
 
 mod open;
+pub(super) mod spread_files;
 mod wire;
 
 use std::collections::HashMap;

@@ -10,6 +10,9 @@
 //! exact start state, whichever task computes them, and each split is summarized once. Only quote
 //! bytes are examined, so this pass runs at the speed of `memchr`.
 //!
+//! The tasks of a cluster share no memory, so its client collects a [`SplitSummary`] of each split
+//! beforehand, and sends the states with the boundaries.
+//!
 //! An object must not be downloaded once for each pass. Its splits are short enough to be held in
 //! memory, and a task finds the state at the end of its split while it holds it.
 //!
@@ -43,7 +46,7 @@ pub(super) fn with_margins(range: Range<u64>) -> Range<u64> {
 }
 
 /// The quote state at a byte position.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum State {
     Outside = 0,
     Inside = 1,
@@ -52,8 +55,24 @@ enum State {
 }
 
 /// The end state of a byte range for each start state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Transition([State; 3]);
+
+impl Transition {
+    /// The end state, if it does not depend on the start state.
+    fn converged(self) -> Option<State> {
+        let [state, other, third] = self.0;
+        (state == other && state == third).then_some(state)
+    }
+}
+
+/// What a split does to the quote state.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct SplitSummary {
+    transition: Transition,
+    /// Whether its last bytes determine the state, so that the next split does not need this.
+    pub ends_with_quotes: bool,
+}
 
 /// The splits of one file, and the quote states that are known at their boundaries.
 #[derive(Debug)]
@@ -79,6 +98,31 @@ pub struct SplitBoundaries {
     /// Whether each split is known to start with a record. Otherwise the splits partition the file
     /// at arbitrary offsets.
     are_known: bool,
+    /// The quote states at the starts of the first splits, if they were found beforehand.
+    states: Vec<State>,
+}
+
+impl SplitBoundaries {
+    /// The number of splits that precede one whose first record has to be searched.
+    pub fn summarized_count(&self) -> usize {
+        if self.are_known { 0 } else { self.bounds.len().saturating_sub(1) }
+    }
+
+    /// The boundaries of one split, for [`Splits::summarize_first`].
+    #[must_use]
+    pub fn select(&self, split: usize) -> Self {
+        SplitBoundaries { bounds: vec![self.bounds[split]], states: Vec::new(), ..*self }
+    }
+
+    /// Adds the quote states that follow from the summaries of the first splits.
+    #[must_use]
+    pub fn with_states(&self, summaries: impl IntoIterator<Item = SplitSummary>) -> Self {
+        let mut states = vec![State::Outside];
+        for summary in summaries {
+            states.push(summary.transition.0[states[states.len() - 1] as usize]);
+        }
+        SplitBoundaries { states, ..self.clone() }
+    }
 }
 
 impl Splits {
@@ -108,7 +152,7 @@ impl Splits {
         Splits::from_boundaries(
             file,
             dialect,
-            SplitBoundaries { data_start, bounds, are_known: false },
+            SplitBoundaries { data_start, bounds, are_known: false, states: Vec::new() },
         )
     }
 
@@ -121,7 +165,7 @@ impl Splits {
         Splits::from_boundaries(
             file,
             dialect,
-            SplitBoundaries { data_start: 0, bounds: ranges, are_known: true },
+            SplitBoundaries { data_start: 0, bounds: ranges, are_known: true, states: Vec::new() },
         )
     }
 
@@ -132,7 +176,9 @@ impl Splits {
         boundaries: SplitBoundaries,
     ) -> Self {
         let transitions = boundaries.bounds.iter().map(|_| OnceLock::new()).collect();
-        let states = boundaries.bounds.iter().map(|_| OnceLock::new()).collect();
+        let known = |idx| boundaries.states.get(idx).copied().map(OnceLock::from);
+        let states = (0..boundaries.bounds.len()).map(|idx| known(idx).unwrap_or_default());
+        let states = states.collect();
         let look_back_len_bytes = LOOK_BACK_LEN_BYTES;
         let late_totals = OnceLock::new();
         Splits { file, dialect, boundaries, look_back_len_bytes, transitions, states, late_totals }
@@ -203,6 +249,20 @@ impl Splits {
         self.next_record_start(file, from, state)
     }
 
+    /// Reads the end of the first split, or all of it if that does not determine the state.
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn summarize_first(&self) -> Result<SplitSummary> {
+        let (file, (start, end)) = (self.file.open()?, self.bounds(0));
+        let mut transition = self.transition_before(&file, end)?;
+        let ends_with_quotes = transition.converged().is_some();
+        if !ends_with_quotes {
+            transition = self.compute_transition(&file, start, end)?;
+        }
+        Ok(SplitSummary { transition, ends_with_quotes })
+    }
+
     /// The transition of the bytes just before an offset.
     fn transition_before(&self, file: &OpenFile, from: u64) -> Result<Transition> {
         let back = from.saturating_sub(self.look_back_len_bytes).max(self.boundaries.data_start);
@@ -218,10 +278,7 @@ impl Splits {
             return Ok(*state);
         }
         let (from, _) = self.boundaries.bounds[split];
-        if let [state, other, third] = self.transition_before(file, from)?.0
-            && state == other
-            && state == third
-        {
+        if let Some(state) = self.transition_before(file, from)?.converged() {
             return Ok(*self.states[split].get_or_init(|| state));
         }
         let known = (0..split).rev().find_map(|idx| Some((idx, *self.states[idx].get()?)));
@@ -413,15 +470,23 @@ mod tests {
         let expected = record_starts(text, 0);
         for count in 1..=text.len() {
             for look_back in [0, 1, 2, 5, 1000] {
-                let mut splits = Splits::new(Arc::clone(&file), Dialect::default(), 0, count, 1);
-                splits.look_back_len_bytes = look_back;
-                let mut starts = Vec::new();
-                for split in 0..splits.split_count() {
-                    let (start, end) = splits.record_range(split).expect("range");
-                    let owned = record_starts(text, usize::try_from(start).expect("small"));
-                    starts.extend(owned.into_iter().filter(|&at| at < end));
+                let open = |boundaries| Splits {
+                    look_back_len_bytes: look_back,
+                    ..Splits::from_boundaries(Arc::clone(&file), Dialect::default(), boundaries)
+                };
+                let all =
+                    Splits::new(Arc::clone(&file), Dialect::default(), 0, count, 1).boundaries;
+                let summary = |split| open(all.select(split)).summarize_first().expect("read");
+                for known_count in [0, all.summarized_count() / 2, all.summarized_count()] {
+                    let splits = open(all.with_states((0..known_count).map(summary)));
+                    let mut starts = Vec::new();
+                    for split in 0..splits.split_count() {
+                        let (start, end) = splits.record_range(split).expect("range");
+                        let owned = record_starts(text, usize::try_from(start).expect("small"));
+                        starts.extend(owned.into_iter().filter(|&at| at < end));
+                    }
+                    assert_eq!(starts, expected, "{count} splits, {look_back} back, {known_count}");
                 }
-                assert_eq!(starts, expected, "{count} splits, {look_back} back");
             }
         }
     }
