@@ -26,7 +26,8 @@ use swath_plan::inspect::any_node;
 use super::analyzer::comparison_keys;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
-    grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles, window_filters,
+    grouping_sets, not_in, prune_columns, regexp_groups, semi_join_reduction, shared_quantiles,
+    window_filters,
 };
 use super::physical::row_order::{self, Scope};
 use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
@@ -220,9 +221,13 @@ impl Passes {
             }
             logical = choose_build_sides(&mut state, logical)?;
         }
-        if self.target != PlanTarget::Cluster {
-            logical = size_checks::add_size_checks(logical)?;
-        }
+        logical = match self.target {
+            PlanTarget::Cluster => {
+                let filter = semi_join_reduction::filter_probe_sides;
+                trace::logical("semi_join_reduction", logical, filter)?
+            }
+            _ => size_checks::add_size_checks(logical)?,
+        };
         let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
         // The aggregate cache and the codec of a cluster need an entry for each file.

@@ -203,3 +203,44 @@ fn a_join_without_keys_gives_unmatched_rows_once() {
         }
     }
 }
+
+#[test]
+fn few_keys_filter_the_other_input_before_its_shuffle() {
+    let fixture = Fixture::new();
+    let copy = "COPY (SELECT nullif(i * 700, 1400) AS k, i % 5 AS p FROM range(60) t(i)) TO 'DIR/c.parquet'";
+    fixture.local.query(&fixture.in_dir(copy)).expect("written");
+    let is_filtered = |sql: &str| fixture.explain("STAGES", sql).contains("exchange: broadcast");
+    for kind in ["LEFT", "SEMI", "ANTI"] {
+        let join = |rows: &str, condition: &str| {
+            format!("SELECT count(*), sum(c.k) FROM {rows} c {kind} JOIN 'DIR/a' a ON {condition}")
+        };
+        for more in ["", "AND c.p = a.p", "AND c.p + 1 = a.p", "AND c.p < a.g", "AND c.k = a.g"] {
+            let sql = join("'DIR/c.parquet'", &format!("c.k = a.k {more}"));
+            assert!(is_filtered(&sql), "{sql}");
+            fixture.check(&sql);
+        }
+        for (rows, condition) in [
+            ("(FROM 'DIR/c.parquet' LIMIT 5)", "c.k = a.k"),
+            ("(FROM 'DIR/c.parquet' WHERE random() < 0.5)", "c.k = a.k"),
+            ("(FROM 'DIR/a' WHERE g = 3)", "c.k = a.k"),
+            ("'DIR/c.parquet'", "c.p = a.p"),
+            ("'DIR/c.parquet'", "c.k IS NOT DISTINCT FROM a.g"),
+        ] {
+            assert!(!is_filtered(&join(rows, condition)), "{rows} {kind} {condition}");
+        }
+    }
+    for test in ["k NOT IN (SELECT g FROM 'DIR/a')", "p = 1 OR k IN (SELECT k FROM 'DIR/a')"] {
+        fixture.check(&format!("SELECT count(*), sum(k) FROM 'DIR/c.parquet' WHERE {test}"));
+    }
+}
+
+#[test]
+fn a_quoted_field_may_span_the_splits_of_several_tasks() {
+    let fixture = Fixture::new();
+    let lines = |count: usize| format!("1,{}\n", "a".repeat(97)).repeat(count);
+    let text = format!("n,s\n{}2,\"{}\"\n{}", lines(60_000), lines(70_000), lines(50_000));
+    std::fs::write(fixture.dir.path().join("long.csv"), text).expect("written");
+    let sql = fixture.in_dir("SELECT count(*), sum(n), max(length(s)) FROM read_csv('DIR/long.csv', header => true, quote => '\"')");
+    let found = fixture.cluster.query(&sql).expect("a result");
+    assert_eq!(crate::slt::rows(&found), [["110001", "110002", "7000000"]]);
+}

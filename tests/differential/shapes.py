@@ -55,6 +55,7 @@ SHAPES = {
     "top_counts": Shape("SELECT k, «|sum(i),» count(«*|nullif(i % 7, 0)») AS n FROM (SELECT i, (CASE WHEN i % «3|40» = 0 THEN nullif(i % 1000 * (i % 13), 0) ELSE i END)«|::VARCHAR» AS k FROM range(600000) r(i)) GROUP BY k ORDER BY n DESC, k LIMIT «1|10|300» «|OFFSET 20»", setting="small-batches"),
     "shared_head": Shape("WITH c AS (SELECT store, sum(id) AS s FROM (SELECT * FROM $sales $first(70)) GROUP BY store) SELECT a.store, b.s FROM c a JOIN c b ON a.s = b.s AND a.store = b.store", size=LARGE, setting="csv"),
     "first_floats": Shape("SELECT DISTINCT odd FROM $sales ORDER BY odd «|DESC» LIMIT «1|3»"),
+    "few_keys": Shape("SELECT count(*), sum(i.qty), min(i.code) FROM (SELECT * FROM $items WHERE item < «20|90») i «SEMI|ANTI|LEFT» JOIN $sales s ON i.item = s.«id|cust» «|AND i.store = s.store|AND i.qty < s.qty»", size=LARGE, setting="cluster"),
     "constant_branch": Shape("SELECT 1 UNION ALL SELECT store FROM $customers, (SELECT count(*) AS n FROM $items WHERE qty > 0) WHERE n «<|>» store", size=LARGE, setting="cluster"),
     # Calendars and time zones
     "distribution": Shape("SELECT id, ntile(«3|100») OVER (ORDER BY qty, id), «percent_rank|cume_dist»() OVER (ORDER BY «qty|odd DESC|tag NULLS FIRST, day») FROM $sales", size=SMALL, setting="spill"),

@@ -22,6 +22,7 @@
 //! | `prune_columns` | yes | Unused columns are dropped before the analyzer sees them |
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `regexp_groups` | yes | Several groups of one pattern are extracted in one pass |
+//! | `semi_join_reduction` | yes | On a cluster, the keys of a small input filter the other before its shuffle |
 //! | `shared_ctes` | no | A CTE with several references is computed once |
 //! | `shared_quantiles` | yes | Several quantiles of one value share one list of values |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
@@ -31,7 +32,8 @@
 //! The planner calls some of them directly: `tie_break`, `constant_rows`, `decode_dictionaries`,
 //! `shared_ctes` and `prune_columns` before all other rules; then, on the optimized plan,
 //! `common_subplan`, `grouping_sets`, `window_filters`, `eager_aggregation`, `aggregate_join_keys`,
-//! `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups` and `build_side`.
+//! `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups`, `build_side` and
+//! `semi_join_reduction`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -53,6 +55,7 @@ pub(crate) mod postpone_left_join;
 pub(crate) mod prune_columns;
 pub(crate) mod recursive_nullability;
 pub(crate) mod regexp_groups;
+pub(crate) mod semi_join_reduction;
 pub mod shared_ctes;
 pub(crate) mod shared_quantiles;
 pub mod tie_break;
