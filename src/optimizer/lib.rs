@@ -66,7 +66,7 @@ pub fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     vec![
         Arc::new(volatile_calls::VolatileCalls),
         Arc::new(analyzer::varying_subqueries::VaryingSubqueries),
-        Arc::new(analyzer::grouping_calls::GroupingCalls),
+        Arc::new(analyzer::resolve_grouping_function::GroupingCalls),
         Arc::new(regex_match_all::RULE),
         Arc::new(analyzer::coarse_timestamps::RULE),
         Arc::new(string_casts::EXPLICIT_RULE),

@@ -9,9 +9,9 @@
 //! | `coarse_timestamps` | Intermediate timestamps reach the year 9999 |
 //! | `comparison_keys` | Values are equal and ordered in the same way wherever they are compared |
 //! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |
-//! | `grouping_calls` | `grouping` reads the ID of the grouping set |
 //! | `interval_extract` | Fields of intervals and timestamp differences are those of SQL |
 //! | `range_frames` | The offsets of RANGE frames are applied exactly |
+//! | `resolve_grouping_function` | `grouping` reads the ID of the grouping set |
 //! | `string_casts` | Casts from and to strings use the SQL formats |
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
 //! | `varying_subqueries` | The copies of a subquery with ties have one value |
@@ -24,9 +24,9 @@ pub(crate) mod clamp_timestamps;
 pub(crate) mod coarse_timestamps;
 pub(crate) mod comparison_keys;
 pub(crate) mod decorrelate;
-pub(crate) mod grouping_calls;
 pub(crate) mod interval_extract;
 pub(crate) mod range_frames;
+pub(crate) mod resolve_grouping_function;
 pub(crate) mod string_casts;
 pub(crate) mod time_zones;
 pub(crate) mod varying_subqueries;

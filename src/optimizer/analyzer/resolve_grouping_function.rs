@@ -21,7 +21,7 @@ pub(crate) struct GroupingCalls;
 
 impl AnalyzerRule for GroupingCalls {
     fn name(&self) -> &str {
-        "grouping_calls"
+        "resolve_grouping_function"
     }
 
     fn analyze(&self, plan: LogicalPlan, config: &ConfigOptions) -> Result<LogicalPlan> {
