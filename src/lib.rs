@@ -46,7 +46,7 @@ pub use {arrow, chrono, datafusion, object_store};
 pub mod cluster {
     pub use swath_cluster::{
         ExecutorOptions, Key, Member, PORT_DEFAULT, Running, SchedulerOptions, configure,
-        optimizer_rules, run_executor, run_scheduler,
+        optimizer_rules, run_executor, run_executor_with_writes, run_scheduler,
     };
 }
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use clap::{Parser, Subcommand};
 use swath_cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
-    Submission, run_executor, serve_scheduler,
+    Submission, run_executor_with_writes, serve_scheduler,
 };
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
@@ -208,6 +208,9 @@ struct Limits {
     /// Restrict the file access of tasks to this directory; can be repeated
     #[arg(long = "allow-dir", value_name = "DIR")]
     allowed_dirs: Vec<PathBuf>,
+    /// Let tasks create files below this directory or object store URL, for anyone who can connect; can be repeated [default: the client writes]
+    #[arg(long = "allow-write", value_name = "DIR")]
+    writable_dirs: Vec<PathBuf>,
 }
 
 #[derive(Debug, Clone, clap::Args)]
@@ -364,7 +367,9 @@ fn serve(role: Role) -> Result<()> {
                 crate::console::next_stop().await;
                 heard.store(true, Ordering::Relaxed);
             }));
-            let work = run_executor(options, started, || is_stopped.load(Ordering::Relaxed));
+            let is_stopped = || is_stopped.load(Ordering::Relaxed);
+            let work =
+                run_executor_with_writes(options, &limits.writable_dirs, started, is_stopped);
             let parent_gone = stdin_ended(common.until_stdin_ends);
             let done = runtime.block_on(async {
                 tokio::select! {
@@ -577,6 +582,7 @@ fn up(
         for (flag, directories) in [
             ("--work-dir", limits.work_dir.as_slice()),
             ("--allow-dir", limits.allowed_dirs.as_slice()),
+            ("--allow-write", limits.writable_dirs.as_slice()),
         ] {
             for directory in directories {
                 arguments.extend(words(&[flag, &directory.to_string_lossy()]));

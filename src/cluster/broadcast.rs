@@ -64,7 +64,7 @@ fn should_broadcast(join: &HashJoinExec) -> bool {
         && estimate_bytes(join.left()).is_some_and(|bytes| (1..limit).contains(&bytes))
 }
 
-fn estimate_bytes(plan: &Plan) -> Option<usize> {
+pub(super) fn estimate_bytes(plan: &Plan) -> Option<usize> {
     let statistics =
         StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok()?;
     if let Some(bytes) = statistics.total_byte_size.get_value().filter(|bytes| **bytes > 0) {

@@ -15,7 +15,6 @@ use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_expr::scalar_subquery::ScalarSubqueryExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
 use datafusion_proto::physical_plan::from_proto::parse_physical_expr_with_converter;
 use datafusion_proto::physical_plan::to_proto::serialize_physical_expr_with_converter;
 use datafusion_proto::physical_plan::{
@@ -28,18 +27,21 @@ use serde::{Deserialize, Serialize};
 use swath_common::traverse::Traverse;
 use swath_exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use swath_exec::property_barrier::PropertyBarrierExec;
+use swath_functions::aggregate::partial_state::Decomposed;
 use swath_functions::list::higher_order;
 
 use super::functions::{
-    filtered_aggregate, internal_functions_in_keys, window_function, window_options,
-    with_internal_functions,
+    decode_origin, encode_origin, filtered_aggregate, internal_functions_in_keys, window_function,
+    window_options, with_internal_functions,
 };
-use super::scan_codec;
+use super::work::WorkExec;
+use super::{packing, scan_codec};
 
 /// The first byte of an encoded node, which identifies its operator.
 const SCAN: u8 = b's';
 const PARTITIONED_TOP_N: u8 = b'g';
 const PROPERTY_BARRIER: u8 = b'p';
+const WORK: u8 = b'w';
 const BALLISTA: u8 = b'b';
 /// One of Ballista's operators, after the names of the internal functions in its hash keys.
 /// Ballista decodes these keys without our codec.
@@ -97,6 +99,11 @@ impl PhysicalExtensionCodec for Codec {
                 Err(error) => internal_err!("cannot encode an operator: {error}"),
             };
         }
+        if let Some(node) = node.downcast_ref::<WorkExec>() {
+            bytes.push(WORK);
+            bytes.extend(packing::to_bytes(&node.work)?);
+            return Ok(());
+        }
         if node.is::<PropertyBarrierExec>() {
             bytes.push(PROPERTY_BARRIER);
             return Ok(());
@@ -151,6 +158,9 @@ impl PhysicalExtensionCodec for Codec {
             (Some((&PROPERTY_BARRIER, _)), [input]) => {
                 Ok(Arc::new(PropertyBarrierExec::new(Arc::clone(input))))
             }
+            (Some((&WORK, rest)), [input]) => {
+                Ok(WorkExec::new_plan(packing::from_bytes(rest)?, Arc::clone(input)))
+            }
             (Some((&BALLISTA, rest)), _) => {
                 self.ballista.try_decode(rest, inputs, context, converter)
             }
@@ -169,11 +179,28 @@ impl PhysicalExtensionCodec for Codec {
         }
     }
 
-    fn try_decode_udf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
+    fn try_encode_udf(&self, function: &ScalarUDF, bytes: &mut Vec<u8>) -> Result<()> {
+        encode_origin(Decomposed::of_finalizer(function)).map(|origin| bytes.extend(origin))
+    }
+
+    fn try_decode_udf(&self, name: &str, bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
+        if !bytes.is_empty() {
+            return Ok(Arc::new(decode_origin(bytes)?.finalizer()));
+        }
         require_function(name, swath_functions::internal_function(name).map(Arc::new))
     }
 
-    fn try_decode_udaf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<AggregateUDF>> {
+    fn try_encode_udaf(&self, function: &AggregateUDF, bytes: &mut Vec<u8>) -> Result<()> {
+        encode_origin(Decomposed::of_combinator(function)).map(|origin| bytes.extend(origin))
+    }
+
+    fn try_decode_udaf(&self, name: &str, bytes: &[u8]) -> Result<Arc<AggregateUDF>> {
+        if !bytes.is_empty() {
+            return require_function(
+                name,
+                decode_origin(bytes)?.find_combinator(name).map(Arc::new),
+            );
+        }
         require_function(name, filtered_aggregate(name))
     }
 
@@ -233,10 +260,7 @@ impl PhysicalProtoConverterExtension for InlineSubqueries {
         plan: &Arc<dyn ExecutionPlan>,
         codec: &dyn PhysicalExtensionCodec,
     ) -> Result<PhysicalPlanNode> {
-        let mut plan = plan;
-        while let Some(subqueries) = plan.downcast_ref::<ScalarSubqueryExec>() {
-            plan = subqueries.input();
-        }
+        let plan = super::distribute::skip_subqueries(plan);
         PhysicalPlanNode::try_from_physical_plan_with_converter(Arc::clone(plan), codec, self)
     }
 

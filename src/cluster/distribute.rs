@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use datafusion::common::Result;
-use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
@@ -34,14 +33,18 @@ use datafusion::physical_plan::{
 };
 use swath_common::traverse::Traverse;
 use swath_exec::ordered_coalesce::OrderedCoalesceExec;
+use swath_exec::shared_subplan::SharedSubplanExec;
 use swath_exec::window::calls::window_calls;
 use swath_optimizer::physical::row_order;
 
+use super::client::JobClient;
+use super::task_size::{self, WriteShape};
+use super::work::{Work, WorkExec};
 use super::{equal_keys, functions, scan_codec, stage_plan};
 
 /// The operators that were reviewed for distribution: a task's output does not depend on other
 /// tasks.
-const DISTRIBUTABLE_OPERATORS: [&str; 28] = [
+const DISTRIBUTABLE_OPERATORS: [&str; 29] = [
     "AggregateExec",
     "BoundedWindowAggExec",
     "CoalesceBatchesExec",
@@ -70,6 +73,7 @@ const DISTRIBUTABLE_OPERATORS: [&str; 28] = [
     "UnionExec",
     "UnnestExec",
     "WindowAggExec",
+    "WorkExec",
 ];
 
 /// Whether a plan for a cluster may have an operator of this name.
@@ -80,24 +84,30 @@ pub(super) fn is_distributable(name: &str) -> bool {
 /// In-memory tables up to this size are sent with the plan.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 
-/// Where a plan runs.
-pub(super) enum Placement {
-    /// On the cluster, as this rewritten plan.
-    Remote(Arc<dyn ExecutionPlan>),
-    /// On the client. A plan that reads files has the reason why it cannot be distributed.
-    Local(Option<String>),
+/// A plan for one job.
+#[derive(Debug)]
+pub(super) struct Distributed {
+    /// With the scans of the client.
+    pub(super) staged: Arc<dyn ExecutionPlan>,
+    /// With descriptions of these.
+    pub(super) described: Arc<dyn ExecutionPlan>,
 }
 
-/// Decides where a plan runs.
+/// Reshapes a plan for the cluster, or says why it must run on the client. `job_of` gives the job
+/// that computes a shared subplan, if one does.
 pub(super) fn distribute(
     plan: &Arc<dyn ExecutionPlan>,
-    options: &ConfigOptions,
-) -> Result<Placement> {
+    client: &JobClient,
+    write: Option<&WriteShape>,
+    job_of: &dyn Fn(&SharedSubplanExec) -> Option<usize>,
+) -> Result<Result<Distributed, String>> {
     let mut reason = None;
-    let mut reads_files = false;
     plan.apply(|node| {
         let name = node.name();
         let mut found = match name {
+            _ if let Some(shared) = node.downcast_ref::<SharedSubplanExec>() => {
+                job_of(shared).is_none().then(|| "it reads a subquery that runs locally".into())
+            }
             _ if !DISTRIBUTABLE_OPERATORS.contains(&name) => {
                 Some(format!("operator {} cannot be distributed", display_name(name)))
             }
@@ -107,16 +117,12 @@ pub(super) fn distribute(
                 .map(|_| "an order-preserving exchange cannot be distributed".to_string()),
             _ => None,
         };
-        if let Some(scan) = node.downcast_ref::<DataSourceExec>() {
-            match scan.data_source().downcast_ref::<MemorySourceConfig>() {
-                Some(memory) => {
-                    let batches = memory.partitions().iter().flatten();
-                    let len: usize = batches.map(|batch| batch.get_array_memory_size()).sum();
-                    if len > MEMORY_BYTES_MAX {
-                        found = Some("an in-memory table is too large to send".into());
-                    }
-                }
-                None => reads_files = true,
+        let source = node.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
+        if let Some(memory) = source.and_then(|it| it.downcast_ref::<MemorySourceConfig>()) {
+            let batches = memory.partitions().iter().flatten();
+            if batches.map(|batch| batch.get_array_memory_size()).sum::<usize>() > MEMORY_BYTES_MAX
+            {
+                found = Some("an in-memory table is too large to send".into());
             }
         }
         node.apply_expressions(&mut |expr| {
@@ -131,19 +137,28 @@ pub(super) fn distribute(
         reason = reason.take().or(found);
         Ok(TreeNodeRecursion::Continue)
     })?;
-    if !reads_files || reason.is_some() {
-        return Ok(Placement::Local(reason.filter(|_| reads_files)));
+    if let Some(reason) = reason {
+        return Ok(Err(reason));
     }
-    let rewritten = rewrite_for_stages(plan)?;
+    let rewritten = rewrite_for_stages(&task_size::resize(plan, write, client.threshold_divisor)?)?;
     if rewritten.exists(|node| Ok(node.is::<OrderedCoalesceExec>()))? {
-        let reason = "a window or an OFFSET needs the rows of several inputs in order";
-        return Ok(Placement::Local(Some(reason.to_string())));
+        return Ok(Err("a window or an OFFSET needs the rows of several inputs in order".into()));
     }
-    if stage_plan::has_exchange_within_stage(&rewritten, options) {
-        let reason = "an exchange inside a stage cannot be distributed";
-        return Ok(Placement::Local(Some(reason.to_string())));
+    let staged = rewritten.transform_up(|node| {
+        let shared = node.downcast_ref::<SharedSubplanExec>();
+        let Some((shared, job)) = shared.and_then(|it| Some((it, job_of(it)?))) else {
+            return Ok(Transformed::no(node));
+        };
+        let work = Work::Read { job, schema: shared.schema(), row_estimate: shared.row_estimate };
+        // The locations are added when that job has run.
+        WorkExec::on_messages(work, &[], node.output_partitioning().partition_count())
+            .map(Transformed::yes)
+    });
+    let staged = staged.data()?;
+    if stage_plan::has_exchange_within_stage(&staged, client.context.session_config().options()) {
+        return Ok(Err("an exchange inside a stage cannot be distributed".into()));
     }
-    let described = rewritten.transform_up(|node| {
+    let described = Arc::clone(&staged).transform_up(|node| {
         let scan = node
             .downcast_ref::<DataSourceExec>()
             .filter(|scan| !scan.data_source().is::<MemorySourceConfig>());
@@ -157,14 +172,11 @@ pub(super) fn distribute(
         })
     });
     let described = described.data()?;
-    Ok(match reason {
-        Some(cause) => Placement::Local(Some(cause)),
-        None => Placement::Remote(described),
-    })
+    Ok(reason.map_or(Ok(Distributed { staged, described }), Err))
 }
 
 /// Rewrites the operators that would give wrong results when Ballista splits the plan into stages.
-pub(super) fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let rewritten = row_order::enforce_on_cluster(plan)?.transform_up(|node| {
         if let Some(window) = sort_by_all_partition_keys(&node)? {
             return Ok(Transformed::yes(window));
@@ -375,4 +387,12 @@ pub(super) fn subqueries(plan: &Arc<dyn ExecutionPlan>) -> Vec<Subqueries> {
     let mut found = Vec::new();
     collect(plan, &mut found);
     found
+}
+
+/// The root of a plan below the operators that only evaluate its scalar subqueries.
+pub(super) fn skip_subqueries(mut plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
+    while let Some(subqueries) = plan.downcast_ref::<ScalarSubqueryExec>() {
+        plan = subqueries.input();
+    }
+    plan
 }

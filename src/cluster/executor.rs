@@ -37,6 +37,7 @@ use tokio::sync::watch;
 
 use super::executor_state::{ExecutorState, RunningTask};
 use super::task_errors::{encode_error, root_cause, statement_error};
+use super::work::TaskResources;
 use super::{LOW_MEMORY_JOB_NAME, dynamic_filters, scan_codec, stage_boundary};
 
 /// The limits on what a shuffle writer buffers, or a reader prefetches, for one partition.
@@ -48,7 +49,6 @@ pub(super) struct TaskEngine {
     pub(super) executor: Arc<ExecutorState>,
     /// The memory pool and the spill directory of all tasks.
     pub(super) resources: RuntimeResources,
-    pub(super) cores: usize,
     /// Ballista's name for the compression of shuffle files.
     pub(super) compression: &'static str,
 }
@@ -56,7 +56,9 @@ pub(super) struct TaskEngine {
 impl TaskEngine {
     /// The share of the memory limit for one buffer of one partition.
     fn buffer_share_bytes(&self) -> usize {
-        self.executor.memory_bytes.map_or(usize::MAX, |limit| limit / (16 * self.cores.max(1)))
+        self.executor
+            .memory_bytes
+            .map_or(usize::MAX, |limit| limit / (16 * self.executor.cores.max(1)))
     }
 
     fn shuffle_buffer_bytes(&self) -> usize {
@@ -68,8 +70,9 @@ impl TaskEngine {
         self.shuffle_buffer_bytes().min(output_count.max(4) * SHUFFLE_BUFFER_MIN_BYTES)
     }
 
-    fn task_config(&self, job: &SessionConfig) -> Result<SessionConfig> {
-        let mut config = job.clone();
+    fn task_config(&self, job: &SessionConfig, notes: &Notes) -> Result<SessionConfig> {
+        let task = TaskResources { executor: Arc::clone(&self.executor), notes: notes.clone() };
+        let mut config = job.clone().with_extension(Arc::new(task));
         let ballista = job.ballista_config();
         if ballista
             .settings()
@@ -145,7 +148,7 @@ impl ExecutionEngine for TaskEngine {
             writer,
             operators: input,
             _cancel_on_drop: cancel_on_drop,
-            config: self.task_config(config)?,
+            config: self.task_config(config, &notes)?,
             environment: Arc::clone(&self.resources.environment),
             metrics_len: collect_plan_metrics(plan.as_ref()).len(),
             notes,

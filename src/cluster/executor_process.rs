@@ -4,7 +4,7 @@
 
 use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -22,9 +22,11 @@ use datafusion::execution::memory_pool::UnboundedMemoryPool;
 use datafusion::prelude::SessionConfig;
 use futures::FutureExt;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_dataset::listing::StorageContext;
 use swath_dataset::listing::places::Places;
 use swath_dataset::{REQUESTS_MAX, in_parallel};
 use swath_exec::resources::{self, default_memory_bytes};
+use swath_storage::sandbox::Sandbox;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
@@ -33,7 +35,7 @@ use super::codec::Codec;
 use super::executor::TaskEngine;
 use super::executor_state::ExecutorState;
 use super::file_version::FileVersion;
-use super::flight_actions::{ActionRequest, ActionResponse, ActionService};
+use super::flight_actions::{ActionRequest, ActionResponse, ActionService, WriteAccess};
 use super::tls::Key;
 use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions};
 
@@ -89,6 +91,21 @@ pub async fn run_executor(
     started: impl FnOnce(Running),
     is_stopped: impl Fn() -> bool,
 ) -> Result<()> {
+    run_executor_with_writes(options, &[], started, is_stopped).await
+}
+
+/// Like [`run_executor`], for an executor whose tasks may create files below these directories and
+/// object store URLs. Tasks never replace a file.
+///
+/// # Errors
+/// As [`run_executor`], and when a path is not a directory.
+pub async fn run_executor_with_writes(
+    options: ExecutorOptions,
+    writable: &[PathBuf],
+    started: impl FnOnce(Running),
+    is_stopped: impl Fn() -> bool,
+) -> Result<()> {
+    let writable = (!writable.is_empty()).then(|| Sandbox::new(writable)).transpose()?;
     std::fs::create_dir_all(&options.work_dir)
         .map_err(|error| Error::cannot_write(&options.work_dir, &error))?;
     let Some(work_dir) = options.work_dir.to_str().map(str::to_string) else {
@@ -110,7 +127,21 @@ pub async fn run_executor(
     let mut storage = options.places.clone().confined().into_context();
     storage.objects =
         storage.objects.with_memory_pool(Arc::clone(&resources.environment.memory_pool));
-    let executor = Arc::new(ExecutorState::new(name, storage, memory_limit));
+    let writable = writable.map(|sandbox| {
+        let uploads = Some(resources.spill_directory.path().to_path_buf());
+        let objects = storage.objects.within(&sandbox).with_temp_dir(uploads);
+        StorageContext { sandbox, objects, ..StorageContext::default() }
+    });
+    let executor = Arc::new(ExecutorState {
+        name,
+        storage,
+        writable,
+        footers: resources.footer_cache.clone(),
+        key: options.key.clone(),
+        cores: options.cores,
+        memory_bytes: memory_limit,
+        jobs: Default::default(),
+    });
     let has_registered = Arc::new(AtomicBool::new(false));
     let flight = flight_service(
         Arc::clone(&executor),
@@ -121,7 +152,6 @@ pub async fn run_executor(
     let engine = TaskEngine {
         executor,
         resources,
-        cores: options.cores,
         // Compression costs more time than it saves unless the rows cross a network.
         compression: if options.listen.is_loopback() { "none" } else { "lz4" },
     };
@@ -344,15 +374,33 @@ async fn handle_action(
         ActionRequest::CheckFiles(files) => {
             spawn_blocking(move || ActionResponse::Missing(find_changed_files(&executor, &files)))
         }
-        ActionRequest::SummarizeSplit(split) => {
-            spawn_blocking(move || ActionResponse::SplitSummary(split.summarize_first(&executor)))
-        }
+        ActionRequest::CheckWrite { location, must_exist } => spawn_blocking(move || {
+            ActionResponse::WriteAccess(check_write(&executor, &location, must_exist))
+        }),
         ActionRequest::Activity(job) => {
             return Ok(ActionResponse::Activity(executor.activity(job.as_deref())));
         }
         _ => return Err(Status::unimplemented("this request must be sent to the scheduler")),
     };
     response.await.map_err(|error| Status::internal(error.to_string()))
+}
+
+fn check_write(executor: &ExecutorState, location: &str, must_exist: bool) -> WriteAccess {
+    let (name, path) = (&executor.name, Path::new(location));
+    let reason = match &executor.writable {
+        None => return WriteAccess::Disabled(format!("executor {name} has no --allow-write")),
+        Some(storage) if storage.sandbox.check_target(path).is_err() => match must_exist {
+            true => format!(
+                "--allow-write of executor {name} does not include the parent of the target"
+            ),
+            false => format!("--allow-write of executor {name} does not include the target"),
+        },
+        Some(_) if must_exist && !path.is_dir() => {
+            format!("executor {name} does not share the directory of the target")
+        }
+        Some(_) => return WriteAccess::Allowed,
+    };
+    WriteAccess::Refused(reason)
 }
 
 /// The error for the first file that differs from what the client saw, and the number of such

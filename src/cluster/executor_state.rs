@@ -1,41 +1,53 @@
-//! The state that outlives a task on an executor: storage, cached layouts and the progress of jobs.
+//! The state that outlives a task on an executor: storage, cached footers and the progress of jobs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::Notes;
 use swath_dataset::listing::StorageContext;
+use swath_formats::parquet::FooterCache;
 
 use super::flight_actions::Activity;
-use super::scan_codec::LayoutCache;
+use super::tls::Key;
 
 /// Once this many jobs are tracked, those without running tasks are evicted.
 const TRACKED_JOBS_MAX: usize = 64;
 
 /// The state that all tasks of an executor share.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ExecutorState {
     /// The name of the executor in error messages.
     pub(super) name: String,
     pub(super) storage: StorageContext,
-    pub(super) layouts: LayoutCache,
+    /// The locations that tasks may write to, if there are any.
+    pub(super) writable: Option<StorageContext>,
+    pub(super) footers: FooterCache,
+    pub(super) key: Key,
+    pub(super) cores: usize,
     /// The memory limit of all tasks together.
     pub(super) memory_bytes: Option<usize>,
     /// The progress of each job, by job ID.
-    jobs: Mutex<BTreeMap<String, JobProgress>>,
+    pub(super) jobs: Mutex<BTreeMap<String, JobProgress>>,
 }
 
 impl ExecutorState {
-    pub(super) fn new(name: String, storage: StorageContext, memory_bytes: Option<usize>) -> Self {
-        ExecutorState {
-            name,
-            storage,
-            memory_bytes,
-            layouts: LayoutCache::default(),
-            jobs: Mutex::default(),
-        }
+    /// # Errors
+    /// When the executor refuses all writes.
+    pub(super) fn writable(&self) -> Result<&StorageContext> {
+        self.writable.as_ref().ok_or_else(|| {
+            Error::data(format!("executor {} does not allow writes", self.name))
+                .with_code(ErrorCode::InsufficientPrivilege)
+                .hint("start all executors with the same --allow-write locations")
+        })
+    }
+
+    /// The memory for the buffers of one partition's writer, and likewise for its row groups.
+    pub(super) fn writer_memory_bytes(&self) -> usize {
+        let limit = self.memory_bytes.unwrap_or_else(swath_exec::resources::default_memory_bytes);
+        (limit / (8 * self.cores.max(1))).max(1 << 20)
     }
 
     /// The activity of this executor, for one job or for all.
@@ -61,7 +73,7 @@ fn load(count: &AtomicU64) -> u64 {
 
 /// The progress of one job on this executor.
 #[derive(Debug, Default)]
-struct JobProgress {
+pub(super) struct JobProgress {
     /// The notes of the running tasks, which hold their scan counters.
     running: Vec<Notes>,
     /// The totals of the finished tasks.

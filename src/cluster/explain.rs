@@ -1,42 +1,84 @@
 //! EXPLAIN STAGES for a cluster: the stages that the scheduler will create.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use ballista_core::execution_plans::UnresolvedShuffleExec;
-use datafusion::common::config::ConfigOptions;
+use ballista_core::execution_plans::{ShuffleWriter, UnresolvedShuffleExec};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use swath_common::error::Result;
-use swath_exec::explain::stages::{describe_planned_stage, format_keys, format_merge_order};
-use swath_exec::stage_graph::{Exchange, StageGraph};
+use swath_exec::explain::stages::{
+    describe_planned_stage, format_keys, format_merge_order, split_with_shared,
+};
+use swath_exec::stage_graph::{Exchange, Placement, StageGraph};
 
-use super::distribute::{self, Placement};
+use super::placed_job::{Consumer, PlacedJob};
+use super::placement::PlacedPlan;
 use super::stage_plan::{Stages, plan_jobs};
+use super::work::WorkExec;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// The stages of a plan on a cluster, starting with those of its scalar subqueries. Returns `None`
-/// if the plan would run locally.
-///
-/// # Errors
-/// When Ballista cannot plan them.
-pub fn stages(plan: &Plan, options: &ConfigOptions) -> Result<Option<StageGraph>> {
-    if let Placement::Local(_) = distribute::distribute(plan, options)? {
-        return Ok(None);
+impl PlacedPlan {
+    /// Adds the stages of all parts to a graph, with their metrics if the plan `has_run`.
+    ///
+    /// # Errors
+    /// When Ballista cannot plan them.
+    pub fn add_stages(&self, mut graph: StageGraph, has_run: bool) -> Result<StageGraph> {
+        // The last stage of each shared subplan, by its position and by its identity on the client.
+        let (mut last_ids, mut by_identity) = (Vec::new(), HashMap::new());
+        for part in self.shared.iter().chain([&self.main]) {
+            let start = graph.stages.len();
+            match &part.job {
+                Some(job) => add_job(job, &last_ids, &mut graph)?,
+                None => {
+                    graph = split_with_shared(graph, &part.local, has_run, by_identity.clone());
+                    graph.stages[start..]
+                        .iter_mut()
+                        .for_each(|it| it.placement = Some(Placement::Client));
+                }
+            }
+            if let Some(last) =
+                graph.stages.last_mut().filter(|_| last_ids.len() < self.shared.len())
+            {
+                last.exchange = match last.task_count {
+                    count if count > 1 && part.job.is_some() => Exchange::Deal { into: count },
+                    _ => Exchange::Gather,
+                };
+            }
+            last_ids.push(graph.stages.len());
+            by_identity.insert(Arc::as_ptr(&part.local).addr(), graph.stages.len());
+        }
+        Ok(graph)
     }
-    let mut graph = StageGraph::default();
-    for stages in plan_jobs(&distribute::rewrite_for_stages(plan)?, options)? {
-        add_job_stages(&stages, &mut graph);
-    }
-    Ok(Some(graph))
 }
 
-/// Adds the stages of one job.
-fn add_job_stages(stages: &Stages, graph: &mut StageGraph) {
+/// Adds the stages of the scalar subqueries of a job, and then its own.
+fn add_job(job: &PlacedJob, shared_ids: &[usize], graph: &mut StageGraph) -> Result<()> {
+    let (start, options) = (graph.stages.len(), job.client.context.session_config().options());
+    let jobs = plan_jobs(&job.plan.staged, options)?;
+    for (idx, stages) in jobs.iter().enumerate() {
+        add_job_stages(stages, shared_ids, graph);
+        let is_merge =
+            |writer: &Arc<dyn ShuffleWriter>| writer.children()[0].is::<SortPreservingMergeExec>();
+        if (job.consumer == Consumer::Client || idx + 1 < jobs.len())
+            && let Some(last) =
+                graph.stages.last_mut().filter(|_| stages.last().is_some_and(is_merge))
+        {
+            last.placement = Some(Placement::Client);
+        }
+    }
+    let measured = graph.stages[start..].iter_mut().zip(job.measured.lock().clone());
+    measured.for_each(|(stage, measured)| stage.measured = Some(measured));
+    Ok(())
+}
+
+fn add_job_stages(stages: &Stages, shared_ids: &[usize], graph: &mut StageGraph) {
     let id_offset = graph.stages.len();
-    let input = |node: &Plan| {
-        node.downcast_ref::<UnresolvedShuffleExec>().map(|input| id_offset + input.stage_id)
+    let input = |node: &Plan| match node.downcast_ref::<UnresolvedShuffleExec>() {
+        Some(input) => Some(id_offset + input.stage_id),
+        None => shared_ids.get(WorkExec::job_read_by(node)?).copied(),
     };
     for writer in stages {
         let Some(top) = writer.children().first().map(|top| Arc::clone(top)) else { continue };

@@ -66,10 +66,7 @@ impl FileVersion {
         } else if !is_same {
             "the modification time differs".to_string()
         } else {
-            let enter = |archive, entry: &ArchiveEntry| {
-                SourceFile::member(Arc::new(archive), self.name.clone(), *entry)
-            };
-            return Ok(self.entries.iter().fold(file, enter));
+            return Ok(self.enter_archives(file));
         };
         let message = format!(
             "executor {} sees a different version of {}: {difference}",
@@ -82,6 +79,31 @@ impl FileVersion {
                 "copies must be identical, including their modification time (cp -p, rsync -t)"
             }
         }))
+    }
+
+    /// Like [`Self::resolve`], without a request for an object whose reads check its version.
+    pub(super) fn assume(
+        &self,
+        executor: &ExecutorState,
+    ) -> swath_common::error::Result<SourceFile> {
+        let (objects, url) = (&executor.storage.objects, &self.address);
+        let assume = |tag: &String| objects.assume(url, self.len, self.modified_ns, tag).ok()?;
+        match self
+            .tag
+            .as_ref()
+            .filter(|_| executor.storage.sandbox.check_url(url).is_ok())
+            .and_then(assume)
+        {
+            Some(object) => Ok(self.enter_archives(SourceFile::object(object))),
+            None => self.resolve(executor),
+        }
+    }
+
+    fn enter_archives(&self, outermost: SourceFile) -> SourceFile {
+        let enter = |archive, entry: &ArchiveEntry| {
+            SourceFile::member(Arc::new(archive), self.name.clone(), *entry)
+        };
+        self.entries.iter().fold(outermost, enter)
     }
 
     fn find_local(&self, executor: &ExecutorState) -> swath_common::error::Result<SourceFile> {
@@ -121,8 +143,6 @@ impl FileVersion {
 
 #[cfg(test)]
 mod tests {
-    use swath_dataset::listing::StorageContext;
-
     use super::*;
 
     #[test]
@@ -133,7 +153,7 @@ mod tests {
         let metadata = std::fs::metadata(&path).expect("metadata");
         let version = FileVersion::from_file(&SourceFile::local("a.csv", path.clone(), &metadata))
             .expect("a file");
-        let executor = ExecutorState::new("7".into(), StorageContext::default(), None);
+        let executor = ExecutorState { name: "7".into(), ..ExecutorState::default() };
         assert!(version.resolve(&executor).is_ok());
         let other = FileVersion { modified_ns: version.modified_ns + 1, ..version.clone() };
         let error =

@@ -17,14 +17,12 @@ use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use swath_common::notes::Record;
 use swath_exec::stage_graph::Measured;
-use swath_formats::csv::split::SplitSummary;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::MESSAGE_LEN_MAX;
 use super::file_version::FileVersion;
 use super::job_queue::{JobRecord, Submission};
-use super::scan_codec::spread_files::FileSplits;
 use super::tls::Key;
 
 /// A request to the scheduler or an executor. The encoding is positional, so new variants go last.
@@ -52,8 +50,8 @@ pub(super) enum ActionRequest {
     CheckFiles(Vec<FileVersion>),
     /// Waits until a Ballista job has finished, or for a short time: [`ActionResponse::Done`].
     AwaitEnd(String),
-    /// Makes an executor read the quotes of a split: [`ActionResponse::SplitSummary`].
-    SummarizeSplit(Box<FileSplits>),
+    /// Checks that an executor may create files in a directory: [`ActionResponse::WriteAccess`].
+    CheckWrite { location: String, must_exist: bool },
 }
 
 /// The response to an [`ActionRequest`].
@@ -73,7 +71,18 @@ pub(super) enum ActionResponse {
     Done,
     /// The error for the first missing or changed file, and the number of such files.
     Missing(Option<(swath_common::error::Error, u64)>),
-    SplitSummary(Option<SplitSummary>),
+    WriteAccess(WriteAccess),
+}
+
+/// Whether executors write to a location, or else why not.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WriteAccess {
+    /// They write there.
+    Allowed,
+    /// They write nowhere.
+    Disabled(String),
+    /// They write only elsewhere.
+    Refused(String),
 }
 
 /// What the scheduler reports about a finished job.
@@ -85,6 +94,8 @@ pub(super) struct JobSummary {
     pub(super) fault: Option<String>,
     /// The metrics of its stages, ordered by stage ID.
     pub(super) stages: Vec<Measured>,
+    /// Whether a task of its last stage may have run more than once.
+    pub(super) has_retries: bool,
 }
 
 /// The activity of an executor, for one job or for all.

@@ -3,6 +3,8 @@
 use std::sync::{Arc, LazyLock};
 
 use ballista_core::registry::BallistaFunctionRegistry;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{Result, not_impl_datafusion_err};
 use datafusion::execution::TaskContext;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
@@ -15,13 +17,17 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::windows::WindowUDFExpr;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use serde::{Deserialize, Serialize};
+use swath_common::arrow_serde;
 use swath_exec::resources::hide_local_filesystem;
 use swath_exec::window::calls::window_calls;
+use swath_functions::aggregate::partial_state::Decomposed;
 use swath_functions::registry::written_name;
 use swath_functions::window::filtered;
 use swath_functions::window::general::spec::Spec;
 use swath_functions::window::general::{self, GeneralWindow};
 use swath_functions::window::navigation::{Navigation, Options};
+
+use crate::packing;
 
 /// The built-in functions: those of a session without UDFs.
 static BUILTINS: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {
@@ -39,6 +45,7 @@ pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
 pub(super) fn is_builtin(function: &ScalarUDF) -> bool {
     let function = swath_functions::bounds::calls::without_bounds(function);
     swath_functions::internal_function(function.name()).is_some()
+        || Decomposed::of_finalizer(function).is_some()
         || BUILTINS
             .scalar_functions
             .get(function.name())
@@ -108,6 +115,27 @@ pub(super) fn window_function(name: &str, options: WindowOptions) -> Option<Arc<
     })
 }
 
+/// The aggregate that a `_state`, `_merge` or `_final` function was made from.
+#[derive(Serialize, Deserialize)]
+struct Origin {
+    name: String,
+    #[serde(with = "arrow_serde")]
+    argument_types: Vec<DataType>,
+}
+
+/// Empty for any other function.
+pub(super) fn encode_origin(base: Option<&Decomposed>) -> Result<Vec<u8>> {
+    let Some((name, types)) = base.map(Decomposed::signature) else { return Ok(Vec::new()) };
+    packing::to_bytes(&Origin { name: name.to_string(), argument_types: types.to_vec() })
+}
+
+pub(super) fn decode_origin(bytes: &[u8]) -> Result<Decomposed> {
+    let Origin { name, argument_types } = packing::from_bytes(bytes)?;
+    let base = BUILTINS.aggregate_functions.get(&name);
+    let base = base.map(|it| Decomposed::bind(it, argument_types)).transpose()?.flatten();
+    base.ok_or_else(|| not_impl_datafusion_err!("function `{name}` does not exist on the cluster"))
+}
+
 pub(super) fn filtered_aggregate(name: &str) -> Option<Arc<AggregateUDF>> {
     let inner = BUILTINS.aggregate_functions.get(name.strip_prefix(filtered::PREFIX)?)?;
     Some(filtered::function(Arc::clone(inner)))
@@ -117,7 +145,9 @@ pub(super) fn filtered_aggregate(name: &str) -> Option<Arc<AggregateUDF>> {
 pub(super) fn unknown_aggregate_or_window(node: &dyn ExecutionPlan) -> Option<&str> {
     let mut names: Vec<&str> = Vec::new();
     if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
-        names.extend(aggregate.aggr_expr().iter().map(|call| call.fun().name()));
+        names.extend(aggregate.aggr_expr().iter().map(|call| {
+            Decomposed::of_combinator(call.fun()).map_or(call.fun().name(), |it| it.signature().0)
+        }));
     }
     names.extend(window_calls(node).iter().filter_map(window_function_name).map(written_name));
     names.into_iter().find(|name| {

@@ -6,8 +6,9 @@
 //! executor   reopens the scans -> dynamic filters -> our operators -> Ballista's shuffle writer
 //! ```
 //!
-//! Everything up to the physical plan happens in the client session, as it does locally: listing,
-//! schema and type inference, pruning and error positions. Only this crate names Ballista.
+//! The client session lists files, merges their schemas, plans and commits, as it does locally.
+//! Executors inspect many files for it, and write the rows of a statement if they may. Only this
+//! crate names Ballista.
 
 #![forbid(unsafe_code)]
 
@@ -31,14 +32,19 @@ mod idempotence;
 mod job_ids;
 mod job_queue;
 mod operator;
+mod packing;
+mod placed_job;
+mod placement;
 mod scan_codec;
 mod scheduler;
 mod shuffle_audit;
 mod stage_boundary;
 mod stage_plan;
 mod task_errors;
+mod task_size;
 mod tls;
 mod verify;
+mod work;
 
 use std::sync::Arc;
 
@@ -49,25 +55,27 @@ use datafusion::optimizer::OptimizerRule;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
-pub use flight_actions::Member;
+pub use flight_actions::{Member, WriteAccess};
 use swath_exec::spill::LowMemoryMode;
 pub use tls::Key;
 
 pub use self::address::Running;
 pub use self::broadcast::physical_rules;
-pub use self::client::Cluster;
-pub use self::executor_process::{ExecutorOptions, run_executor};
-pub use self::explain::stages;
+pub use self::client::{Cluster, JobClient};
+pub use self::executor_process::{ExecutorOptions, run_executor, run_executor_with_writes};
 pub use self::job_queue::{JobRecord, JobState, Submission};
-pub use self::operator::submit;
+pub use self::placement::PlacedPlan;
 pub use self::scheduler::serve_scheduler;
 pub use self::scheduler::{SchedulerOptions, run_scheduler};
+pub use self::task_size::WriteShape;
 
 /// The default port of a scheduler.
 pub const PORT_DEFAULT: u16 = 50050;
 /// The size limit of a message between two processes, in bytes. It must fit a plan over very many
 /// files.
 const MESSAGE_LEN_MAX: usize = 256 << 20;
+/// Operators size their buffers by the target, which a scan with many tasks must not set.
+const TARGET_PARTITIONS_MAX: usize = 256;
 /// The interval at which executors send heartbeats.
 const HEARTBEAT_SECONDS: u64 = 2;
 /// The name of a job that runs with [`LowMemoryMode`]. A scheduler forwards only the settings that
@@ -93,8 +101,8 @@ fn job_options(options: &ConfigOptions, plan: &Arc<dyn ExecutionPlan>) -> Config
     configure(&mut options);
     // Ballista plans each stage again, and repartitions an input that has fewer partitions than
     // this inside the stage. A task would then write partitions that belong to other tasks.
-    options.execution.target_partitions =
-        min_hash_partitions(plan).unwrap_or_else(|| max_partitions(plan));
+    options.execution.target_partitions = min_hash_partitions(plan)
+        .unwrap_or_else(|| max_partitions(plan).min(TARGET_PARTITIONS_MAX));
     // A scan has a single partition if its order is needed.
     options.optimizer.repartition_file_scans = false;
     // The partitions of the result are fetched in order, so each must keep its own files.

@@ -13,6 +13,7 @@ use ballista_core::extension::BallistaConfigGrpcEndpoint;
 use ballista_core::flight_proxy_service::BallistaFlightProxyService;
 use ballista_core::serde::protobuf::job_status::Status as JobStatus;
 use ballista_core::serde::protobuf::scheduler_grpc_server::SchedulerGrpcServer;
+use ballista_core::serde::protobuf::task_status::Status as TaskStatus;
 use ballista_scheduler::cluster::{BallistaCluster, JobState};
 use ballista_scheduler::config::{SchedulerConfig, TaskDistributionPolicy};
 use ballista_scheduler::scheduler_process::create_scheduler;
@@ -219,6 +220,7 @@ impl ActionHandler {
                     notes: stages.iter().flat_map(|(_, stage)| stage_notes(stage)).collect(),
                     fault: shuffle_audit::find_inconsistency(&graph),
                     stages: stages.iter().filter_map(|(_, stage)| stage_metrics(stage)).collect(),
+                    has_retries: stages.last().is_none_or(|(_, stage)| has_retries(stage)),
                 }))
             }
             ActionRequest::AwaitEnd(job) => {
@@ -235,7 +237,7 @@ impl ActionHandler {
             | ActionRequest::ResultChunk(..) => handle_queue_action(self.queue.as_deref(), request),
             ActionRequest::CheckFiles(_)
             | ActionRequest::Activity(_)
-            | ActionRequest::SummarizeSplit(_) => {
+            | ActionRequest::CheckWrite { .. } => {
                 Err(Status::unimplemented("this request must be sent to an executor"))
             }
         }
@@ -340,12 +342,27 @@ fn stage_notes(stage: &ExecutionStage) -> Vec<(Record, u64)> {
         .collect()
 }
 
+fn has_retries(stage: &ExecutionStage) -> bool {
+    let ExecutionStage::Successful(stage) = stage else { return true };
+    stage.stage_attempt_num > 0
+        || stage.task_infos.iter().any(|it| !matches!(it.task_status, TaskStatus::Successful(_)))
+}
+
 /// The metrics of a successful stage.
 fn stage_metrics(stage: &ExecutionStage) -> Option<Measured> {
     let ExecutionStage::Successful(stage) = stage else { return None };
     // The first operator is the shuffle writer.
     let rows = stage.stage_metrics.first().and_then(MetricsSet::output_rows);
+    let tasks = stage.task_infos.iter().filter_map(|task| match &task.task_status {
+        TaskStatus::Successful(done) => Some((task, done)),
+        _ => None,
+    });
+    let outputs = tasks.clone().flat_map(|(_, done)| &done.partitions);
+    let slowest_ms =
+        tasks.map(|(task, _)| task.end_exec_time.saturating_sub(task.start_exec_time)).max();
     Some(Measured {
+        shuffled_bytes: Some(outputs.map(|output| output.num_bytes).sum()),
+        slowest_task_seconds: slowest_ms.map(|ms| ms as f64 / 1e3),
         task_done_count: stage.partitions,
         row_count: rows.unwrap_or(0) as u64,
         ..summarize_metrics(stage.stage_metrics.iter().cloned(), stage.partitions)

@@ -19,7 +19,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// The stages of one job, each after its inputs.
 pub(super) type Stages = Vec<Arc<dyn ShuffleWriter>>;
 
-/// The jobs of a plan from [`distribute::rewrite_for_stages`]: one for each scalar subquery, then
+/// The jobs of a [`distribute::Distributed`] plan: one for each scalar subquery, then
 /// the main one.
 pub(super) fn plan_jobs(plan: &Plan, options: &ConfigOptions) -> Result<Vec<Stages>> {
     let options = super::job_options(options, plan);

@@ -7,43 +7,38 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::TryStreamExt;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::traverse::Traverse;
 use swath_common::values::display::Values;
-use swath_exec::progress::RemoteProgress;
 use swath_formats::file_source::RowSource;
 
-use super::client::Cluster;
-use super::distribute::{self, Placement};
+use super::client::JobClient;
+use super::distribute;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// Runs the plan over this fraction of its file splits, on the cluster and locally.
+/// Runs the plan over a fraction of its file splits, on the cluster and locally. A plan that reads
+/// the result of another job is skipped.
 ///
 /// # Errors
 /// When the rows differ, or either run fails.
-pub(super) async fn verify(
-    plan: &Plan,
-    fraction: f64,
-    cluster: &Cluster,
-    context: &Arc<TaskContext>,
-    notes: &Notes,
-) -> Result<()> {
+pub(super) async fn verify(plan: &Plan, client: &JobClient) -> Result<()> {
+    let JobClient { cluster, context, notes, .. } = client;
+    let fraction = cluster.verify_fraction().unwrap_or(1.0);
     let (sample, sampled_count, total_count) = sample_splits(plan, fraction)?;
-    let options = context.session_config().options();
-    let Placement::Remote(remote_plan) = distribute::distribute(&sample, options)? else {
+    if total_count == 0 {
+        return Ok(());
+    }
+    let quiet =
+        JobClient { notes: Notes::default(), progress: Default::default(), ..client.clone() };
+    let Ok(remote) = distribute::distribute(&sample, client, None, &|_| None)? else {
         return Ok(());
     };
-    let (ignored_notes, ignored_progress) = (Notes::default(), RemoteProgress::default());
-    let remote_rows: Vec<RecordBatch> = cluster
-        .run(remote_plan, context, &ignored_notes, &ignored_progress)
-        .await?
-        .try_collect()
-        .await?;
+    let remote_rows = quiet.take_rows(quiet.run(remote.described, true).await?)?;
+    let remote_rows: Vec<RecordBatch> = remote_rows.try_collect().await?;
     // The local run must compute the scalar subqueries again.
     distribute::subqueries(&sample).iter().for_each(|subqueries| subqueries.results.clear());
     let local = swath_optimizer::apply_executor_rules(sample)?;

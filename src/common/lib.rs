@@ -3,6 +3,7 @@
 
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
+pub mod arrow_serde;
 pub mod calendar;
 pub mod command_line;
 pub mod commit_point;
@@ -22,6 +23,7 @@ pub mod notes;
 pub mod overlay;
 pub mod parallel;
 pub mod platform;
+pub mod relabel;
 pub mod replaced;
 pub mod row_edits;
 pub mod scan_budget;

@@ -24,6 +24,7 @@ use super::layout_cache::Layouts;
 use super::listing::StorageContext;
 use super::options::ReadOptions;
 use super::provider::{FILE_ROW_NUMBER, table_schema};
+use super::remote_inspection::{JOB_FILES_MAX, RemoteInspector};
 use super::{Dataset, DatasetFile, LayoutCache, OpenRequest, REQUESTS_MAX, in_parallel};
 
 /// Runs work that opens files, which does not count as planning time.
@@ -36,6 +37,7 @@ pub(super) struct DataFileOpener {
     pub options: ReadOptions,
     pub storage: StorageContext,
     pub notes: Notes,
+    pub inspector: Option<Arc<dyn RemoteInspector>>,
     id: u64,
     format: FormatOptions,
     layouts: Arc<LayoutCache>,
@@ -75,6 +77,7 @@ impl DataFileOpener {
             options,
             storage: request.storage.clone(),
             notes: request.notes.clone(),
+            inspector: request.inspector.clone(),
             id: request.id,
             format: FormatOptions {
                 format: Some(InputFormat::Parquet),
@@ -122,17 +125,34 @@ impl DataFileOpener {
     }
 
     pub(super) fn layouts(&self) -> Layouts<'_> {
-        Layouts::load(&self.layouts, None, "", &[], &self.format)
+        let mut layouts = Layouts::load(&self.layouts, None, "", &[], &self.format);
+        layouts.findings.inspector.clone_from(&self.inspector);
+        layouts
     }
 
-    /// A file with its layout as stored; `None` if it does not exist. The caller has checked a
-    /// local path against the sandbox. Blocks.
-    pub(super) fn open_file(
+    /// Files with their layouts as stored. Blocks.
+    pub(super) fn inspect_files(
+        &self,
+        sources: &[Arc<SourceFile>],
+        layouts: &Layouts<'_>,
+    ) -> Result<Vec<DatasetFile>> {
+        let mut files = Vec::with_capacity(sources.len());
+        for batch in sources.chunks(JOB_FILES_MAX) {
+            let all = batch.iter().map(|source| (Arc::clone(source), Depth::Head));
+            layouts.prefetch((layouts.options, layouts.options_id), &[], all, std::iter::empty());
+            let inspect = |it: &Arc<_>| Ok(DatasetFile::from_source(Arc::clone(it), layouts));
+            files.extend(self.read_each(batch, batch[0].as_object().is_some(), inspect)?);
+        }
+        Ok(files)
+    }
+
+    /// `None` if the file does not exist. The caller has checked a local path against the sandbox.
+    /// Blocks.
+    pub(super) fn find_file(
         &self,
         (location, name): (FileLocation, &str),
         objects: &Objects,
-        layouts: &Layouts<'_>,
-    ) -> Result<Option<DatasetFile>> {
+    ) -> Result<Option<Arc<SourceFile>>> {
         let source = match location {
             FileLocation::Local(path) => match std::fs::metadata(&path) {
                 Ok(found) => {
@@ -143,7 +163,7 @@ impl DataFileOpener {
             },
             FileLocation::Object(url) => objects.find(&url)?.map(SourceFile::object),
         };
-        Ok(source.map(|source| DatasetFile::from_source(source, layouts)))
+        Ok(source.map(Arc::new))
     }
 
     /// A dataset of files that have the partition values `constants`, among the first
@@ -205,8 +225,7 @@ impl DataFileOpener {
 
 impl DatasetFile {
     /// A data file with its layout as stored. Blocks.
-    pub(super) fn from_source(source: SourceFile, layouts: &Layouts<'_>) -> Self {
-        let source = Arc::new(source);
+    pub(super) fn from_source(source: Arc<SourceFile>, layouts: &Layouts<'_>) -> Self {
         DatasetFile {
             layout: layouts.get_or_inspect(&source, Depth::Head, false),
             source,

@@ -59,10 +59,11 @@ impl Dataset {
         // The layouts of a few directories must not replace those of all.
         let extent = if is_partly_listed { "\npartly listed" } else { "" };
         let location_key = format!("{shown:?}\n{}{extent}", options_key(options));
-        let known =
+        let mut known =
             Layouts::load(request.layouts, request.cache, &location_key, files, &options.format);
         let names = snapshot.file_names();
         let (sample, seen) = Sample::choose(files, &partitions, limit, request);
+        known.findings.inspector = request.inspector.clone().filter(|_| !sample.allows_provisional);
         let mut layouts = inspect_files(files, &seen, &sample, &known, request);
         check_interruption()?;
         restore_rows(&mut layouts, !partitions.fields.is_empty());

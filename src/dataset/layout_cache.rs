@@ -23,6 +23,7 @@ use swath_formats::{FileLayout, FormatOptions, packed_layout};
 use super::CACHED_LEN_MIN_BYTES;
 use super::duplicates::same_content;
 use super::metadata_cache::MetadataCache;
+use super::remote_inspection::{Fetched, Findings};
 
 /// Inspecting fewer small files is faster than loading their layouts from disk.
 const FILES_MIN: usize = 8;
@@ -66,7 +67,7 @@ pub(super) struct Key {
 }
 
 impl Key {
-    fn new(file: &SourceFile, question: &impl Hash) -> Self {
+    pub(super) fn new(file: &SourceFile, question: &impl Hash) -> Self {
         Key {
             file: digest(&(&file.name, file.state())),
             question: digest(question)[0],
@@ -142,9 +143,10 @@ impl Entries {
 #[derive(Debug)]
 pub(super) struct Layouts<'a> {
     session: &'a Mutex<Entries>,
-    options: &'a FormatOptions,
-    options_id: Digest,
+    pub(super) options: &'a FormatOptions,
+    pub(super) options_id: Digest,
     pub(super) parquet: SharedLayouts,
+    pub(super) findings: Findings,
     /// The entries from the disk cache and those to be added, if it is worth using.
     stored: Option<Mutex<Entries>>,
 }
@@ -175,6 +177,7 @@ impl<'a> Layouts<'a> {
             options,
             options_id: digest(&format!("{options:?}")),
             parquet: SharedLayouts::new(session.footers.clone()),
+            findings: Findings::default(),
             stored,
         }
     }
@@ -210,10 +213,22 @@ impl<'a> Layouts<'a> {
             },
             known => may_sample && known.is_none() && file.has_state(),
         };
-        let layout = self.parquet.get_or_inspect(file, options, || {
-            let options = FormatOptions { may_sample, ..options.clone() };
-            swath_formats::inspect(file, &options, depth).map(Arc::new)
-        })?;
+        let inspect = || {
+            self.parquet.get_or_inspect(file, options, || {
+                let options = FormatOptions { may_sample, ..options.clone() };
+                swath_formats::inspect(file, &options, depth).map(Arc::new)
+            })
+        };
+        let layout = match self.findings.take(key) {
+            Some(Fetched::Packed(bytes)) if let Some(layout) = packed_layout::unpack(&bytes) => {
+                Arc::new(layout)
+            }
+            Some(Fetched::SameAs(first)) => match first.get() {
+                Some(layout) => Arc::clone(layout),
+                None => inspect().inspect(|layout| drop(first.set(Arc::clone(layout))))?,
+            },
+            _ => inspect()?,
+        };
         self.put(file, key, Some(&layout));
         Ok(layout)
     }
@@ -255,9 +270,24 @@ impl<'a> Layouts<'a> {
         if let Some(layout) = known {
             return Ok(Some(Arc::new(layout)));
         }
-        let layout = verify()?.map(Arc::new);
+        let layout = match self.findings.take(key) {
+            Some(Fetched::Packed(bytes)) if let Some(layout) = packed_layout::unpack(&bytes) => {
+                Some(Arc::new(layout))
+            }
+            Some(Fetched::Mismatch) => None,
+            _ => verify()?.map(Arc::new),
+        };
         self.put(file, key, layout.as_ref());
         Ok(layout)
+    }
+
+    /// `Some(false)` if the file is known not to fit a template, and `None` if nothing is known.
+    pub(super) fn has_layout(&self, file: &SourceFile, key: Key) -> Option<bool> {
+        match self.get(file, key)? {
+            Value::Packed(_) | Value::Shared(_) => Some(true),
+            Value::Mismatch => Some(false),
+            _ => None,
+        }
     }
 
     fn get(&self, file: &SourceFile, key: Key) -> Option<Value> {

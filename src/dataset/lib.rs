@@ -40,6 +40,7 @@ mod partition_types;
 pub mod path_keys;
 pub mod provider;
 pub(crate) mod pruning;
+pub mod remote_inspection;
 mod restored_rows;
 pub mod row_ids;
 mod sample;
@@ -179,6 +180,8 @@ pub struct OpenRequest<'a> {
     pub notes: &'a Notes,
     /// Tracks the Parquet files that are being read.
     pub in_flight: &'a InFlight,
+    /// The cluster that inspects files, if there is one.
+    pub inspector: Option<Arc<dyn remote_inspection::RemoteInspector>>,
 }
 
 impl Dataset {

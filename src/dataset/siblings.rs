@@ -15,7 +15,6 @@ use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::interruption::check_interruption;
-use swath_formats::compression::Compression;
 use swath_formats::csv::sniff::consensus::{Advice, advise};
 use swath_formats::csv::sniff::template::{Head, Template};
 use swath_formats::source_file::SourceFile;
@@ -23,6 +22,7 @@ use swath_formats::{FileLayout, FormatOptions, InputFormat};
 
 use super::layout_cache::{Digest, Layouts, digest};
 use super::layout_pools::{Pool, PoolKey, Pools};
+use super::remote_inspection::named_format;
 use super::sample::Sample;
 use super::{OpenRequest, REQUESTS_MAX, file_selection, in_parallel};
 
@@ -70,7 +70,8 @@ pub(super) fn inspect_files(
         Ok((layout.json().and_then(|_| PoolKey::new(&layout)), layout))
     };
     let mut json_pools = Pools::default();
-    for batch in others.chunks(BATCH_FILES) {
+    for (batch, later) in batches(&others) {
+        inspector.prefetch((options, known.options_id), &[], batch, later);
         for (inspected, idx) in inspector.map_files(batch, inspect).into_iter().zip(batch) {
             inspector.add_file(&mut json_pools, *idx, inspected);
         }
@@ -84,9 +85,13 @@ pub(super) fn inspect_files(
 }
 
 fn may_be_csv(file: &SourceFile, options: &FormatOptions) -> bool {
-    let name = Compression::strip_extension(&file.name);
-    let named = || InputFormat::all().find(|format| format.reader().has_extension(name));
-    !file.is_stream() && options.format.or_else(named).is_none_or(|it| it == InputFormat::Csv)
+    !file.is_stream() && named_format(file, options).is_none_or(|it| it == InputFormat::Csv)
+}
+
+/// Each batch of files, with those after it.
+fn batches(positions: &[usize]) -> impl Iterator<Item = (&[usize], &[usize])> {
+    let starts = (0..positions.len()).step_by(BATCH_FILES);
+    starts.map(|start| positions[start..].split_at(BATCH_FILES.min(positions.len() - start)))
 }
 
 /// Whether a search has reported something on the evidence of at most one row.
@@ -137,6 +142,19 @@ impl Inspector<'_> {
         results.map(|(result, idx)| result.unwrap_or_else(|| Err(died(*idx)))).collect()
     }
 
+    fn prefetch(
+        &self,
+        options: (&FormatOptions, Digest),
+        candidates: &[Candidate],
+        now: &[usize],
+        later: &[usize],
+    ) {
+        let templates = Vec::from_iter(candidates.iter().map(|it| (it.id, &it.template)));
+        let describe = |idx: &usize| (Arc::clone(&self.files[*idx]), self.sample.depth(*idx));
+        let (now, later) = (now.iter().map(describe), later.iter().map(describe));
+        self.known.prefetch(options, &templates, now, later);
+    }
+
     fn share(&mut self, pool: Pool) {
         let (layout, members) = pool.finish();
         members.into_iter().for_each(|idx| self.layouts[idx] = Some(Ok(Arc::clone(&layout))));
@@ -155,7 +173,7 @@ impl Inspector<'_> {
     /// Returns the pools of the text files, and sets the layouts of any others.
     fn inspect_text(&mut self, positions: &[usize], options: &FormatOptions) -> Vec<Pool> {
         let (mut pools, mut candidates) = (Pools::default(), Vec::new());
-        for batch in positions.chunks(BATCH_FILES) {
+        for batch in batches(positions) {
             for (idx, inspected) in self.inspect_batch(batch, options, &mut candidates) {
                 self.add_file(&mut pools, idx, inspected);
             }
@@ -166,7 +184,7 @@ impl Inspector<'_> {
 
     fn inspect_batch(
         &self,
-        batch: &[usize],
+        (batch, later): (&[usize], &[usize]),
         options: &FormatOptions,
         candidates: &mut Vec<Candidate>,
     ) -> Vec<(usize, Result<Inspected>)> {
@@ -180,6 +198,9 @@ impl Inspector<'_> {
             (0, if self.is_remote { REQUESTS_MAX } else { 1 });
         while !pending.is_empty() {
             if tried_count < candidates.len() {
+                // Later files are verified against the first templates too.
+                let later = if tried_count == 0 { later } else { &[] };
+                self.prefetch((options, options_id), &candidates[tried_count..], &pending, later);
                 let verify = |idx: usize| self.verify(idx, &candidates[tried_count..], options);
                 let results = self.map_files(&pending, verify);
                 for (idx, result) in std::mem::take(&mut pending).into_iter().zip(results) {
@@ -197,6 +218,7 @@ impl Inspector<'_> {
             // The largest files have the strongest evidence.
             pending.sort_by_key(|idx| Reverse(files[*idx].identity.len));
             let searched: Vec<usize> = pending.drain(..search_count.min(pending.len())).collect();
+            self.prefetch((options, options_id), &[], &searched, &[]);
             let search = |idx: usize| {
                 let (depth, may_sample) = (sample.depth(idx), sample.allows_provisional);
                 let layout =

@@ -9,8 +9,6 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use swath_common::units::{format_bytes, format_count, format_counted, format_seconds};
 
-use super::stage_graph::Measured;
-
 const BAR_LEN: usize = 24;
 
 /// A snapshot of the progress of a running statement.
@@ -57,21 +55,9 @@ struct RemoteState {
     bytes_read: u64,
     bytes_total: u64,
     file_count: u64,
-    /// The metrics of the stages of finished jobs, in execution order.
-    measured: Vec<Measured>,
 }
 
 impl RemoteProgress {
-    /// Adds the metrics of the stages of a finished job.
-    pub fn add_measured(&self, stages: Vec<Measured>) {
-        self.0.lock().measured.extend(stages);
-    }
-
-    /// The metrics of all stages, once all have finished.
-    pub fn measured(&self) -> Vec<Measured> {
-        self.0.lock().measured.clone()
-    }
-
     /// Sets the number of finished tasks and of all tasks for each stage.
     pub fn set(&self, stages: impl Iterator<Item = (usize, usize)>) {
         let stages: Vec<_> = stages.collect();

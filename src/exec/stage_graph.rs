@@ -44,6 +44,21 @@ pub struct Stage {
     pub len_estimate_bytes: Option<u64>,
     /// Its runtime metrics, once it has run.
     pub measured: Option<Measured>,
+    /// Where it runs, if the session has a cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Placement>,
+}
+
+/// Where a stage of a statement on a cluster runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Placement {
+    /// In several tasks on the executors.
+    Executors,
+    /// In one task on an executor.
+    OneTask,
+    /// In the process that runs the statement.
+    Client,
 }
 
 /// A file scan within a stage.
@@ -114,6 +129,10 @@ pub struct Measured {
     pub reused_file_count: u64,
     /// Bytes spilled to disk.
     pub spilled_bytes: u64,
+    /// On a cluster, the bytes of its output.
+    pub shuffled_bytes: Option<u64>,
+    /// On a cluster, the wall-clock time of its slowest task.
+    pub slowest_task_seconds: Option<f64>,
 }
 
 impl StageGraph {

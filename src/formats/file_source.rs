@@ -69,6 +69,8 @@ pub struct FilePlan {
     pub skipped_ranges: SkippedRanges,
     /// The statistics of the whole file, over the columns of the table.
     pub statistics: Option<Arc<Statistics>>,
+    /// Whether planning has left it to the scan to compare the footer with the filters.
+    pub has_unchecked_bounds: bool,
     /// The number of files of its dataset that one scan reads, for EXPLAIN.
     pub dataset_file_count: usize,
 }
@@ -88,6 +90,7 @@ impl FilePlan {
             zone_map_builder: None,
             skipped_ranges: SkippedRanges::default(),
             statistics: None,
+            has_unchecked_bounds: false,
             dataset_file_count,
         }
     }

@@ -307,7 +307,7 @@ fn iterate_batches(
 }
 
 /// The read options that the user specified, for all formats.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct FormatOptions {
     /// The format that a function such as `read_csv` names. Otherwise it is detected.
     pub format: Option<InputFormat>,

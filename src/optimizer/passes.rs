@@ -11,6 +11,7 @@
 
 use std::sync::Arc;
 
+use datafusion::catalog::TableProvider;
 use datafusion::common::Result;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
@@ -18,7 +19,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 use swath_common::notes::Notes;
 use swath_exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
-use swath_exec::shared_subplan::SharedTable;
+use swath_exec::shared_subplan::{PartitionsSharedRows, SharedTable};
 use swath_exec::{external_sort, hash_aggregate, hash_join, loop_join};
 use swath_formats::file_bundle::AllowsBundles;
 use swath_plan::inspect::any_node;
@@ -26,8 +27,8 @@ use swath_plan::inspect::any_node;
 use super::analyzer::comparison_keys;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
-    grouping_sets, not_in, prune_columns, regexp_groups, semi_join_reduction, shared_quantiles,
-    window_filters,
+    expand_distinct, grouping_sets, not_in, prune_columns, regexp_groups, semi_join_reduction,
+    shared_quantiles, window_filters,
 };
 use super::physical::row_order::{self, Scope};
 use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
@@ -121,6 +122,9 @@ impl Passes {
         // Within one process, the tasks of a hash join share one build side. A partitioned join of
         // DataFusion above such a join could also deadlock with its dynamic filter.
         options.optimizer.repartition_joins &= self.target == PlanTarget::Cluster;
+        if self.target == PlanTarget::Cluster {
+            state.config_mut().set_extension(Arc::new(PartitionsSharedRows));
+        }
     }
 
     /// Runs the analyzer and the logical rules on a bound plan.
@@ -134,10 +138,10 @@ impl Passes {
         state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})
     }
 
-    /// Whether a repeatable CTE may be shared. Its readers would leave the cluster, or the cached
-    /// partial aggregates of a view.
+    /// Whether a repeatable CTE may be shared. Its readers would leave the cached partial
+    /// aggregates of a view.
     pub(crate) fn shares_for_speed(&self) -> bool {
-        self.target == PlanTarget::Local
+        self.target != PlanTarget::Plain
             && self.cache.as_ref().is_none_or(|used| !used.cache.is_for_view())
     }
 
@@ -179,10 +183,10 @@ impl Passes {
         shared_count: &mut usize,
     ) -> Result<Plan> {
         self.restrict_dynamic_filters(goal, &mut state, &logical)?;
-        if self.target == PlanTarget::Local && goal == Goal::Fastest {
+        if self.target != PlanTarget::Plain && goal == Goal::Fastest {
             logical = self.share_aggregates(&state, logical, shared_count).await?;
         }
-        self.plan_operators(goal, state, logical).await
+        self.plan_operators(goal, state, logical, shared_count).await
     }
 
     fn restrict_dynamic_filters(
@@ -214,6 +218,7 @@ impl Passes {
         goal: Goal,
         mut state: SessionState,
         mut logical: LogicalPlan,
+        shared_count: &mut usize,
     ) -> Result<Plan> {
         if self.target != PlanTarget::Plain {
             for (name, pass) in LOGICAL_PASSES {
@@ -221,13 +226,24 @@ impl Passes {
             }
             logical = choose_build_sides(&mut state, logical)?;
         }
-        logical = match self.target {
-            PlanTarget::Cluster => {
-                let filter = semi_join_reduction::filter_probe_sides;
-                trace::logical("semi_join_reduction", logical, filter)?
-            }
-            _ => size_checks::add_size_checks(logical)?,
-        };
+        if self.target != PlanTarget::Cluster {
+            return self.create_physical(state, size_checks::add_size_checks(logical)?).await;
+        }
+        logical = trace::logical("expand_distinct", logical, expand_distinct::expand)?;
+        while let Some(small) = semi_join_reduction::find_small_input(&logical)? {
+            trace::record_rule("semi_join_reduction");
+            let estimate = cardinality::statistics(&small);
+            let physical = self.create_physical(state.clone(), small).await?;
+            trace::record_operators(&physical);
+            *shared_count += 1;
+            let table: Arc<dyn TableProvider> =
+                Arc::new(SharedTable::new(*shared_count, physical, estimate));
+            logical = semi_join_reduction::filter_probe_side(logical, *shared_count, &table)?;
+        }
+        self.create_physical(state, logical).await
+    }
+
+    async fn create_physical(&self, mut state: SessionState, logical: LogicalPlan) -> Result<Plan> {
         let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
         // The aggregate cache and the codec of a cluster need an entry for each file.
@@ -293,10 +309,14 @@ impl Passes {
         shared_count: &mut usize,
     ) -> Result<LogicalPlan> {
         for aggregate in aggregates {
-            let physical =
-                self.plan_operators(Goal::Fastest, state.clone(), aggregate.clone()).await?;
-            let task_count = state.config().target_partitions();
-            let physical = row_order::enforce(&physical, Scope::Operators, task_count)?;
+            let plan = aggregate.clone();
+            let mut physical =
+                self.plan_operators(Goal::Fastest, state.clone(), plan, shared_count).await?;
+            // A plan for a cluster is ordered once it is known where it runs.
+            if self.target == PlanTarget::Local {
+                let task_count = state.config().target_partitions();
+                physical = row_order::enforce(&physical, Scope::Operators, task_count)?;
+            }
             trace::record_operators(&physical);
             *shared_count += 1;
             let estimate = cardinality::statistics(aggregate);

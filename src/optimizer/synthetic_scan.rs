@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::common::{Column, DFSchema, Result, TableReference};
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableScan};
 use swath_common::units::HIDDEN;
 use swath_exec::shared_subplan::column_name;
 
@@ -27,9 +27,16 @@ pub enum ScanId {
     JoinInput { number: usize, copy: usize },
     /// A subquery or a join input that has run in advance to prune partitions.
     PruningInput(usize),
+    /// The small input of a join, whose keys also filter the other input.
+    SmallInput(usize),
 }
 
 impl ScanId {
+    pub(super) fn is_small_input(scan: &TableScan) -> bool {
+        let name = scan.table_name.table().strip_prefix(HIDDEN);
+        name.is_some_and(|name| name.starts_with("small_input_"))
+    }
+
     pub(super) fn table_name(self) -> TableReference {
         TableReference::bare(match self {
             ScanId::Values(number) => format!("{HIDDEN}values_{number}"),
@@ -37,6 +44,7 @@ impl ScanId {
             ScanId::Aggregate { number, copy } => format!("{HIDDEN}shared_{number}_{copy}"),
             ScanId::JoinInput { number, copy } => format!("{HIDDEN}join_input_{number}_{copy}"),
             ScanId::PruningInput(number) => format!("{HIDDEN}pruning_input_{number}"),
+            ScanId::SmallInput(number) => format!("{HIDDEN}small_input_{number}"),
         })
     }
 }

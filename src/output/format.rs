@@ -13,6 +13,7 @@ use parquet::arrow::ArrowSchemaConverter;
 use parquet::basic::{BrotliLevel, Compression as ParquetCompression, GzipLevel, ZstdLevel};
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
+use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::logical_type::LogicalType;
 use swath_common::string_view::compact;
@@ -30,7 +31,7 @@ use super::terminal::line::LineWriter;
 use super::terminal::table::{TableOptions, TableStyle, TableWriter};
 
 /// A format that results can be written in. It parses from the names that `--format` takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum OutputFormat {
     /// A text table with aligned columns.
@@ -72,7 +73,7 @@ impl std::str::FromStr for OutputFormat {
 }
 
 /// The options of an output file. `None` selects the default of the format.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct FileOptions {
     /// The codec for Parquet pages, or for a whole text file.
     pub compression: Option<Compression>,
@@ -87,6 +88,7 @@ pub struct FileOptions {
     /// Whether Parquet column statistics are omitted.
     pub no_statistics: bool,
     /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
+    #[serde(with = "swath_common::arrow_serde")]
     pub nanosecond_types: Vec<DataType>,
     /// Whether Parquet stores intervals in a form that holds any value, and that only swath reads.
     pub has_exact_intervals: bool,
@@ -115,7 +117,7 @@ pub struct FileOptions {
 }
 
 /// A compression codec.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Compression {
     /// No compression.
     None,

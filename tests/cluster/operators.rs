@@ -219,10 +219,19 @@ fn few_keys_filter_the_other_input_before_its_shuffle() {
             assert!(is_filtered(&sql), "{sql}");
             fixture.check(&sql);
         }
+        // Both joins must see the same rows of the small input.
+        let unmatched = format!(
+            "SELECT count(*) FROM (FROM 'DIR/c.parquet' WHERE k < 30000 AND random() < 0.5) c \
+             {kind} JOIN 'DIR/a' a ON c.k = a.k WHERE {}",
+            match kind {
+                "LEFT" => "a.k IS NULL",
+                "SEMI" => "c.k IS NULL",
+                _ => "true",
+            }
+        );
+        fixture.check(&unmatched);
         for (rows, condition) in [
-            ("(FROM 'DIR/c.parquet' LIMIT 5)", "c.k = a.k"),
-            ("(FROM 'DIR/c.parquet' WHERE random() < 0.5)", "c.k = a.k"),
-            ("(FROM 'DIR/a' WHERE g = 3)", "c.k = a.k"),
+            ("'DIR/a'", "c.k = a.k"),
             ("'DIR/c.parquet'", "c.p = a.p"),
             ("'DIR/c.parquet'", "c.k IS NOT DISTINCT FROM a.g"),
         ] {
@@ -243,4 +252,89 @@ fn a_quoted_field_may_span_the_splits_of_several_tasks() {
     let sql = fixture.in_dir("SELECT count(*), sum(n), max(length(s)) FROM read_csv('DIR/long.csv', header => true, quote => '\"')");
     let found = fixture.cluster.query(&sql).expect("a result");
     assert_eq!(crate::slt::rows(&found), [["110001", "110002", "7000000"]]);
+}
+
+#[test]
+fn several_distinct_aggregates_are_spread_over_all_tasks() {
+    let fixture = Fixture::new();
+    for (keys, group_by) in [("", ""), ("p, ", "GROUP BY p ORDER BY p")] {
+        for filter in ["", "WHERE k % 2 = 5", "WHERE g IS NULL"] {
+            for others in ["", ", count(*), sum(k), min(s), avg(g) FILTER (k > 9), sum(DISTINCT g)"]
+            {
+                fixture.check(&format!(
+                    "SELECT {keys}count(DISTINCT g), count(DISTINCT s) FILTER (k % 3 = 0){others} \
+                     FROM 'DIR/a' {filter} {group_by}"
+                ));
+            }
+        }
+    }
+    let stages =
+        fixture.explain("STAGES", "SELECT count(DISTINCT g), count(DISTINCT s) FROM 'DIR/a'");
+    assert!(stages.contains("exchange: hash"), "{stages}");
+}
+
+#[test]
+fn a_shared_cte_is_an_earlier_job() {
+    let fixture = Fixture::new();
+    for rest in [
+        "SELECT count(*) FROM t a JOIN t b USING (k)",
+        "SELECT count(*) FROM (FROM t EXCEPT FROM t)",
+        "SELECT count(*) FROM t WHERE k IN (SELECT k FROM t) AND p <= (SELECT max(p) FROM t)",
+        ", u AS MATERIALIZED (SELECT k FROM t JOIN 'DIR/a' USING (k)) SELECT count(*) FROM u, u v, t WHERE u.k = v.k AND v.k = t.k",
+    ] {
+        let sql = format!("WITH t AS (SELECT k, p FROM 'DIR/a' ORDER BY p LIMIT 50) {rest}");
+        fixture.check(&sql);
+        let stages = fixture.explain("STAGES", &sql);
+        assert!(!stages.contains("[on the client"), "{stages}");
+    }
+}
+
+#[test]
+fn stages_that_do_not_use_the_cluster_are_marked() {
+    let fixture = Fixture::new();
+    for (sql, mark) in [
+        ("SELECT median(k) FROM 'DIR/a'", Some("[not distributed]")),
+        (
+            "SELECT sum(n) FROM (SELECT rank() OVER (ORDER BY k) AS n FROM 'DIR/a')",
+            Some("[not distributed]"),
+        ),
+        ("SELECT max(to_timestamp(k)) FROM 'DIR/a'", Some("[on the client]")),
+        ("COPY (FROM 'DIR/a') TO 'DIR/out' (PARTITION_BY (p))", Some("has no --allow-write]")),
+        ("SELECT g, median(k) FROM 'DIR/a' GROUP BY g", None),
+    ] {
+        let stages = fixture.explain("STAGES", sql);
+        let is_marked = stages.contains("[not distributed") || stages.contains("[on the client");
+        assert!(mark.map_or(!is_marked, |mark| stages.contains(mark)), "{stages}");
+    }
+}
+
+#[test]
+fn the_number_of_tasks_follows_the_size_of_the_files() {
+    let fixture = Fixture::new();
+    let copy = "COPY (SELECT i % 40 AS p, i AS k FROM range(200000) t(i)) TO 'DIR/c' (FORMAT csv, PARTITION_BY (p))";
+    fixture.local.query(&fixture.in_dir(copy)).expect("written");
+    let sql = "SELECT k % 7, sum(k), sum(p) FROM 'DIR/c' GROUP BY 1 ORDER BY 1";
+    let task_count = |divisor: u32| {
+        fixture.cluster.query(&format!("SET swath.threshold_divisor = {divisor}")).expect("set");
+        fixture.check(sql);
+        let graph = fixture.explain("(STAGES, FORMAT json)", sql);
+        let graph: serde_json::Value = serde_json::from_str(&graph).expect("JSON");
+        graph["stages"][0]["task_count"].as_u64().expect("tasks")
+    };
+    // The files have 1.3 MB, and a task reads 128 MB, 128 kB or 64 kB.
+    assert_eq!([1, 1024, 2048].map(task_count), [4, 10, 20]);
+}
+
+#[test]
+fn aggregates_that_the_optimizer_divides_run_on_executors() {
+    let fixture = Fixture::new();
+    fixture.cluster.query("SET swath.threshold_divisor = 1000").expect("a setting");
+    for call in ["sum(k)", "count(s)", "avg(k::DECIMAL(9, 2))", "max(s)", "sum(k) FILTER (p = 1)"] {
+        for rest in [
+            "FROM 'DIR/a' JOIN 'DIR/b.parquet' USING (g) GROUP BY n ORDER BY n",
+            "FROM 'DIR/a' GROUP BY CUBE (p, g) ORDER BY grouping(p, g), p, g",
+        ] {
+            fixture.check(&format!("SELECT {call} {rest}"));
+        }
+    }
 }

@@ -1,86 +1,18 @@
 //! Statements give the same results on a cluster.
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use swath::cluster::{
-    ExecutorOptions, Key, Running, SchedulerOptions, run_executor, run_scheduler,
-};
 use swath::{Engine, NoteKind};
 
-/// The cluster that SWATH_TEST_CLUSTER names, or else an in-process cluster with one scheduler and
-/// two executors, which runs until the process exits.
+/// The cluster that SWATH_TEST_CLUSTER names, or else an in-process cluster that does not write.
 pub(crate) fn address() -> &'static str {
     static ADDRESS: OnceLock<String> = OnceLock::new();
     ADDRESS.get_or_init(|| {
-        if let Ok(running) = std::env::var("SWATH_TEST_CLUSTER") {
-            return running;
-        }
-        let (sender, receiver) = std::sync::mpsc::channel();
-        std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_multi_thread()
-                .enable_all()
-                .build()
-                .expect("a runtime");
-            let listen = (Ipv4Addr::LOCALHOST, 0).into();
-            let options = SchedulerOptions {
-                listen,
-                advertise: None,
-                jobs_dir: None,
-                allowed_dirs: Vec::new(),
-                key: Key::default(),
-            };
-            let started = move |running: Running| {
-                sender.send(running.address.to_string()).expect("someone waits");
-            };
-            let never = std::future::pending();
-            runtime.block_on(run_scheduler(options, started, never)).expect("it runs");
-        });
-        let scheduler = receiver.recv().expect("an address");
-        let (sender, receiver) = std::sync::mpsc::channel();
-        for number in 1..=2 {
-            let (scheduler, sender) = (scheduler.clone(), sender.clone());
-            std::thread::spawn(move || {
-                let dir = tempfile::tempdir().expect("a folder");
-                let runtime = tokio::runtime::Builder::new_multi_thread()
-                    .enable_all()
-                    .build()
-                    .expect("a runtime");
-                let options = ExecutorOptions {
-                    scheduler,
-                    listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
-                    ports: (0, 0),
-                    advertise: None,
-                    name: Some(number.to_string()),
-                    cores: 2,
-                    memory_bytes: Some(2 << 30),
-                    work_dir: dir.path().into(),
-                    places: swath::parts::location::Places {
-                        objects: crate::stores::objects::objects(),
-                        ..Default::default()
-                    },
-                    key: Key::default(),
-                };
-                let started = move |_| sender.send(()).expect("someone waits");
-                runtime.block_on(run_executor(options, started, || false)).expect("it runs");
-            });
-        }
-        receiver.recv().expect("one executor");
-        receiver.recv().expect("two executors");
-        // The executors may not have registered yet.
-        let session = Engine::open().expect("an engine").session();
-        let both = || session.connect(Some(&scheduler)).is_ok_and(|members| members.len() == 2);
-        for _ in 0..200 {
-            if both() {
-                return scheduler;
-            }
-            std::thread::sleep(std::time::Duration::from_millis(50));
-        }
-        panic!("the executors did not come");
+        std::env::var("SWATH_TEST_CLUSTER").unwrap_or_else(|_| super::in_process::start(&[]))
     })
 }
 
@@ -151,8 +83,6 @@ fn no_statement_of_the_sql_files_runs_locally() {
             let sql = sql.split("\n----").next().expect("a statement");
             let Ok(answer) = session.query(sql) else { continue };
             match answer.notes().iter().find(|note| note.kind == NoteKind::RanHere) {
-                // The client holds the rows of a shared plan, so their readers run there.
-                Some(note) if note.to_string().contains("SharedSubplan") => {}
                 Some(note) => local.push(format!("{note}: {sql}")),
                 None => remote += 1,
             }
@@ -205,6 +135,9 @@ fn explain_analyze_measures_the_stages_on_the_executors() {
     let read: u64 =
         stages.iter().filter_map(|stage| stage["measured"]["read_bytes"].as_u64()).sum();
     assert!(read > 0, "{graph:#}");
+    let first = &stages[0]["measured"];
+    assert!(first["shuffled_bytes"].as_u64() > Some(0), "{graph:#}");
+    assert!(first["slowest_task_seconds"].is_f64(), "{graph:#}");
 }
 
 /// Rounds a number to the digits that do not depend on the order of additions, which affects
@@ -261,10 +194,10 @@ fn a_late_value_widens_its_column_on_the_executors() {
 }
 
 /// A cluster process that is killed when the test ends.
-struct Part(Child);
+pub(super) struct Part(pub(super) Child);
 
 impl Part {
-    fn start(args: &[&str]) -> (Part, String) {
+    pub(super) fn start(args: &[&str]) -> (Part, String) {
         let mut child = Command::new(env!("CARGO_BIN_EXE_swath"))
             .args(args)
             .stdin(Stdio::null())
@@ -286,7 +219,7 @@ impl Drop for Part {
 }
 
 /// Two sets of rows that are joined and counted.
-fn many_rows(dir: &Path) -> String {
+pub(super) fn many_rows(dir: &Path) -> String {
     for part in 0..6 {
         let mut file = std::fs::File::create(dir.join(format!("{part}.csv"))).expect("made");
         let mut text = String::from("id,key,amount\n");

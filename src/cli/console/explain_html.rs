@@ -79,7 +79,8 @@ fn depths(graph: &StageGraph) -> HashMap<usize, usize> {
 
 fn write_stage(page: &mut String, stage: &Stage, slowest: f64) {
     let tasks = format_counted(stage.task_count as u64, "task");
-    let _ = writeln!(page, "<div class=\"stage\"><h2>Stage {}: {tasks}</h2>", stage.id);
+    let mark = swath_exec::explain::stages::show_placement(stage);
+    let _ = writeln!(page, "<div class=\"stage\"><h2>Stage {}: {tasks}{mark}</h2>", stage.id);
     for scan in &stage.scans {
         let _ = writeln!(
             page,
@@ -123,6 +124,7 @@ mod tests {
             row_estimate: None,
             len_estimate_bytes: None,
             measured: None,
+            placement: None,
         };
         let graph = StageGraph {
             stages: vec![

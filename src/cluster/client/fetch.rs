@@ -24,7 +24,7 @@ use super::{CLEANUP_TIMEOUT, Cluster};
 use crate::MESSAGE_LEN_MAX;
 use crate::compact::detach_buffers;
 
-pub(super) type Rows = BoxStream<'static, Result<RecordBatch>>;
+pub(crate) type Rows = BoxStream<'static, Result<RecordBatch>>;
 
 /// The number of retries of a fetch, and the delay between them.
 const FETCH_RETRIES: u8 = 3;
@@ -34,6 +34,7 @@ const FETCH_RETRY_MS: u64 = 500;
 ///
 /// The request is always waited for: a spawned task would be lost when the process exits, and the
 /// result would stay on disk until the executors sweep it a day later.
+#[derive(Debug)]
 pub(super) struct JobData {
     cluster: Cluster,
     /// `None` once it has been sent.
@@ -104,12 +105,14 @@ pub(super) fn fetch_merged(
     Ok(merged.map_err(Error::from).boxed())
 }
 
-fn fetch_partition(
+/// Fails unless it gets all rows that were written.
+pub(crate) fn fetch_partition(
     location: PartitionLocation,
     endpoint_override: Option<EndpointOverrideFn>,
 ) -> impl Stream<Item = Result<RecordBatch>> + Send {
     let fetch = async move {
         let layout = location.layout();
+        let written = location.partition_stats.as_ref().map(|it| it.num_rows).filter(|it| *it >= 0);
         let (Some(executor), Some(partition)) = (location.executor_meta, location.partition_id)
         else {
             return Err(unexpected_reply("the location of a partition"));
@@ -142,9 +145,22 @@ fn fetch_partition(
         let (id, file) = (executor.id.as_str(), location.file_id);
         // As raw blocks: Flight messages would be decoded and compressed again by the executor.
         let rows = client.fetch_partition(id, &partition.into(), file, layout, false).await;
-        Ok(rows.map_err(|error| fetch_error(&error))?.map(move |batch| -> Result<RecordBatch> {
-            let batch = batch.map_err(|error| fetch_error(&error))?;
-            Ok(detach_buffers(&batch, batch.schema())?)
+        let rows = rows
+            .map_err(|error| fetch_error(&error))?
+            .map(Some)
+            .chain(futures::stream::iter([None]));
+        let mut row_count = 0;
+        Ok(rows.filter_map(move |batch| {
+            std::future::ready(match batch {
+                Some(Ok(batch)) => {
+                    row_count += batch.num_rows() as i64;
+                    Some(detach_buffers(&batch, batch.schema()).map_err(Error::from))
+                }
+                Some(Err(error)) => Some(Err(fetch_error(&error))),
+                None => written
+                    .filter(|it| *it != row_count)
+                    .map(|_| Err(fetch_error(&"it is incomplete"))),
+            })
         }))
     };
     futures::stream::once(fetch).try_flatten()

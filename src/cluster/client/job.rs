@@ -18,7 +18,6 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::common::ScalarValue;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use futures::{Stream, StreamExt, TryStreamExt};
 use swath_common::error::{Error, Result};
@@ -34,65 +33,104 @@ use crate::distribute::{self, Subqueries};
 use crate::flight_actions::{ActionRequest, ActionResponse, JobSummary};
 use crate::{codec, scan_codec};
 
-impl Cluster {
-    /// Runs the scalar subqueries of a plan and then the plan itself, and returns its rows.
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// Runs the jobs of one statement.
+#[derive(Debug, Clone)]
+pub struct JobClient {
+    /// Where they run.
+    pub cluster: Cluster,
+    /// Has the settings that executors receive.
+    pub context: Arc<TaskContext>,
+    /// Receives the notes of the tasks.
+    pub notes: Notes,
+    /// Receives what the tasks have read.
+    pub progress: RemoteProgress,
+    /// `SET swath.threshold_divisor`, which also lowers the size of tasks.
+    pub threshold_divisor: u32,
+}
+
+/// The result of a finished job, which stays on the executors until this is dropped.
+#[derive(Debug)]
+pub(crate) struct JobOutput {
+    /// In the order of their partitions.
+    pub(crate) locations: Vec<PartitionLocation>,
+    /// The stages of its scalar subqueries, and then its own.
+    pub(crate) measured: Vec<Measured>,
+    pub(crate) has_retries: bool,
+    /// A final merge that is left to the client, as it fetches the rows.
+    merge: Option<Plan>,
+    data: JobData,
+}
+
+impl JobClient {
+    /// Runs the scalar subqueries of a plan and then the plan itself. If the rows are `for_client`,
+    /// a final merge is left to it: as a stage, it would read and write the whole result once more
+    /// on a single core.
     ///
     /// # Errors
-    /// When the statement or the cluster fails.
-    pub(crate) async fn run(
-        &self,
-        plan: Arc<dyn ExecutionPlan>,
-        context: &TaskContext,
-        notes: &Notes,
-        progress: &RemoteProgress,
-    ) -> Result<Rows> {
+    /// When the statement or the cluster fails, or executors do not see the files.
+    pub(crate) async fn run(&self, plan: Plan, for_client: bool) -> Result<JobOutput> {
+        let files = scan_codec::scanned_files(&plan);
+        self.cluster.check_files(&files).await?;
+        self.progress.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
         let plan = self.add_quote_states(plan).await?;
-        let settings = crate::job_settings(context.session_config(), &plan);
+        let (settings, mut measured) =
+            (crate::job_settings(self.context.session_config(), &plan), Vec::new());
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();
             for link in links {
-                let rows = self.run_job(&link.plan, &settings, context, notes, progress).await?;
-                results.set(link.index, scalar_value(rows, &link.plan).await?)?;
+                let mut output = self.run_job(&link.plan, &settings, true).await?;
+                measured.append(&mut output.measured);
+                results
+                    .set(link.index, scalar_value(self.take_rows(output)?, &link.plan).await?)?;
             }
         }
-        let files = scan_codec::scanned_files(&plan);
-        progress.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
-        self.run_job(&plan, &settings, context, notes, progress).await
+        let mut output = self.run_job(&plan, &settings, for_client).await?;
+        output.measured.splice(..0, measured);
+        Ok(output)
     }
 
-    /// Runs one job. A final merge runs on the client, as the rows are fetched. As a stage, it
-    /// would read and write the whole result once more on a single core.
-    async fn run_job(
+    pub(super) async fn run_job(
         &self,
-        mut plan: &Arc<dyn ExecutionPlan>,
+        plan: &Plan,
         settings: &[KeyValuePair],
-        context: &TaskContext,
-        notes: &Notes,
-        progress: &RemoteProgress,
-    ) -> Result<Rows> {
-        while let Some(subqueries) = plan.downcast_ref::<ScalarSubqueryExec>() {
-            plan = subqueries.input();
-        }
-        let merge = plan.downcast_ref::<SortPreservingMergeExec>();
+        for_client: bool,
+    ) -> Result<JobOutput> {
+        let plan = distribute::skip_subqueries(plan);
+        let merge = plan.downcast_ref::<SortPreservingMergeExec>().filter(|_| for_client);
         let remote_plan = merge.map_or(plan, SortPreservingMergeExec::input);
-        let job = self.submit(remote_plan, settings.to_vec()).await?;
-        let (locations, mut stages, data) = job.finish(notes, progress).await?;
-        let endpoint_override = self.inner.key.endpoint_override();
-        let rows = match merge {
-            Some(merge) => {
-                let sorted = stages.last().map_or(0, |stage| stage.row_count);
-                let row_count = merge.fetch().map_or(sorted, |limit| sorted.min(limit as u64));
-                stages.push(Measured { task_done_count: 1, row_count, ..Measured::default() });
-                fetch_merged(locations, endpoint_override, merge, context)?
-            }
-            None => fetch_in_order(locations, endpoint_override),
-        };
-        progress.add_measured(stages);
+        let job = self.cluster.submit(remote_plan, settings.to_vec()).await?;
+        let mut output = job.finish(&self.notes, &self.progress).await?;
+        if let Some(merge) = merge {
+            let sorted = output.measured.last().map_or(0, |stage| stage.row_count);
+            let row_count = merge.fetch().map_or(sorted, |limit| sorted.min(limit as u64));
+            output.measured.push(Measured { task_done_count: 1, row_count, ..Measured::default() });
+            output.merge = Some(Arc::clone(plan));
+        }
+        Ok(output)
+    }
+
+    /// The rows of a job. They can be fetched again.
+    pub(crate) fn fetch_rows(&self, output: &JobOutput) -> Result<Rows> {
+        let (locations, endpoint) =
+            (output.locations.clone(), self.cluster.inner.key.endpoint_override());
+        match output.merge.as_ref().and_then(|it| it.downcast_ref::<SortPreservingMergeExec>()) {
+            Some(merge) => fetch_merged(locations, endpoint, merge, &self.context),
+            None => Ok(fetch_in_order(locations, endpoint)),
+        }
+    }
+
+    /// The rows of a job, after which they are deleted.
+    pub(crate) fn take_rows(&self, output: JobOutput) -> Result<Rows> {
+        let rows = self.fetch_rows(&output)?;
         let deleted =
-            futures::stream::once(data.delete()).filter_map(|()| std::future::ready(None));
+            futures::stream::once(output.data.delete()).filter_map(|()| std::future::ready(None));
         Ok(rows.chain(deleted).boxed())
     }
+}
 
+impl Cluster {
     async fn submit(
         &self,
         plan: &Arc<dyn ExecutionPlan>,
@@ -154,12 +192,8 @@ pub(super) struct Job {
 }
 
 impl Job {
-    /// Waits until the job has ended; returns the files of its result and the stage metrics.
-    async fn finish(
-        mut self,
-        notes: &Notes,
-        progress: &RemoteProgress,
-    ) -> Result<(Vec<PartitionLocation>, Vec<Measured>, JobData)> {
+    /// Waits until the job has ended, and takes over its notes.
+    async fn finish(mut self, notes: &Notes, progress: &RemoteProgress) -> Result<JobOutput> {
         let mut locations = self.wait_until_finished(progress).await?;
         locations.sort_by_key(|file| file.partition_id.as_ref().map(|id| id.partition_id));
         let summary = self.fetch_summary().await?;
@@ -174,7 +208,8 @@ impl Job {
         let data = JobData::new(self.cluster.clone(), self.id.clone());
         let session = self.session.clone();
         drop(tokio::spawn(remove_session(self.cluster.clone(), session)));
-        Ok((locations, summary.stages, data))
+        let (measured, has_retries) = (summary.stages, summary.has_retries);
+        Ok(JobOutput { locations, measured, has_retries, merge: None, data })
     }
 
     /// Fetches the summary of the finished job, and fails if its shuffles were inconsistent.

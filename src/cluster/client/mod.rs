@@ -3,11 +3,12 @@
 //! This file holds the connection and the requests to the scheduler and the executors.
 
 mod errors;
-mod fetch;
+pub(crate) mod fetch;
 mod job;
 mod job_queue;
 mod monitor;
 mod quote_states;
+mod requests;
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,16 +16,20 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use ballista_core::serde::protobuf::scheduler_grpc_client::SchedulerGrpcClient;
-use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 use swath_common::error::{Error, Result};
 use tonic::transport::Channel;
 
 use self::errors::unexpected_reply;
+pub use self::job::JobClient;
+pub(crate) use self::job::JobOutput;
+use super::MESSAGE_LEN_MAX;
 use super::codec::Codec;
-use super::flight_actions::{ActionRequest, ActionResponse, Member, connect, send_action};
+use super::file_version::FileVersion;
+use super::flight_actions::{
+    ActionRequest, ActionResponse, Member, WriteAccess, connect, send_action,
+};
 use super::tls::Key;
-use super::{MESSAGE_LEN_MAX, scan_codec};
 
 /// The longest interval between two status requests.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
@@ -34,6 +39,10 @@ const REREGISTER_TIMEOUT: Duration = Duration::from_secs(20);
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The approximate size of the sample of objects that each executor checks before a statement runs.
 const OBJECT_SAMPLE_SIZE: usize = 32;
+/// The same for local files.
+const FILE_SAMPLE_SIZE: usize = 1000;
+/// An executor that takes longer to answer is ignored. It may be paused, and its tasks check again.
+const EXECUTOR_REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client's handle to a cluster. Cheap to clone.
 #[derive(Clone)]
@@ -146,24 +155,19 @@ impl Cluster {
         }
     }
 
-    /// Checks that all executors see the same versions of the plan's files as the client.
-    pub(super) async fn check_files(
-        &self,
-        members: &[Member],
-        plan: &Arc<dyn ExecutionPlan>,
-    ) -> Result<()> {
-        let mut files = scan_codec::scanned_files(plan);
+    /// Checks that all executors see the same versions of files as the client.
+    async fn check_files(&self, files: &[&FileVersion]) -> Result<()> {
+        let members = self.members().await?;
         if files.is_empty() {
             return Ok(());
         }
-        // A sample is enough, since executors see all objects or none, and a task checks the
-        // version of each object that it opens.
-        if files.iter().all(|file| file.is_object) && files.len() > OBJECT_SAMPLE_SIZE {
-            let step = files.len() / OBJECT_SAMPLE_SIZE;
-            files = files.into_iter().step_by(step).collect();
-        }
+        // A sample is enough, since a task checks the version of each file that it opens.
+        let size =
+            if files.iter().all(|it| it.is_object) { OBJECT_SAMPLE_SIZE } else { FILE_SAMPLE_SIZE };
+        let step = (files.len() / size).max(1);
+        let sample = files.iter().step_by(step).map(|file| FileVersion::clone(file)).collect();
         // A lost executor does not respond. The scheduler will notice, and assign it no tasks.
-        let responses = self.ask_executors(members, &ActionRequest::CheckFiles(files)).await;
+        let responses = self.ask_executors(&members, &ActionRequest::CheckFiles(sample)).await;
         let missing = responses.into_iter().find_map(|response| match response {
             ActionResponse::Missing(missing) => missing,
             _ => None,
@@ -171,10 +175,31 @@ impl Cluster {
         let Some((error, count)) = missing else { return Ok(()) };
         Err(match count {
             0 | 1 => error,
+            _ if step > 1 => error.hint("the same applies to other files"),
             _ => {
                 let others = swath_common::units::format_counted(count - 1, "other file");
                 error.hint(format!("the same applies to {others}"))
             }
+        })
+    }
+
+    /// Whether all executors may create files in a directory, which they see if it `must_exist`.
+    ///
+    /// # Errors
+    /// When the scheduler cannot be reached.
+    pub async fn check_write(&self, location: &str, must_exist: bool) -> Result<WriteAccess> {
+        let request = ActionRequest::CheckWrite { location: location.to_string(), must_exist };
+        let responses = self.ask_executors(&self.members().await?, &request).await;
+        let answers = Vec::from_iter(responses.into_iter().filter_map(|response| match response {
+            ActionResponse::WriteAccess(access) => Some(access),
+            _ => None,
+        }));
+        let writes_anywhere = answers.iter().any(|it| !matches!(it, WriteAccess::Disabled(_)));
+        Ok(match answers.into_iter().find(|it| *it != WriteAccess::Allowed) {
+            Some(WriteAccess::Disabled(reason)) if writes_anywhere => WriteAccess::Refused(reason),
+            Some(obstacle) => obstacle,
+            None if writes_anywhere => WriteAccess::Allowed,
+            None => WriteAccess::Disabled("no executor has answered".to_string()),
         })
     }
 
@@ -188,7 +213,8 @@ impl Cluster {
             let channel = connect(&member.address(), &self.inner.key).await.ok()?;
             send_action(channel, request).await.ok()
         });
-        futures::future::join_all(calls).await.into_iter().flatten().collect()
+        let calls = calls.map(|call| tokio::time::timeout(EXECUTOR_REPLY_TIMEOUT, call));
+        futures::future::join_all(calls).await.into_iter().flatten().flatten().collect()
     }
 
     async fn ask_scheduler(&self, request: ActionRequest) -> Result<ActionResponse> {

@@ -1,14 +1,14 @@
 //! Serialization of file scans for the cluster.
 //!
 //! A scan is sent as a descriptor, so the scheduler can plan stages without access to the files.
-//! The executor opens it when the task starts, and every file must then be the version that the
-//! client saw.
+//! It names the splits of each task, and has no footers or statistics of files. The executor opens
+//! it when the task starts, and every file must then be the version that the client saw.
 
 mod open;
 pub(super) mod spread_files;
 mod wire;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -26,41 +26,82 @@ use datafusion::physical_expr::projection::ProjectionExprs;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::{DisplayFormatType, ExecutionPlan};
 use datafusion_datasource::projection::SplitProjection;
+use datafusion_proto::protobuf;
 use object_store::ObjectStore;
+use prost::Message;
 use serde::{Deserialize, Serialize};
 use swath_common::traverse::Traverse;
 use swath_common::values::parse::{Conversion, DateOrder, Notation};
 use swath_formats::compression::Compression;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::OnError;
-use swath_formats::csv::split::{SplitBoundaries, Splits};
+use swath_formats::csv::split::SplitBoundaries;
 use swath_formats::file_source::{FilePlan, RowSource, merge_projections, visit_exprs};
-use swath_formats::parquet::TableView;
-use swath_formats::source_file::SourceFile;
+use swath_formats::parquet::{ParquetReaderFactory, TableView};
 use swath_formats::{FileLayout, Found, InputFormat, Wanted};
 
-pub(super) use self::open::{LayoutCache, open_scans};
+pub(super) use self::open::open_scans;
 pub(super) use self::wire::{decode, encode};
 use super::file_version::FileVersion;
+use super::packing;
 
-/// What an executor needs to open a file.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-struct FileDescriptor {
-    version: FileVersion,
+/// How a file is read. Most files share this with many others, and the scheduler only copies it,
+/// so it is kept encoded.
+#[derive(Debug, Serialize, Deserialize)]
+struct Reading {
     format: InputFormat,
     compression: Compression,
-    /// `None` for a self-describing file, which the executor inspects again.
-    layout: Option<FileLayout>,
+    /// `None` for a self-describing file, which the executor inspects.
+    layout: Option<Arc<FileLayout>>,
     /// The column mapping and the deleted rows, if the file belongs to a table with a log.
     view: Option<Arc<TableView>>,
     dataset_file_count: usize,
 }
 
-/// A whole file or a byte range of it, attached to a `PartitionedFile` as an extension.
+/// What an executor needs to open a file, apart from its [`Reading`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct FileDescriptor {
+    version: FileVersion,
+    /// Its partition values, as DataFusion's `ScalarValue` messages.
+    constants: Vec<Vec<u8>>,
+    boundaries: Option<SplitBoundaries>,
+}
+
+/// The part of a file that a split has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum Part {
+    Whole,
+    /// The row groups that start in a byte range.
+    Range {
+        start: i64,
+        end: i64,
+        is_first: bool,
+    },
+    /// The position among the boundaries of a text file.
+    Records(usize),
+}
+
 #[derive(Debug, Clone)]
 struct SplitDescriptor {
     file: Arc<FileDescriptor>,
-    piece: Option<(Arc<SplitBoundaries>, usize)>,
+    reading: Arc<[u8]>,
+    part: Part,
+}
+
+/// The splits of one partition: the extension of its only entry. The scheduler copies the entries
+/// of a scan for each task.
+#[derive(Debug)]
+struct TaskSplits(Vec<SplitDescriptor>);
+
+impl TaskSplits {
+    fn into_group(self) -> FileGroup {
+        FileGroup::new(vec![PartitionedFile::new("splits", 0).with_extension(self)])
+    }
+}
+
+fn splits_of(group: &FileGroup) -> &[SplitDescriptor] {
+    let splits = group.files().first().and_then(PartitionedFile::extension::<TaskSplits>);
+    splits.map_or(&[], |splits| &splits.0)
 }
 
 /// The reader that a scan uses, with its options.
@@ -72,7 +113,11 @@ enum ScanReader {
         /// `None` is the row number.
         columns: Vec<Option<ColumnDescriptor>>,
     },
-    Parquet,
+    Parquet {
+        /// False if the scan keeps DataFusion's source, as one with derived columns does.
+        allows_custom_scan: bool,
+        has_unchecked_bounds: bool,
+    },
 }
 
 /// How a column is parsed. Its name and type come from the field of the schema.
@@ -148,21 +193,6 @@ pub(super) struct ScanDescriptor {
 /// Why a scan cannot be sent to the cluster.
 pub(super) type LocalReason = String;
 
-/// Copies groups of files. `attach` gets each file and a copy without its extensions.
-fn map_file_groups<E>(
-    groups: &[FileGroup],
-    mut attach: impl FnMut(&PartitionedFile, PartitionedFile) -> std::result::Result<PartitionedFile, E>,
-) -> std::result::Result<Vec<FileGroup>, E> {
-    let mut file = |file: &PartitionedFile| {
-        attach(file, PartitionedFile { extensions: Default::default(), ..file.clone() })
-    };
-    let group = |group: &FileGroup| {
-        let files = group.files().iter().map(&mut file).collect::<std::result::Result<_, E>>();
-        files.map(FileGroup::new)
-    };
-    groups.iter().map(group).collect()
-}
-
 /// Replaces the source and the files of a scan with descriptors.
 pub(super) fn describe_scan(
     scan: &DataSourceExec,
@@ -182,27 +212,24 @@ pub(super) fn describe_scan(
         let (dataset, on_error) = (rows.dataset(), rows.on_error());
         (ScanReader::Rows { dataset, on_error, columns: columns.collect() }, rows.file_type())
     } else if source.is::<ParquetSource>() {
-        (ScanReader::Parquet, source.file_type())
+        let first = config.file_groups.iter().flat_map(FileGroup::iter).next();
+        let allows_custom_scan =
+            first.is_some_and(|it| it.extension::<Arc<ParquetReaderFactory>>().is_some());
+        let plan = first.and_then(PartitionedFile::extension::<FilePlan>);
+        let has_unchecked_bounds = plan.is_some_and(|plan| plan.has_unchecked_bounds);
+        (ScanReader::Parquet { allows_custom_scan, has_unchecked_bounds }, source.file_type())
     } else {
         return Err(format!("it reads {}", source.file_type()));
     };
-    let mut files: HashMap<*const SourceFile, Arc<FileDescriptor>> = HashMap::new();
-    let mut cuts: HashMap<*const Splits, Arc<SplitBoundaries>> = HashMap::new();
-    let groups = map_file_groups(&config.file_groups, |file, copy| {
-        let plan = file.extension::<FilePlan>().ok_or("a scanned file has no plan")?;
-        let cached = files.get(&Arc::as_ptr(&plan.file)).cloned();
-        let descriptor = cached.or_else(|| describe_file(plan).map(Arc::new));
-        let descriptor =
-            descriptor.ok_or_else(|| format!("{} can only be read locally", plan.file.name))?;
-        files.insert(Arc::as_ptr(&plan.file), Arc::clone(&descriptor));
-        let piece = plan.split.as_ref().map(|piece| {
-            let cuts = cuts
-                .entry(Arc::as_ptr(&piece.splits))
-                .or_insert_with(|| Arc::new(piece.splits.boundaries().clone()));
-            (Arc::clone(cuts), piece.idx)
+    let (mut describer, mut groups) = (Describer::default(), Vec::new());
+    for group in &config.file_groups {
+        let splits = group.iter().map(|entry| {
+            let plan = entry.extension::<FilePlan>().ok_or("a scanned file has no plan")?;
+            let split = describer.describe(entry, plan);
+            split.ok_or_else(|| format!("{} can only be read locally", plan.file.name))
         });
-        Ok::<_, LocalReason>(copy.with_extension(SplitDescriptor { file: descriptor, piece }))
-    })?;
+        groups.push(TaskSplits(splits.collect::<Result<_, _>>()?).into_group());
+    }
     let schema = source.table_schema().clone();
     let projection = match source.projection() {
         Some(projection) => SplitProjection::new(schema.file_schema(), projection),
@@ -223,39 +250,73 @@ pub(super) fn describe_scan(
     Ok(DataSourceExec::from_data_source(config))
 }
 
-fn describe_file(plan: &FilePlan) -> Option<FileDescriptor> {
-    let layout = plan.layout.as_ref();
-    // The layout of a self-describing file is not sent: the executor reads it from the file.
-    let sends_layout =
-        layout.columns.iter().all(|column| matches!(column.found, Found::Sniffed(_)))
-            && !layout.format.capabilities().is_typed;
-    Some(FileDescriptor {
-        version: FileVersion::from_file(&plan.file)?,
-        format: layout.format,
-        compression: layout.compression,
-        layout: sends_layout.then(|| layout.clone()),
-        view: layout.parquet().and_then(|footer| footer.view.clone()),
-        dataset_file_count: plan.dataset_file_count,
-    })
+/// Describes the entries of a scan. Both maps are keyed by addresses in the scan.
+#[derive(Default)]
+struct Describer {
+    files: HashMap<(usize, Option<usize>), Arc<FileDescriptor>>,
+    readings: HashMap<usize, Arc<[u8]>>,
+    distinct_readings: HashSet<Arc<[u8]>>,
+}
+
+impl Describer {
+    fn describe(&mut self, entry: &PartitionedFile, plan: &FilePlan) -> Option<SplitDescriptor> {
+        let splits = plan.split.as_ref().map(|split| &split.splits);
+        let key = (Arc::as_ptr(&plan.file).addr(), splits.map(|it| Arc::as_ptr(it).addr()));
+        let known = self.files.get(&key).cloned();
+        let part = match (&plan.split, &entry.range) {
+            (Some(split), _) => Part::Records(split.idx),
+            (None, Some(range)) => {
+                Part::Range { start: range.start, end: range.end, is_first: known.is_none() }
+            }
+            (None, None) => Part::Whole,
+        };
+        let file = known.or_else(|| {
+            let constants = entry.partition_values.iter().map(protobuf::ScalarValue::try_from);
+            let constants = constants.map(|value| Some(value.ok()?.encode_to_vec()));
+            Some(Arc::new(FileDescriptor {
+                version: FileVersion::from_file(&plan.file)?,
+                constants: constants.collect::<Option<_>>()?,
+                boundaries: splits.map(|splits| splits.boundaries().clone()),
+            }))
+        })?;
+        self.files.insert(key, Arc::clone(&file));
+        Some(SplitDescriptor { file, reading: self.encode_reading(plan)?, part })
+    }
+
+    fn encode_reading(&mut self, plan: &FilePlan) -> Option<Arc<[u8]>> {
+        let (layout, key) = (&plan.layout, Arc::as_ptr(&plan.layout).addr());
+        if let Some(known) = self.readings.get(&key) {
+            return Some(Arc::clone(known));
+        }
+        let sends_layout =
+            layout.columns.iter().all(|column| matches!(column.found, Found::Sniffed(_)))
+                && !layout.format.capabilities().is_typed;
+        let reading = Reading {
+            format: layout.format,
+            compression: layout.compression,
+            layout: sends_layout.then(|| Arc::clone(layout)),
+            view: layout.parquet().and_then(|footer| footer.view.clone()),
+            dataset_file_count: plan.dataset_file_count,
+        };
+        // Each file of a table with a log has a layout of its own.
+        let encoded: Arc<[u8]> = packing::to_bytes(&reading).ok()?.into();
+        let shared = self.distinct_readings.get(&encoded).cloned().unwrap_or(encoded);
+        self.distinct_readings.insert(Arc::clone(&shared));
+        self.readings.insert(key, Arc::clone(&shared));
+        Some(shared)
+    }
 }
 
 /// The distinct files that the described scans of a plan read, sorted by address.
-pub(super) fn scanned_files(plan: &Arc<dyn ExecutionPlan>) -> Vec<FileVersion> {
-    let mut files: HashMap<String, FileVersion> = HashMap::new();
+pub(super) fn scanned_files(plan: &Arc<dyn ExecutionPlan>) -> Vec<&FileVersion> {
+    let mut files = BTreeMap::new();
     let _ = plan.apply(|node| {
-        if let Some((config, _)) = as_described_scan(node) {
-            let all = config.file_groups.iter().flat_map(FileGroup::files);
-            for descriptor in all.filter_map(|file| file.extension::<SplitDescriptor>()) {
-                files
-                    .entry(descriptor.file.version.address.clone())
-                    .or_insert_with(|| descriptor.file.version.clone());
-            }
-        }
+        let groups = as_described_scan(node).into_iter().flat_map(|it| &it.0.file_groups);
+        let versions = groups.flat_map(splits_of).map(|split| &split.file.version);
+        files.extend(versions.map(|version| (version.address.as_str(), version)));
         Ok(TreeNodeRecursion::Continue)
     });
-    let mut files: Vec<FileVersion> = files.into_values().collect();
-    files.sort_by(|a, b| a.address.cmp(&b.address));
-    files
+    files.into_values().collect()
 }
 
 fn as_described_scan(node: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &ScanDescriptor)> {

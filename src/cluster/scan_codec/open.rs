@@ -1,38 +1,37 @@
 //! Opening described scans on an executor, which also rejects the operators that it must not run.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 use ballista_core::execution_plans::ShuffleReaderExec;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{Result, internal_err, plan_err};
+use datafusion::common::{Result, ScalarValue, internal_datafusion_err, internal_err, plan_err};
+use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{
     FileGroup, FileScanConfig, FileScanConfigBuilder, FileSource,
 };
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
-use parking_lot::Mutex;
+use datafusion_proto::protobuf;
+use prost::Message;
 use swath_common::error::Error;
 use swath_common::notes::Notes;
 use swath_common::traverse::Traverse;
 use swath_dataset::provider::CaselessAdapterFactory;
 use swath_dataset::{REQUESTS_MAX, in_parallel};
 use swath_formats::csv::dialect::CsvOptions;
-use swath_formats::csv::split::{SplitBoundaries, Splits};
+use swath_formats::csv::split::Splits;
 use swath_formats::csv::{Depth, Split};
 use swath_formats::file_source::{FilePlan, MIXED_LABEL, RowSource};
-use swath_formats::parquet::{InFlight, ParquetReaderFactory};
-use swath_formats::source_file::SourceFile;
-use swath_formats::{FileLayout, FormatOptions, InputFormat, Wanted, parquet};
+use swath_formats::parquet::{InFlight, ParquetReaderFactory, SharedLayouts};
+use swath_formats::{FormatOptions, InputFormat, Wanted, parquet};
 
 use super::{
-    FileDescriptor, ScanDescriptor, ScanReader, SplitDescriptor, as_described_scan, map_file_groups,
+    FileDescriptor, Part, Reading, ScanDescriptor, ScanReader, as_described_scan, splits_of,
 };
-use crate::distribute;
 use crate::executor_state::ExecutorState;
-
-/// The capacity of the layout cache. An evicted layout only costs inspecting the file again.
-const LAYOUT_CACHE_CAPACITY: usize = 10_000;
+use crate::{distribute, packing};
 
 /// Replaces the described scans of a task with real ones.
 ///
@@ -78,16 +77,8 @@ fn open_scan(
         counted: Default::default(),
         memory_bytes: executor.memory_bytes,
     });
-    // A scan with derived columns has no statistics, and keeps DataFusion's source as it does
-    // locally.
-    let allows_custom_scan = matches!(*described.reading, ScanReader::Parquet)
-        && config
-            .file_groups
-            .iter()
-            .flat_map(FileGroup::files)
-            .any(|file| file.statistics.is_some());
     let source: Arc<dyn FileSource> = match described.reading.as_ref() {
-        ScanReader::Parquet => {
+        ScanReader::Parquet { .. } => {
             let source = parquet::source(schema.clone(), Arc::clone(&readers) as _);
             Arc::new(match &described.predicate {
                 Some(predicate) => source.with_predicate(Arc::clone(predicate)),
@@ -115,33 +106,16 @@ fn open_scan(
         None => source,
     };
     let files = open_files(config, executor)?;
-    let mut splits: HashMap<*const SplitBoundaries, Arc<Splits>> = HashMap::new();
-    let groups = map_file_groups(&config.file_groups, |file, copy| {
-        let Some(descriptor) = file.extension::<SplitDescriptor>() else {
-            return internal_err!("a scanned file has no description");
-        };
-        let Some(mut plan) = files.get(&Arc::as_ptr(&descriptor.file)).cloned() else {
-            return internal_err!("cannot open {}", descriptor.file.version.name);
-        };
-        if allows_custom_scan {
-            // Our scan needs the readers, and prunes row groups only in files with statistics.
-            plan.statistics.clone_from(&copy.statistics);
-            return Ok(plan.attach_to(copy).with_extension(Arc::clone(&readers)));
-        }
-        if let Some((cuts, idx)) = &descriptor.piece {
-            // Only CSV needs a dialect to find the first record of a byte range.
-            let dialect = || plan.layout.csv().map(|csv| csv.dialect.clone()).unwrap_or_default();
-            let splits = splits.entry(Arc::as_ptr(cuts)).or_insert_with(|| {
-                Arc::new(Splits::from_boundaries(
-                    Arc::clone(&plan.file),
-                    dialect(),
-                    cuts.as_ref().clone(),
-                ))
-            });
-            plan.split = Some(Split { splits: Arc::clone(splits), idx: *idx });
-        }
-        Ok(plan.attach_to(copy))
-    })?;
+    let mut groups = Vec::with_capacity(config.file_groups.len());
+    for group in &config.file_groups {
+        let entries = splits_of(group).iter().map(|split| {
+            let Some(file) = files.get(&Arc::as_ptr(&split.file)) else {
+                return internal_err!("cannot open {}", split.file.version.name);
+            };
+            Ok(file.plan_entry(split.part, &described.reading, &readers))
+        });
+        groups.push(FileGroup::new(entries.collect::<Result<_>>()?));
+    }
     let config = FileScanConfigBuilder::from(config.clone())
         .with_source(source)
         .with_file_groups(groups)
@@ -154,67 +128,105 @@ fn open_scan(
 fn open_files(
     config: &FileScanConfig,
     executor: &ExecutorState,
-) -> Result<HashMap<*const FileDescriptor, FilePlan>> {
-    let splits = config.file_groups.iter().flat_map(FileGroup::files);
-    let mut visited = HashSet::new();
-    let files: Vec<&Arc<FileDescriptor>> = splits
-        .filter_map(|split| split.extension::<SplitDescriptor>().map(|descriptor| &descriptor.file))
-        .filter(|&file| visited.insert(Arc::as_ptr(file)))
-        .collect();
-    let thread_count =
-        if files.iter().any(|file| file.version.is_object) { REQUESTS_MAX } else { 1 };
-    let plans = in_parallel(files.len(), thread_count, |idx| executor.open_file(files[idx]));
-    let mut opened = HashMap::new();
-    for (file, plan) in files.into_iter().zip(plans) {
-        opened.extend(plan.transpose()?.map(|plan| (Arc::as_ptr(file), plan)));
+) -> Result<HashMap<*const FileDescriptor, OpenedFile>> {
+    let (mut files, mut positions, mut readings) = (Vec::new(), HashMap::new(), HashMap::new());
+    for split in config.file_groups.iter().flat_map(splits_of) {
+        let reading: &Arc<Reading> = match readings.entry(split.reading.as_ptr()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(packing::from_bytes(&split.reading)?),
+        };
+        let position = *positions.entry(Arc::as_ptr(&split.file)).or_insert_with(|| {
+            files.push((split.file.as_ref(), Arc::clone(reading), false));
+            files.len() - 1
+        });
+        files[position].2 |= !matches!(split.part, Part::Range { is_first: false, .. });
     }
-    Ok(opened)
+    let thread_count = if files.iter().any(|it| it.0.version.is_object) { REQUESTS_MAX } else { 1 };
+    let layouts = SharedLayouts::new(executor.footers.clone());
+    let opened = in_parallel(files.len(), thread_count, |idx| {
+        let (file, reading, is_counted) = &files[idx];
+        OpenedFile::new(open_file(file, reading, executor, &layouts)?, file, *is_counted)
+    });
+    let opened = files.iter().zip(opened).filter_map(|((file, ..), opened)| {
+        Some(opened?.map(|opened| (std::ptr::from_ref(*file), opened)))
+    });
+    opened.collect()
 }
 
-/// The layouts of the files that this executor has inspected, keyed by file version.
-#[derive(Debug, Default)]
-pub(crate) struct LayoutCache(Mutex<HashMap<String, Arc<FileLayout>>>);
+fn open_file(
+    descriptor: &FileDescriptor,
+    reading: &Reading,
+    executor: &ExecutorState,
+    layouts: &SharedLayouts,
+) -> swath_common::error::Result<FilePlan> {
+    let (file, format) = (Arc::new(descriptor.version.assume(executor)?), reading.format);
+    let mut layout = match &reading.layout {
+        Some(layout) => Arc::clone(layout),
+        // The options are not sent, so inspecting the file here could find another dialect.
+        None if format.capabilities().takes_csv_options => {
+            return Err(Error::internal(format!("a {format} file was sent without its layout")));
+        }
+        None => {
+            let options = FormatOptions { format: Some(format), ..FormatOptions::default() };
+            layouts.get_or_inspect(&file, &options, || {
+                format
+                    .reader()
+                    .inspect(&file, reading.compression, &options, Depth::Head)
+                    .map(Arc::new)
+            })?
+        }
+    };
+    if let Some(view) = &reading.view {
+        layout = Arc::clone(view).apply(&layout, &file)?;
+    }
+    Ok(FilePlan::whole(file, layout, reading.dataset_file_count))
+}
 
-impl LayoutCache {
-    fn get_or_inspect(
+struct OpenedFile {
+    plan: FilePlan,
+    constants: Vec<ScalarValue>,
+    splits: Option<Arc<Splits>>,
+    /// False if another task has the first range, and counts the file and its rows.
+    is_counted: bool,
+}
+
+impl OpenedFile {
+    fn new(plan: FilePlan, descriptor: &FileDescriptor, is_counted: bool) -> Result<Self> {
+        let constants = descriptor.constants.iter().map(|bytes| {
+            let value = protobuf::ScalarValue::decode(bytes.as_slice()).ok();
+            let value = value.and_then(|value| ScalarValue::try_from(&value).ok());
+            value.ok_or_else(|| internal_datafusion_err!("cannot decode a partition value"))
+        });
+        let splits = descriptor.boundaries.clone().map(|boundaries| {
+            // Only CSV needs a dialect to find the first record of a byte range.
+            let dialect = plan.layout.csv().map(|csv| csv.dialect.clone()).unwrap_or_default();
+            Arc::new(Splits::from_boundaries(Arc::clone(&plan.file), dialect, boundaries))
+        });
+        Ok(OpenedFile { constants: constants.collect::<Result<_>>()?, plan, splits, is_counted })
+    }
+
+    fn plan_entry(
         &self,
-        file: &Arc<SourceFile>,
-        descriptor: &FileDescriptor,
-    ) -> swath_common::error::Result<Arc<FileLayout>> {
-        if let Some(layout) = &descriptor.layout {
-            return Ok(Arc::new(layout.clone()));
+        part: Part,
+        reader: &ScanReader,
+        readers: &Arc<ParquetReaderFactory>,
+    ) -> PartitionedFile {
+        let mut plan = self.plan.clone();
+        if let (Part::Records(idx), Some(splits)) = (part, &self.splits) {
+            plan.split = Some(Split { splits: Arc::clone(splits), idx });
         }
-        let key = file.state_key().unwrap_or_default();
-        let cache = || self.0.lock();
-        if let Some(layout) = cache().get(&key) {
-            return Ok(Arc::clone(layout));
+        let mut entry = PartitionedFile::new(plan.file.name.clone(), plan.len_bytes())
+            .with_partition_values(self.constants.clone());
+        if let Part::Range { start, end, .. } = part {
+            entry = entry.with_range(start, end);
         }
-        if descriptor.format.capabilities().takes_csv_options {
-            // The options are not sent, so inspecting the file here could find another dialect.
-            return Err(Error::internal(format!(
-                "a {} file was sent without its layout",
-                descriptor.format
-            )));
+        if !self.is_counted {
+            readers.counted.lock().insert(Arc::as_ptr(&plan.file).addr());
         }
-        let (reader, options) = (descriptor.format.reader(), FormatOptions::default());
-        let layout =
-            Arc::new(reader.inspect(file, descriptor.compression, &options, Depth::Head)?);
-        let mut cache = cache();
-        if cache.len() >= LAYOUT_CACHE_CAPACITY {
-            cache.clear();
+        if let ScanReader::Parquet { allows_custom_scan: true, has_unchecked_bounds } = *reader {
+            plan.has_unchecked_bounds = has_unchecked_bounds;
+            entry = entry.with_extension(Arc::clone(readers));
         }
-        cache.insert(key, Arc::clone(&layout));
-        Ok(layout)
-    }
-}
-
-impl ExecutorState {
-    fn open_file(&self, descriptor: &FileDescriptor) -> swath_common::error::Result<FilePlan> {
-        let file = Arc::new(descriptor.version.resolve(self)?);
-        let mut layout = self.layouts.get_or_inspect(&file, descriptor)?;
-        if let Some(view) = &descriptor.view {
-            layout = Arc::clone(view).apply(&layout, &file)?;
-        }
-        Ok(FilePlan::whole(file, layout, descriptor.dataset_file_count))
+        plan.attach_to(entry)
     }
 }

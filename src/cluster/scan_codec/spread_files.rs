@@ -7,16 +7,18 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::physical_plan::FileScanConfigBuilder;
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::error::DataFusionError;
 use datafusion::physical_plan::ExecutionPlan;
 use serde::{Deserialize, Serialize};
 use swath_common::traverse::Traverse;
 use swath_formats::csv::dialect::Dialect;
 use swath_formats::csv::split::{SplitBoundaries, SplitSummary, Splits};
 
-use super::{SplitDescriptor, as_described_scan, map_file_groups};
+use super::{
+    FileDescriptor, Part, Reading, SplitDescriptor, TaskSplits, as_described_scan, splits_of,
+};
 use crate::executor_state::ExecutorState;
 use crate::file_version::FileVersion;
+use crate::packing;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -39,41 +41,47 @@ impl FileSplits {
 
     /// `None` if the file cannot be read, which its tasks will report.
     pub(crate) fn summarize_first(self, executor: &ExecutorState) -> Option<SplitSummary> {
-        let file = Arc::new(self.version.resolve(executor).ok()?);
+        let file = Arc::new(self.version.assume(executor).ok()?);
         let splits = Splits::from_boundaries(file, self.dialect, self.boundaries);
         (splits.split_count() > 0).then(|| splits.summarize_first().ok())?
     }
 }
 
 /// Identifies a file within one scan of a plan.
-pub(crate) type SplitsId = usize;
+pub(crate) type FileId = usize;
 
-fn find_id(split: &SplitDescriptor) -> Option<SplitsId> {
-    split.piece.as_ref().map(|(boundaries, _)| Arc::as_ptr(boundaries).addr())
+pub(crate) struct SpreadFile {
+    pub(crate) id: FileId,
+    pub(crate) splits: FileSplits,
+    /// The first split of each of its tasks.
+    pub(crate) starts: Vec<usize>,
+}
+
+fn id_of(split: &SplitDescriptor) -> FileId {
+    Arc::as_ptr(&split.file).addr()
 }
 
 /// The files whose quote states are worth finding before a plan runs.
-pub(crate) fn find_spread_files(plan: &Plan) -> Result<Vec<(SplitsId, FileSplits)>> {
-    let mut task_counts: BTreeMap<SplitsId, (&SplitDescriptor, usize)> = BTreeMap::new();
+pub(crate) fn find_spread_files(plan: &Plan) -> Result<Vec<SpreadFile>> {
+    let mut starts: BTreeMap<FileId, (&SplitDescriptor, Vec<usize>)> = BTreeMap::new();
     plan.apply(|node| {
         for group in as_described_scan(node).into_iter().flat_map(|it| &it.0.file_groups) {
-            let splits = group.iter().filter_map(|file| file.extension::<SplitDescriptor>());
-            let files = BTreeMap::from_iter(splits.filter_map(|it| Some((find_id(it)?, it))));
-            for (id, split) in files {
-                task_counts.entry(id).or_insert((split, 0)).1 += 1;
+            for run in splits_of(group).chunk_by(|one, other| id_of(one) == id_of(other)) {
+                if let Part::Records(idx) = run[0].part {
+                    starts.entry(id_of(&run[0])).or_insert((&run[0], Vec::new())).1.push(idx);
+                }
             }
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
-    let files = task_counts.into_iter().filter_map(|(id, (split, task_count))| {
-        let (boundaries, _) = split.piece.as_ref()?;
-        let dialect = &split.file.layout.as_ref()?.csv()?.dialect;
-        let is_spread =
-            task_count >= TASKS_MIN && dialect.quote.is_some() && boundaries.summarized_count() > 0;
-        is_spread.then(|| {
-            let (version, boundaries) = (split.file.version.clone(), boundaries.as_ref().clone());
-            (id, FileSplits { version, dialect: dialect.clone(), boundaries })
-        })
+    let files = starts.into_iter().filter(|(_, (_, starts))| starts.len() >= TASKS_MIN);
+    let files = files.filter_map(|(id, (split, starts))| {
+        let boundaries = split.file.boundaries.clone().filter(|it| it.searched_count() > 0)?;
+        let reading: Reading = packing::from_bytes(&split.reading).ok()?;
+        let dialect =
+            Some(reading.layout?.csv()?.dialect.clone()).filter(|it| it.quote.is_some())?;
+        let splits = FileSplits { version: split.file.version.clone(), dialect, boundaries };
+        Some(SpreadFile { id, splits, starts })
     });
     Ok(files.collect())
 }
@@ -81,22 +89,24 @@ pub(crate) fn find_spread_files(plan: &Plan) -> Result<Vec<(SplitsId, FileSplits
 /// Replaces the boundaries of some files.
 pub(crate) fn with_boundaries(
     plan: &Plan,
-    replaced: &HashMap<SplitsId, Arc<SplitBoundaries>>,
+    mut boundaries: HashMap<FileId, SplitBoundaries>,
 ) -> Result<Plan> {
+    let mut replaced: HashMap<FileId, Arc<FileDescriptor>> = HashMap::new();
+    let mut replace = |split: &SplitDescriptor| {
+        if let Some(found) = boundaries.remove(&id_of(split)) {
+            let file = FileDescriptor { boundaries: Some(found), ..split.file.as_ref().clone() };
+            replaced.insert(id_of(split), Arc::new(file));
+        }
+        let file = Arc::clone(replaced.get(&id_of(split)).unwrap_or(&split.file));
+        SplitDescriptor { file, ..split.clone() }
+    };
     let rewritten = Arc::clone(plan).transform_up(|node| {
         let Some((config, _)) = as_described_scan(&node) else { return Ok(Transformed::no(node)) };
-        let groups = map_file_groups(&config.file_groups, |file, copy| {
-            let split = file.extension::<SplitDescriptor>().and_then(|split| {
-                let piece = (Arc::clone(replaced.get(&find_id(split)?)?), split.piece.as_ref()?.1);
-                Some(SplitDescriptor { piece: Some(piece), ..split.clone() })
-            });
-            Ok::<_, DataFusionError>(match split {
-                Some(split) => copy.with_extension(split),
-                None => file.clone(),
-            })
-        })?;
-        let config = FileScanConfigBuilder::from(config.clone()).with_file_groups(groups).build();
-        Ok(Transformed::yes(DataSourceExec::from_data_source(config) as Plan))
+        let groups = config.file_groups.iter().map(|group| {
+            TaskSplits(splits_of(group).iter().map(&mut replace).collect()).into_group()
+        });
+        let config = FileScanConfigBuilder::from(config.clone()).with_file_groups(groups.collect());
+        Ok(Transformed::yes(DataSourceExec::from_data_source(config.build()) as Plan))
     });
     rewritten.data()
 }

@@ -1,4 +1,5 @@
-//! The wire format of a described scan: DataFusion's protobuf messages inside a postcard message.
+//! The wire format of a described scan: DataFusion's protobuf messages inside a compressed
+//! postcard message.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,13 +20,14 @@ use datafusion_proto::physical_plan::{
 use datafusion_proto::protobuf;
 use prost::Message;
 use serde::{Deserialize, Serialize};
-use swath_formats::csv::split::SplitBoundaries;
 
 use super::{
-    FileDescriptor, ScanDescriptor, ScanReader, SplitDescriptor, as_described_scan, map_file_groups,
+    FileDescriptor, Part, ScanDescriptor, ScanReader, SplitDescriptor, TaskSplits,
+    as_described_scan, splits_of,
 };
+use crate::packing;
 
-/// The serialized form of a described scan. Files and split points are stored once, however many
+/// The serialized form of a described scan. Files and readings are stored once, however many
 /// splits refer to them.
 #[derive(Debug, Serialize, Deserialize)]
 struct EncodedScan {
@@ -36,16 +38,29 @@ struct EncodedScan {
     /// The file schema, the partition columns and the virtual columns.
     schemas: [Vec<u8>; 3],
     predicate: Option<Vec<u8>>,
-    files: Vec<FileDescriptor>,
-    cuts: Vec<SplitBoundaries>,
+    files: Vec<Arc<FileDescriptor>>,
+    readings: Vec<Arc<[u8]>>,
     groups: Vec<Vec<EncodedSplit>>,
 }
 
-/// A [`SplitDescriptor`] as indices: of the file, and of the split points and the byte range.
+/// A [`SplitDescriptor`] with positions in the lists of its scan.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct EncodedSplit {
     file: usize,
-    piece: Option<(usize, usize)>,
+    reading: usize,
+    part: Part,
+}
+
+/// The position of a value in a list, to which it is added if it is new.
+fn intern<T: ?Sized>(
+    value: &Arc<T>,
+    list: &mut Vec<Arc<T>>,
+    known: &mut HashMap<usize, usize>,
+) -> usize {
+    *known.entry(Arc::as_ptr(value).addr()).or_insert_with(|| {
+        list.push(Arc::clone(value));
+        list.len() - 1
+    })
 }
 
 /// Serializes a node, or returns `None` if it is not a described scan.
@@ -55,29 +70,14 @@ pub(crate) fn encode(
     converter: &dyn PhysicalProtoConverterExtension,
 ) -> Result<Option<Vec<u8>>> {
     let Some((config, source)) = as_described_scan(node) else { return Ok(None) };
-    let (mut files, mut cuts) = (Vec::new(), Vec::new());
-    let (mut file_idx, mut cuts_idx) = (HashMap::new(), HashMap::new());
-    let mut groups = Vec::with_capacity(config.file_groups.len());
-    for group in &config.file_groups {
-        let mut entries = Vec::with_capacity(group.len());
-        for descriptor in
-            group.files().iter().filter_map(|file| file.extension::<SplitDescriptor>())
-        {
-            let file = *file_idx.entry(Arc::as_ptr(&descriptor.file)).or_insert_with(|| {
-                files.push(descriptor.file.as_ref().clone());
-                files.len() - 1
-            });
-            let piece = descriptor.piece.as_ref().map(|(points, idx)| {
-                let cut = *cuts_idx.entry(Arc::as_ptr(points)).or_insert_with(|| {
-                    cuts.push(points.as_ref().clone());
-                    cuts.len() - 1
-                });
-                (cut, *idx)
-            });
-            entries.push(EncodedSplit { file, piece });
-        }
-        groups.push(entries);
-    }
+    let (mut files, mut readings, mut known) = (Vec::new(), Vec::new(), HashMap::new());
+    let mut encode_split = |split: &SplitDescriptor| EncodedSplit {
+        file: intern(&split.file, &mut files, &mut known),
+        reading: intern(&split.reading, &mut readings, &mut known),
+        part: split.part,
+    };
+    let groups = config.file_groups.iter();
+    let groups = groups.map(|it| splits_of(it).iter().map(&mut encode_split).collect()).collect();
     let schema = |fields: datafusion::arrow::datatypes::Fields| -> Result<Vec<u8>> {
         let schema = datafusion::arrow::datatypes::Schema::new(fields);
         let schema: datafusion_proto::protobuf::Schema = (&schema).try_into()?;
@@ -99,13 +99,10 @@ pub(crate) fn encode(
             .transpose()?
             .map(|predicate| predicate.encode_to_vec()),
         files,
-        cuts,
+        readings,
         groups,
     };
-    match postcard::to_stdvec(&encoded) {
-        Ok(bytes) => Ok(Some(bytes)),
-        Err(error) => internal_err!("cannot encode a scan: {error}"),
-    }
+    packing::pack(&encoded).map(Some)
 }
 
 /// The inverse of [`encode`].
@@ -115,9 +112,7 @@ pub(crate) fn decode(
     codec: &dyn PhysicalExtensionCodec,
     converter: &dyn PhysicalProtoConverterExtension,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    let Ok(encoded) = postcard::from_bytes::<EncodedScan>(bytes) else {
-        return internal_err!("cannot decode a scan");
-    };
+    let encoded: EncodedScan = packing::unpack(bytes)?;
     let schema = |bytes: &[u8]| -> Result<datafusion::arrow::datatypes::Schema> {
         match datafusion_proto::protobuf::Schema::decode(bytes) {
             Ok(schema) => Ok((&schema).try_into()?),
@@ -147,25 +142,21 @@ pub(crate) fn decode(
         return internal_err!("cannot decode the configuration of a scan");
     };
     let config = parse_protobuf_file_scan_config(&config, &decoding, converter, Arc::new(source))?;
-    let files: Vec<Arc<FileDescriptor>> = encoded.files.into_iter().map(Arc::new).collect();
-    let cuts: Vec<Arc<SplitBoundaries>> = encoded.cuts.into_iter().map(Arc::new).collect();
-    let mut entries = encoded.groups.iter().flatten();
-    let groups = map_file_groups(&config.file_groups, |_, copy| {
-        let Some(entry) = entries.next() else {
-            return internal_err!("an encoded scan has fewer entries than files");
-        };
-        let Some(descriptor) = files.get(entry.file) else {
-            return internal_err!("an encoded scan refers to an unknown file");
-        };
-        let piece = match &entry.piece {
-            Some((points, idx)) => match cuts.get(*points) {
-                Some(cuts) => Some((Arc::clone(cuts), *idx)),
-                None => return internal_err!("an encoded scan refers to unknown splits"),
-            },
-            None => None,
-        };
-        Ok(copy.with_extension(SplitDescriptor { file: Arc::clone(descriptor), piece }))
-    })?;
+    let decode_split = |split: &EncodedSplit| {
+        let (file, reading) =
+            (encoded.files.get(split.file)?, encoded.readings.get(split.reading)?);
+        Some(SplitDescriptor {
+            file: Arc::clone(file),
+            reading: Arc::clone(reading),
+            part: split.part,
+        })
+    };
+    let groups = encoded.groups.iter().map(|splits| {
+        Some(TaskSplits(splits.iter().map(decode_split).collect::<Option<_>>()?).into_group())
+    });
+    let Some(groups) = groups.collect() else {
+        return internal_err!("an encoded scan refers to an unknown file");
+    };
     let config = FileScanConfigBuilder::from(config).with_file_groups(groups).build();
     Ok(DataSourceExec::from_data_source(config))
 }

@@ -228,6 +228,14 @@ impl Error {
             .with_detail(Detail::FarTimestamp)
     }
 
+    /// `column` is a quoted name or a position.
+    #[doc(hidden)]
+    pub fn not_null_violation(column: &str) -> Self {
+        Error::data(format!("NULL in column {column} violates its NOT NULL constraint"))
+            .with_code(ErrorCode::NotNullViolation)
+            .hint("to replace NULL by another value: coalesce(x, 0)")
+    }
+
     #[doc(hidden)]
     pub fn scalar_subquery_rows() -> Self {
         Error::data("scalar subquery returned more than one row")

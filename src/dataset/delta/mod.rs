@@ -36,7 +36,6 @@ use swath_storage::table_format::TableFormat;
 
 pub use self::key_search::KeySearch;
 use super::data_files::{DataFileOpener, UntimedRunner, spell_column};
-use super::layout_cache::Layouts;
 use super::options::AsOf;
 use super::table_functions::files::{numbers, strings};
 use super::table_log::{VersionedTable, parse_timestamp_ms};
@@ -196,18 +195,23 @@ impl DeltaTable {
         let Inner { version, files, opener, .. } = self.0.as_ref();
         let (mut layouts, is_remote) = (opener.layouts(), version.log().url().scheme() != "file");
         let mut listed = Listed::default();
-        if let Some(FooterStore(store)) = footers.filter(|_| is_remote) {
-            layouts.parquet.store = Some(store.clone());
-            if positions.len() >= LISTED_FILES_MIN {
-                let objects = version.log().list_objects(positions.len() * LISTED_PER_FILE_MAX);
-                listed.get_mut().extend(objects.into_iter().map(|it| (it.url.clone(), it)));
-            }
+        layouts.parquet.store = footers.filter(|_| is_remote).map(|it| it.0.clone());
+        // Where footers are not requested from here, a listing saves all requests for files.
+        if is_remote
+            && (footers.is_some() || opener.inspector.is_some())
+            && positions.len() >= LISTED_FILES_MIN
+        {
+            let objects = version.log().list_objects(positions.len() * LISTED_PER_FILE_MAX);
+            listed.get_mut().extend(objects.into_iter().map(|it| (it.url.clone(), it)));
         }
-        let opened = opener.read_each(positions, is_remote, |idx| {
-            self.open_file(&files[*idx], &layouts, &listed)
-        })?;
-        let opened = opened.into_iter().map(|(file, deleted_rows)| {
-            file.with_view(TableView { mapping: version.mapping.clone(), deleted_rows })
+        let found =
+            opener.read_each(positions, is_remote, |idx| self.find_file(&files[*idx], &listed))?;
+        let (sources, deleted): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+        let stored = opener.inspect_files(&sources, &layouts)?.into_iter().zip(positions);
+        let opened = stored.zip(deleted).map(|((file, idx), deleted_rows)| {
+            let partition_values = files[*idx].partition_values.as_slice().into();
+            let view = TableView { mapping: version.mapping.clone(), deleted_rows };
+            DatasetFile { partition_values, ..file }.with_view(view)
         });
         let columns = (version.columns.len(), &version.partition_columns[..]);
         Ok(opener.build_dataset(opened.collect(), columns, count_partitions(files)))
@@ -218,13 +222,8 @@ impl DeltaTable {
         positions.map(|idx| self.0.opener.schema.field(*idx).clone()).collect()
     }
 
-    /// A file with its layout as stored, and its deleted rows.
-    fn open_file(
-        &self,
-        file: &DataFile,
-        layouts: &Layouts<'_>,
-        listed: &Listed,
-    ) -> Result<(DatasetFile, Vec<u64>)> {
+    /// A file, and its deleted rows.
+    fn find_file(&self, file: &DataFile, listed: &Listed) -> Result<(Arc<SourceFile>, Vec<u64>)> {
         let opener = &self.0.opener;
         let (mut location, name) = self.0.version.locate(file)?;
         let missing = || {
@@ -246,13 +245,11 @@ impl DeltaTable {
             FileLocation::Object(url) => listed.lock().remove(url),
             FileLocation::Local(_) => None,
         };
-        let opened = match object {
-            Some(object) => Some(DatasetFile::from_source(SourceFile::object(object), layouts)),
-            None => opener.open_file((location, &name), &opener.storage.objects, layouts)?,
+        let source = match object {
+            Some(object) => Some(Arc::new(SourceFile::object(object))),
+            None => opener.find_file((location, &name), &opener.storage.objects)?,
         };
-        let partition_values = file.partition_values.as_slice().into();
-        let opened = DatasetFile { partition_values, ..opened.ok_or_else(missing)? };
-        Ok((opened, self.0.version.deleted_rows(file)?))
+        Ok((source.ok_or_else(missing)?, self.0.version.deleted_rows(file)?))
     }
 }
 

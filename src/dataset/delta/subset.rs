@@ -20,8 +20,10 @@ impl DeltaTable {
 
     /// A file with its layout as stored, and its deleted rows. Blocks.
     pub fn open_stored(&self, file: &DataFile) -> Result<(DatasetFile, Vec<u64>)> {
-        let layouts = self.0.opener.layouts();
-        self.open_file(file, &layouts, &Default::default())
-            .map_err(|error| self.retry_if_superseded(error))
+        let found = self.find_file(file, &Default::default());
+        let (source, deleted_rows) = found.map_err(|error| self.retry_if_superseded(error))?;
+        let stored = DatasetFile::from_source(source, &self.0.opener.layouts());
+        let partition_values = file.partition_values.as_slice().into();
+        Ok((DatasetFile { partition_values, ..stored }, deleted_rows))
     }
 }

@@ -28,6 +28,7 @@ use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{Counts, FileNote, NoteKind};
 use swath_common::units::unique_names;
 use swath_formats::parquet::{ParquetLayout, TableView, variant};
+use swath_formats::source_file::SourceFile;
 use swath_storage::column_mapping::ColumnMapping;
 use swath_storage::iceberg::{
     ContentFile, Field, Manifest, NameMapping, Snapshot, SnapshotChoice, TableFiles, TableSource,
@@ -229,14 +230,18 @@ impl IcebergTable {
 
     /// A Parquet file with its layout as stored. Blocks.
     fn open_file(&self, file: &ContentFile, layouts: &Layouts<'_>) -> Result<DatasetFile> {
+        Ok(DatasetFile::from_source(self.find_file(file)?, layouts))
+    }
+
+    fn find_file(&self, file: &ContentFile) -> Result<Arc<SourceFile>> {
         let files = &self.0.state.files;
         let (location, name) = files.locate(&file.path)?;
         if let Some(feature) = &file.unsupported {
             return Err(unsupported(&name, feature));
         }
         let objects = files.objects_for(&location);
-        let opened = self.0.opener.open_file((location, &name), &objects, layouts)?;
-        opened.ok_or_else(|| TableFiles::missing_file(&name))
+        let found = self.0.opener.find_file((location, &name), &objects)?;
+        found.ok_or_else(|| TableFiles::missing_file(&name))
     }
 
     /// Data files with the columns of the table and without their deleted rows. Blocks.
@@ -247,9 +252,8 @@ impl IcebergTable {
         budget: &DeleteBudget,
     ) -> Result<Vec<DatasetFile>> {
         let Inner { state, mappings, opener, .. } = self.0.as_ref();
-        let layouts = opener.layouts();
-        let stored =
-            opener.read_each(data, state.files.is_remote, |it| self.open_file(it, &layouts))?;
+        let sources = opener.read_each(data, state.files.is_remote, |it| self.find_file(it))?;
+        let stored = opener.inspect_files(&sources, &opener.layouts())?;
         let deleted = deletes::find_deleted_rows(self, data, &stored, deletes, budget)?;
         Ok(stored.into_iter().zip(deleted).map(|(file, rows)| mappings.apply(file, rows)).collect())
     }

@@ -44,6 +44,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
+pub use parquet_scan::DefersFooters;
 pub(super) use partition_filter::depends_only_on;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub(super) use partition_filter::matching_partitions;
@@ -310,7 +311,7 @@ fn file_scan(
 }
 
 /// Distributes files in order over groups of about the same size, one for each task.
-fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileGroup> {
+pub fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileGroup> {
     let total: u64 = files.iter().map(PartitionedFile::effective_size).sum();
     let task_count = task_count.clamp(1, files.len().max(1)) as u64;
     let mut groups: Vec<Vec<PartitionedFile>> = (0..task_count)

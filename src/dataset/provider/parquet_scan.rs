@@ -38,6 +38,12 @@ use crate::pruning::FilePruner;
 /// about 300 bytes, whether it is known or not.
 const PLANNED_STATISTICS_MAX: usize = 200_000;
 
+/// A session extension: a scan of at least this many files is planned without their footers. Its
+/// tasks prune them, and its statistics are estimated from a sample.
+pub struct DefersFooters {
+    pub file_count_min: usize,
+}
+
 impl DatasetTable {
     /// A scan over Parquet files, or `None` if all of them are pruned.
     pub(super) fn parquet_scan(
@@ -63,6 +69,23 @@ impl DatasetTable {
             return self.derived_scan(state, files, projection, limit, task_count).map(Some);
         }
         let stored = self.stored_columns(projection, pruner);
+        let schema = TableSchema::builder(Arc::new(Schema::new(self.fields_at(&stored))))
+            .with_table_partition_cols(self.file_constants())
+            .with_virtual_columns(Vec::from_iter(self.row_number_name().map(row_number_field)))
+            .build();
+        let readers = self.parquet_readers(state);
+        let deferral = state.config().get_extension::<DefersFooters>();
+        if deferral.is_some_and(|it| files.len() >= it.file_count_min) {
+            let planned = files.iter().map(|file| {
+                let plan = FilePlan { has_unchecked_bounds: true, ..self.plan_of(file)? };
+                Ok(self.plan_file(file, plan).with_extension(Arc::clone(&readers)))
+            });
+            let groups = distribute_files(planned.collect::<Result<_>>()?, task_count);
+            let statistics = Some(self.sample_statistics(files, &stored));
+            let source = Arc::new(parquet_source(schema, readers));
+            let scan = self.build_scan(source, groups, projection, limit, statistics)?;
+            return canonicalize_nan(scan).map(Some);
+        }
         let described = match limit {
             Some(_) => Vec::new(),
             None => self.described_columns(&stored, files.len(), pruner),
@@ -74,14 +97,9 @@ impl DatasetTable {
         if parts.is_empty() {
             return Ok(None);
         }
-        let schema = TableSchema::builder(Arc::new(Schema::new(self.fields_at(&stored))))
-            .with_table_partition_cols(self.file_constants())
-            .with_virtual_columns(Vec::from_iter(self.row_number_name().map(row_number_field)))
-            .build();
         let table = Arc::clone(schema.table_schema());
         let widen = |known: &Statistics| self.widen_statistics(known, &described, &stored);
         let has_room = parts.len() * table.fields().len() <= PLANNED_STATISTICS_MAX;
-        let readers = self.parquet_readers(state);
         let planned = parts.iter().map(|part| {
             self.plan_part(part, has_room.then(|| Arc::new(widen(&part.statistics))), &readers)
         });

@@ -130,6 +130,28 @@ impl DatasetTable {
         Statistics { num_rows: Precision::Inexact(row_count), ..statistics }
     }
 
+    /// Estimates for some files, over the `stored` columns, the constants and the row number. The
+    /// bounds of a sample do not hold for the other files, so there are none.
+    pub(super) fn sample_statistics(&self, files: &[&DatasetFile], stored: &[usize]) -> Statistics {
+        let table = self.known.get_or_init(|| self.table_statistics());
+        let len = |file: &DatasetFile| file.source.identity.len as f64;
+        let share = files.iter().copied().map(len).sum::<f64>()
+            / self.dataset.files.iter().map(len).sum::<f64>().max(1.0);
+        let scale =
+            |count: Precision<usize>| count.to_inexact().map(|it| (it as f64 * share) as usize);
+        let others = self.dataset.columns.len()..table.column_statistics.len();
+        let columns = stored.iter().copied().chain(others).map(|idx| ColumnStatistics {
+            distinct_count: table.column_statistics[idx].distinct_count.to_inexact(),
+            byte_size: scale(table.column_statistics[idx].byte_size),
+            ..ColumnStatistics::new_unknown()
+        });
+        Statistics {
+            num_rows: scale(table.num_rows),
+            total_byte_size: Precision::Absent,
+            column_statistics: columns.collect(),
+        }
+    }
+
     /// The combined statistics of the files, if each of them has statistics.
     pub(super) fn merge_statistics(
         &self,

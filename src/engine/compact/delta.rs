@@ -18,7 +18,7 @@ use swath_dataset::options::{AsOf, ReadOptions};
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::{Dataset, OpenRequest};
 use swath_output::delta::DeltaWrite;
-use swath_output::{FileOptions, PartitionedWriteOptions, WrittenFile};
+use swath_output::{FileOptions, PartitionedWriteOptions, PartitionedWriter, WrittenFile};
 use swath_sql::types::type_names::UTC;
 use swath_storage::delta::DataFile;
 use swath_storage::delta::write::Operation;
@@ -66,7 +66,7 @@ pub(super) fn compact(
         }
         let operation = Operation::Optimize(removed);
         let write = DeltaWrite { table: table.clone(), operation, reads_table: false };
-        let written = rewrite(reader.open_subset(&positions)?, write, job, notes)?;
+        let written = rewrite(reader.open_subset(&positions)?, (location, write), job, notes)?;
         report.files_removed += positions.len() as u64;
         report.bytes_removed += positions.iter().map(|idx| files[*idx].len_bytes).sum::<u64>();
         written.iter().for_each(|file| report.record([], file.len_bytes));
@@ -96,6 +96,7 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
         thread_count: job.runtime.thread_count(),
         notes,
         in_flight: &Default::default(),
+        inspector: job.runtime.remote().inspector(&job.runtime),
     };
     let run = Arc::new(|work: &mut dyn FnMut()| work());
     let log = request.storage.find_delta_log(&request.locations[0])?;
@@ -119,7 +120,10 @@ fn choose_files(files: &[DataFile], job: &Job) -> Vec<Vec<usize>> {
 /// Writes the rows of a dataset in the order of its files, and commits them.
 fn rewrite(
     dataset: Dataset,
-    write: DeltaWrite,
+    #[cfg_attr(not(feature = "cluster"), expect(unused_variables))] (location, write): (
+        &str,
+        DeltaWrite,
+    ),
     job: &Job,
     notes: &Notes,
 ) -> Result<Vec<WrittenFile>> {
@@ -143,7 +147,7 @@ fn rewrite(
         ..PartitionedWriteOptions::default()
     };
     let keys = (dataset.columns.len()..schema.fields().len()).collect();
-    let mut writer = write
+    let writer = write
         .begin(file, options, &schema, keys, &job.storage().objects, notes)?
         .ok_or_else(|| Error::internal("a compaction has no batch"))?;
     let mut state = job.runtime.context().state();
@@ -151,17 +155,23 @@ fn rewrite(
     let runtime = tokio::runtime::Handle::current();
     let plan =
         runtime.block_on(DatasetTable::new(Arc::new(dataset)).scan(&state, None, &[], None))?;
-    let mut batches = execute_stream(plan, state.task_ctx())?;
-    let mut row_count = 0;
-    while let Some(batch) = runtime.block_on(batches.next()).transpose()? {
-        job.commit_point.check()?;
-        row_count += batch.num_rows() as u64;
-        writer.write(&batch)?;
-    }
+    #[cfg(feature = "cluster")]
+    let delegated = job.rewrite_on_executors((location, writer), &plan, notes)?;
+    #[cfg(not(feature = "cluster"))]
+    let delegated = Err(writer);
+    let staged = delegated.or_else(|mut writer: PartitionedWriter| {
+        let mut batches = execute_stream(plan, state.task_ctx())?;
+        while let Some(batch) = runtime.block_on(batches.next()).transpose()? {
+            job.commit_point.check()?;
+            writer.write(&batch)?;
+        }
+        writer.stage()
+    })?;
+    let row_count = staged.row_count();
     if row_count != expected_count {
         return Err(Error::data(format!(
             "cannot compact the table: its files declare {expected_count} rows but have {row_count}"
         )));
     }
-    Ok(writer.finish()?.unwrap_or_default())
+    Ok(staged.commit()?.unwrap_or_default())
 }

@@ -3,9 +3,6 @@
 //! ```text
 //! listing -> small files by directory -> groups that can be merged -> staged files -> commit
 //! ```
-//!
-//! A merged file is closed only when it is no longer small, so each group is left with at most one
-//! small file, and a second run finds nothing to do.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::{self, Metadata};
@@ -21,16 +18,17 @@ use swath_common::platform::paths::canonicalize;
 use swath_common::units::format_first;
 use swath_dataset::listing;
 use swath_formats::compression::Compression;
-use swath_formats::csv::Depth;
 use swath_formats::part_names::is_generated_name;
 use swath_formats::source_file::{Identity, SourceFile};
-use swath_formats::{FileLayout, FormatOptions, InputFormat};
-use swath_output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX};
-use swath_output::{OutputFile, key_and_value};
+use swath_output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX, TaskFiles, TaskStage};
+use swath_output::key_and_value;
+use swath_output::merge::{
+    ContentKey, Input, MergedGroup, Merger, Reason, count_fitting, group_by_key,
+};
 use swath_storage::catalog;
 use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
-use super::{CompactReport, Job, count_fitting, parquet, text};
+use super::{CompactReport, Job};
 
 /// The logs in which other tools record the names of data files.
 const FILE_INDEXES: [&str; 2] = ["_metadata", "_spark_metadata"];
@@ -39,14 +37,13 @@ const NAMES_MAX: usize = 3;
 
 /// A small file that can be merged with others of the same [`MergeKey`].
 pub(super) struct Candidate {
-    pub(super) source: Arc<SourceFile>,
-    pub(super) layout: FileLayout,
+    pub(super) input: Input,
     /// The canonical path.
     path: PathBuf,
     metadata: Metadata,
     stem: String,
     /// With that of the compression, as in `csv.gz`.
-    extension: String,
+    pub(super) extension: String,
 }
 
 /// What the files of a group have in common.
@@ -56,15 +53,6 @@ struct MergeKey {
     permissions: fs::Permissions,
     content: ContentKey,
 }
-
-#[derive(PartialEq)]
-enum ContentKey {
-    Parquet(parquet::Key),
-    Text(text::Key),
-}
-
-/// Why a file is not merged, as a note says it.
-pub(super) type Reason = String;
 
 /// The small files that stay, by reason.
 #[derive(Default)]
@@ -96,7 +84,7 @@ fn report_lost_names<'a>(
     let named = files.filter(|it| {
         !is_generated_name(&it.path.file_name().unwrap_or_default().to_string_lossy())
     });
-    let names: Vec<String> = named.map(|file| file.source.name.clone()).collect();
+    let names: Vec<String> = named.map(|file| file.input.source.name.clone()).collect();
     if names.is_empty() {
         return Ok(());
     }
@@ -171,7 +159,7 @@ pub(super) fn compact(
         if job.options.is_dry_run {
             groups.iter().for_each(|group| estimate(group, job, report));
         } else if !groups.is_empty() {
-            merge_and_commit(&root, &groups, job, &kept, report)?;
+            merge_and_commit(&root, &groups, job, (&kept, notes), report)?;
         }
     }
     kept.report(notes);
@@ -255,7 +243,7 @@ fn group_files(
         for group in groups {
             match &group[..] {
                 [alone] if is_mixed => kept.add(
-                    &alone.source,
+                    &alone.input.source,
                     "no other small file in the directory has the same format, schema, metadata \
                      and permissions",
                 ),
@@ -274,18 +262,6 @@ fn find_file_index(directory: &Path, root: &Path) -> Option<&'static str> {
     parents.find_map(|parent| FILE_INDEXES.into_iter().find(|name| parent.join(name).exists()))
 }
 
-/// Groups items by key, and keeps their order.
-fn group_by_key<K: PartialEq, T>(items: impl IntoIterator<Item = (K, T)>) -> Vec<Vec<T>> {
-    let mut groups: Vec<(K, Vec<T>)> = Vec::new();
-    for (key, item) in items {
-        match groups.iter_mut().rfind(|(known, _)| *known == key) {
-            Some((_, group)) => group.push(item),
-            None => groups.push((key, vec![item])),
-        }
-    }
-    groups.into_iter().map(|(_, group)| group).collect()
-}
-
 fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Candidate), Reason>> {
     job.commit_point.check()?;
     let metadata =
@@ -294,8 +270,8 @@ fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Cand
         let error = Error::data("the file changed after it was listed");
         return Err(error.at(Place::file(&source.name)).transient());
     }
-    let layout = match swath_formats::inspect(source, &FormatOptions::default(), Depth::Deep) {
-        Ok(layout) => layout,
+    let input = match Input::inspect(Arc::clone(source)) {
+        Ok(input) => input,
         Err(error) if error.is_transient() => return Err(error),
         Err(error) => return Ok(Err(error.message().to_string())),
     };
@@ -304,30 +280,25 @@ fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Cand
     // The extension decides how an output file is compressed.
     let suffixes =
         [(Compression::None, ""), (Compression::Gzip, ".gz"), (Compression::Zstd, ".zst")];
-    if !suffixes.contains(&(layout.compression, &name[plain.len()..])) {
+    if !suffixes.contains(&(input.layout.compression, &name[plain.len()..])) {
         return Ok(Err("only gzip in .gz files and Zstandard in .zst files can be written".into()));
     }
     let (stem, extension) = match plain.rsplit_once('.') {
         Some((stem, _)) => (stem, name[stem.len() + 1..].to_string()),
-        None => (plain, format!("{}{}", layout.format.reader().label(), &name[plain.len()..])),
-    };
-    let content = match layout.format {
-        InputFormat::Parquet => parquet::Key::new(&layout).map(ContentKey::Parquet),
-        InputFormat::Csv | InputFormat::Json => {
-            text::Key::new(source, &layout)?.map(ContentKey::Text)
+        None => {
+            (plain, format!("{}{}", input.layout.format.reader().label(), &name[plain.len()..]))
         }
-        format => Err(format!("{format} files are not supported")),
     };
-    Ok(content.map(|content| {
+    Ok(input.content_key()?.map(|content| {
         let permissions = metadata.permissions();
         let key = MergeKey { extension: extension.clone(), permissions, content };
-        let (source, path, stem) = (Arc::clone(source), path.clone(), stem.to_string());
-        (key, Candidate { source, layout, path, metadata, stem, extension })
+        let (path, stem) = (path.clone(), stem.to_string());
+        (key, Candidate { input, path, metadata, stem, extension })
     }))
 }
 
 fn lens<'a>(files: &'a [&Candidate]) -> impl Iterator<Item = u64> + 'a {
-    files.iter().map(|file| file.source.identity.len)
+    files.iter().map(|file| file.input.source.identity.len)
 }
 
 /// Counts what merging would do if it did not change the total size.
@@ -342,7 +313,6 @@ fn estimate(group: &[Candidate], job: &Job, report: &mut CompactReport) {
 }
 
 /// A new file, and the files that it replaces.
-#[derive(Clone)]
 struct Merged<'a> {
     name: String,
     identity: Identity,
@@ -353,25 +323,39 @@ fn merge_and_commit(
     root: &Path,
     groups: &[Vec<Candidate>],
     job: &Job,
-    kept: &Kept,
+    #[cfg_attr(not(feature = "cluster"), expect(unused_variables))] (kept, notes): (&Kept, &Notes),
     report: &mut CompactReport,
 ) -> Result<()> {
-    let commit = Mutex::new(Replacement::begin(root, &job.storage().sandbox, &job.commit_point)?);
-    let task_count = job.runtime.thread_count().clamp(1, groups.len());
-    let merger = Merger { root, job, commit, kept, task_count };
-    let merge = |idx: usize| merger.merge_group(&groups[idx].iter().collect::<Vec<_>>());
+    let mut commit = Replacement::begin(root, &job.storage().sandbox, &job.commit_point)?;
+    let stage = commit.open_task_stage()?;
+    #[cfg(feature = "cluster")]
+    let delegated = job.merge_on_executors((root, &stage), groups, notes)?;
+    #[cfg(not(feature = "cluster"))]
+    let delegated = None;
+    let outcomes = delegated.map_or_else(|| merge_here(groups, &stage, job), Ok)?;
     let mut merged: Vec<Merged<'_>> = Vec::new();
-    for result in in_parallel(groups.len(), task_count, merge) {
-        merged.extend(result.ok_or_else(|| Error::internal("merging files failed"))??);
+    for (group, outcome) in groups.iter().zip(outcomes) {
+        let select = |positions: &[usize]| {
+            let files = positions.iter().map(|at| group.get(*at)).collect::<Option<Vec<_>>>();
+            files.ok_or_else(|| Error::internal("an unknown file was merged"))
+        };
+        for file in select(&outcome.kept)? {
+            kept.add(&file.input.source, "the merged file would be read with other rows or types");
+        }
+        for (name, positions) in &outcome.merged {
+            merged.push(adopt((&stage, name), select(positions)?, root, &mut commit)?);
+        }
     }
+    drop(stage);
     let replaced = merged.iter().flat_map(|file| &file.origins);
     let replaced = replaced.map(|file| (relative(&file.path, root).into(), file.metadata.clone()));
-    let steps = merger.commit.into_inner().publish(replaced.collect())?;
+    let steps = commit.publish(replaced.collect())?;
     merged.iter().for_each(|file| report.record(lens(&file.origins), file.identity.len));
     if let Some(transaction) = &job.transaction {
         transaction.listings.follow_commit(&steps);
         for Merged { name, identity, origins } in &merged {
-            let origins: Vec<&SourceFile> = origins.iter().map(|it| it.source.as_ref()).collect();
+            let origins: Vec<&SourceFile> =
+                origins.iter().map(|it| it.input.source.as_ref()).collect();
             transaction.follow_merge(name, *identity, &origins);
         }
     }
@@ -382,92 +366,44 @@ fn relative<'a>(path: &'a Path, root: &Path) -> &'a Path {
     path.strip_prefix(root).unwrap_or(path)
 }
 
-/// Stages the merged files of one dataset.
-struct Merger<'a> {
-    root: &'a Path,
-    job: &'a Job,
-    commit: Mutex<Replacement>,
-    kept: &'a Kept,
-    /// How many groups are merged at one time.
-    task_count: usize,
+fn merge_here(groups: &[Vec<Candidate>], stage: &TaskStage, job: &Job) -> Result<Vec<MergedGroup>> {
+    let (runtime, storage) = (&job.runtime, job.storage());
+    let task_count = runtime.thread_count().clamp(1, groups.len());
+    let merger = Merger {
+        files: &TaskFiles::new(stage.address().clone(), &storage.sandbox, &storage.objects),
+        target_len_bytes: job.options.target_len_bytes,
+        thread_count: runtime.thread_count() / task_count,
+        memory_bytes: runtime.row_group_len_max_bytes() / task_count,
+        commit_point: &job.commit_point,
+    };
+    let outcomes = in_parallel(groups.len(), task_count, |idx| {
+        let inputs = Vec::from_iter(groups[idx].iter().map(|file| &file.input));
+        merger.merge_group(&inputs, &groups[idx][0].extension)
+    });
+    let failed = || Err(Error::internal("merging files failed"));
+    let outcomes =
+        outcomes.into_iter().map(|it| it.unwrap_or_else(failed)).collect::<Result<_>>()?;
+    merger.files.keep().map(|()| outcomes)
 }
 
-impl Merger<'_> {
-    fn merge_group<'c>(&self, mut files: &[&'c Candidate]) -> Result<Vec<Merged<'c>>> {
-        let mut merged = Vec::new();
-        while let [first, _, ..] = files {
-            let directory = relative(first.path.parent().unwrap_or(self.root), self.root);
-            let file = self.commit.lock().create(
-                &directory.to_string_lossy(),
-                &first.stem,
-                &first.extension,
-            )?;
-            let output = Output { file: &file, job: self.job, task_count: self.task_count };
-            let count = match first.layout.format {
-                InputFormat::Parquet => Some(parquet::merge(files, &output)?),
-                _ => text::merge(files, &output)?,
-            };
-            let Some(count) = count else {
-                self.commit.lock().discard(file);
-                merged.extend(self.merge_by_types(files)?);
-                break;
-            };
-            fs::set_permissions(file.target(), first.metadata.permissions())
-                .map_err(|error| Error::cannot_write(file.target(), &error))?;
-            let origins = files[..count].iter().map(|it| (it.path.as_path(), &it.metadata));
-            self.commit.lock().set_origins(&file, origins);
-            let name = file.target().file_name().unwrap_or_default().to_string_lossy();
-            merged.push(Merged {
-                name: name.strip_suffix(STAGED_SUFFIX).unwrap_or(&name).to_string(),
-                identity: Identity::from_path(file.target(), &output.metadata()?),
-                origins: files[..count].to_vec(),
-            });
-            files = &files[count..];
-        }
-        Ok(merged)
-    }
-
-    /// Merges text files that would be read differently as one file, in groups of equal types.
-    fn merge_by_types<'c>(&self, files: &[&'c Candidate]) -> Result<Vec<Merged<'c>>> {
-        let groups = group_by_key(files.iter().map(|file| (text::types(&[&file.layout]), *file)));
-        if groups.len() == 1 {
-            let reason = "the merged file would be read with other rows or types";
-            files.iter().for_each(|file| self.kept.add(&file.source, reason));
-            return Ok(Vec::new());
-        }
-        let merged: Result<Vec<_>> = groups.iter().map(|group| self.merge_group(group)).collect();
-        Ok(merged?.concat())
-    }
-}
-
-/// A merged file that is being written.
-pub(super) struct Output<'a> {
-    pub(super) file: &'a OutputFile,
-    pub(super) job: &'a Job,
-    /// How many outputs share the threads and the memory.
-    pub(super) task_count: usize,
-}
-
-impl Output<'_> {
-    /// Passes runs of files to `append` until the output is no longer small, and returns how many
-    /// files it has passed. The output is measured because it can be far smaller than its inputs.
-    pub(super) fn fill(
-        &self,
-        files: &[&Candidate],
-        mut append: impl FnMut(&[&Candidate]) -> Result<()>,
-    ) -> Result<usize> {
-        let (options, mut count, mut len) = (&self.job.options, 0, 0);
-        while count < files.len() && options.is_small(len) {
-            let end = count + count_fitting(lens(&files[count..]), options.target_len_bytes - len);
-            append(&files[count..end])?;
-            (count, len) = (end, self.metadata()?.len());
-        }
-        Ok(count)
-    }
-
-    pub(super) fn metadata(&self) -> Result<Metadata> {
-        // The stage is gone if another writer has replaced the directory.
-        let path = self.file.target();
-        fs::metadata(path).map_err(|error| Error::io("write", &path.to_string_lossy(), &error))
-    }
+/// Makes a file of a stage the replacement for its origins.
+fn adopt<'a>(
+    (stage, name): (&TaskStage, &str),
+    origins: Vec<&'a Candidate>,
+    root: &Path,
+    commit: &mut Replacement,
+) -> Result<Merged<'a>> {
+    let first = origins.first().ok_or_else(|| Error::internal("a merged file has no origin"))?;
+    let directory = relative(first.path.parent().unwrap_or(root), root).to_string_lossy();
+    let file = commit.create(&directory, &first.stem, &first.extension)?;
+    fs::set_permissions(file.target(), first.metadata.permissions())
+        .map_err(|error| Error::cannot_write(file.target(), &error))?;
+    commit.set_origins(&file, origins.iter().map(|it| (it.path.as_path(), &it.metadata)));
+    let path = stage.move_file(name, file)?;
+    // The stage is gone if another writer has replaced the directory.
+    let metadata =
+        fs::metadata(&path).map_err(|it| Error::io("write", &path.to_string_lossy(), &it))?;
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.strip_suffix(STAGED_SUFFIX).unwrap_or(&name).to_string();
+    Ok(Merged { name, identity: Identity::from_path(&path, &metadata), origins })
 }

@@ -3,11 +3,11 @@
 //! Invariant: the table has the same rows, types and values before and after. Files for which that
 //! cannot be ensured stay as they are, with a note.
 
+#[cfg(feature = "cluster")]
+mod delegated;
 #[cfg(feature = "delta")]
 mod delta;
 mod directory;
-mod parquet;
-mod text;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ impl CompactOptions {
     }
 
     fn is_small(&self, len_bytes: u64) -> bool {
-        len_bytes.saturating_mul(2) < self.target_len_bytes
+        swath_output::merge::is_small(len_bytes, self.target_len_bytes)
     }
 }
 
@@ -161,16 +161,6 @@ pub(super) fn optimize(location: &str, executor: &Executor) -> Result<[u64; 4]> 
     executor.storage.follow_maintenance(location)?;
     report.notes.iter().for_each(|note| executor.notes.add(note.kind, note.message.clone()));
     Ok([report.files_removed, report.files_added, report.bytes_removed, report.bytes_added])
-}
-
-/// How many of the first files fit into `room` bytes; at least one.
-fn count_fitting(lens: impl IntoIterator<Item = u64>, room: u64) -> usize {
-    let mut total = 0_u64;
-    let fits = |len: &u64| {
-        total = total.saturating_add(*len);
-        total <= room
-    };
-    lens.into_iter().take_while(fits).count().max(1)
 }
 
 /// Runs a compaction that is not part of a statement.

@@ -214,6 +214,7 @@ impl DatasetOpener {
             thread_count: engine.options.thread_count(),
             notes: &notes,
             in_flight: &executor.in_flight,
+            inspector: executor.remote.inspector(&executor.runtime),
         };
         let read_set = usage.read_set.as_ref();
         if let Some(reads) = read_set {

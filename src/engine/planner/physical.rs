@@ -12,7 +12,7 @@ use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalType;
-use swath_dataset::provider::{decode_categoricals, file_count};
+use swath_dataset::provider::{DefersFooters, decode_categoricals, file_count};
 use swath_exec::aggregate_cache::{self, AggregateCache};
 use swath_optimizer::logical::shared_ctes::{self, SharedCte};
 use swath_optimizer::logical::{constant_rows, decode_dictionaries, tie_break};
@@ -28,6 +28,9 @@ use super::single_task::prefers_single_task;
 use super::{Planned, Planner};
 use crate::catalog::logical_types::with_embedded_json;
 use crate::runtime::borrowed_state::truncate_start_time;
+
+/// On a cluster, only the executors read the footers of a scan of this many files.
+const DEFERRED_FOOTERS_MIN: usize = 1000;
 
 impl Planner<'_> {
     /// Plans a desugared query over the open tables.
@@ -192,6 +195,12 @@ impl Planner<'_> {
         if let Some(view) = self.views.aggregate_cache() {
             let footers = swath_dataset::delta::FooterStore(view.store().clone());
             state.config_mut().set_extension(Arc::new(footers));
+        }
+        let settings = self.executor.runtime.settings();
+        // The limit is on the bytes that remain after pruning.
+        if target == PlanTarget::Cluster && settings.max_scan_bytes.is_none() {
+            let file_count_min = DEFERRED_FOOTERS_MIN.div_ceil(settings.threshold_divisor as usize);
+            state.config_mut().set_extension(Arc::new(DefersFooters { file_count_min }));
         }
         let passes = Passes { target, cache };
         passes.configure(&mut state);

@@ -1,12 +1,10 @@
 //! Streams of batches, as plans produce them and as the reader of a result receives them.
 
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 
-use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::array::RecordBatch;
 use futures::FutureExt;
-use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::error::{Error, Result};
 
 pub(crate) type Batches = futures::stream::BoxStream<'static, Result<RecordBatch>>;
 
@@ -28,14 +26,4 @@ pub(crate) async fn catch_panic<T>(work: impl Future<Output = T>) -> Result<T> {
         Error::internal(format!("the statement failed unexpectedly: {text}"))
             .hint("this is a bug in swath or DataFusion; please report it")
     })
-}
-
-/// The same columns under the schema of the result.
-pub(crate) fn relabel(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
-    if batch.schema_ref() == schema {
-        return Ok(batch.clone());
-    }
-    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-    RecordBatch::try_new_with_options(Arc::clone(schema), batch.columns().to_vec(), &options)
-        .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
 }

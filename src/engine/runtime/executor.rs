@@ -13,6 +13,7 @@ use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stre
 use futures::{StreamExt, TryFutureExt};
 use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
+use swath_common::relabel::relabel;
 use swath_common::scan_budget::ScanBudget;
 use swath_dataset::file_selection::FileSelection;
 use swath_dataset::listing::StorageContext;
@@ -23,7 +24,7 @@ use swath_formats::parquet::InFlight;
 use swath_functions::bounds::Bounds;
 use swath_optimizer::trace;
 
-use super::batches::{Batches, relabel};
+use super::batches::Batches;
 use super::borrowed_state::BorrowedState;
 use super::cancel::Cancellation;
 use super::handle::{Handle, PlanRelease, Running, WatchedPlan};
@@ -112,11 +113,11 @@ impl Executor {
         plan: Arc<dyn ExecutionPlan>,
         schema: SchemaRef,
     ) -> Result<Batches> {
-        Ok(self.start_plan(plan).await?.map(move |batch| relabel(&batch?, &schema)).boxed())
+        Ok(self.start_plan(plan)?.map(move |batch| relabel(&batch?, &schema)).boxed())
     }
 
-    async fn start_plan(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
-        let (plan, release) = self.prepare_to_run(plan).await?;
+    fn start_plan(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
+        let (plan, release) = self.prepare_to_run(plan)?;
         let batches = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;
         let batches = batches.map(move |batch| {
             let _held = &release;
@@ -149,26 +150,32 @@ impl Executor {
         self.scan_budget.charge(len_bytes, scans().map(|scan| scan.file_count).sum())
     }
 
-    /// Checks the scan limit of a plan, attaches progress reporting, and sends it to the cluster if
-    /// there is one.
-    async fn prepare_to_run(
+    /// Checks the scan limit of a plan, and attaches progress reporting.
+    pub(crate) fn watch(
         &self,
-        physical: Arc<dyn ExecutionPlan>,
-    ) -> Result<(Arc<dyn ExecutionPlan>, PlanRelease)> {
-        self.check_scan(&physical)?;
-        announce_scans(&physical, self);
-        let progress = RemoteProgress::default();
-        let context = self.runtime.task_context();
+        physical: &Arc<dyn ExecutionPlan>,
+        progress: &RemoteProgress,
+    ) -> Result<PlanRelease> {
+        self.check_scan(physical)?;
+        announce_scans(physical, self);
         self.cancellation.handle.watch(Some(Running {
-            plan: WatchedPlan::Live(Arc::clone(&physical)),
+            plan: WatchedPlan::Live(Arc::clone(physical)),
             notes: self.notes.clone(),
-            memory: Arc::clone(context.memory_pool()),
+            memory: Arc::clone(self.runtime.task_context().memory_pool()),
             started: self.started,
             remote: progress.clone(),
         }));
-        let release = PlanRelease::new(&self.cancellation.handle, &physical, self.runtime.engine());
-        let options = context.session_config().options();
-        Ok((self.remote.submit(physical, options, &self.notes, &progress).await?, release))
+        Ok(PlanRelease::new(&self.cancellation.handle, physical, self.runtime.engine()))
+    }
+
+    /// Watches a plan, and sends it to the cluster if there is one.
+    fn prepare_to_run(
+        &self,
+        physical: Arc<dyn ExecutionPlan>,
+    ) -> Result<(Arc<dyn ExecutionPlan>, PlanRelease)> {
+        let progress = RemoteProgress::default();
+        let release = self.watch(&physical, &progress)?;
+        Ok((self.remote.submit(physical, &self.runtime, &self.notes, &progress)?, release))
     }
 
     /// Runs a plan while its statement is being planned. Returns the batches of each partition.
@@ -178,7 +185,7 @@ impl Executor {
     ) -> Result<Vec<Vec<RecordBatch>>> {
         // This is execution, so it does not count as planning time.
         let _paused = self.timer.pause();
-        let (plan, _release) = self.prepare_to_run(physical).await?;
+        let (plan, _release) = self.prepare_to_run(physical)?;
         let batches = collect_partitioned(Arc::clone(&plan), self.task_context(&plan));
         self.cancellation.bounded(async { Ok(batches.await?) }).await
     }
@@ -186,6 +193,6 @@ impl Executor {
     /// Starts a plan whose rows the statement itself consumes.
     pub(crate) async fn stream_rows(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
         let _paused = self.timer.pause();
-        self.start_plan(plan).await
+        self.start_plan(plan)
     }
 }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use datafusion::common::config::ConfigOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::Result;
 use swath_common::notes::Notes;
+use swath_dataset::remote_inspection::RemoteInspector;
 use swath_exec::progress::RemoteProgress;
-use swath_exec::stage_graph::StageGraph;
+
+use super::session_runtime::SessionRuntime;
 
 /// A cluster, if there is one; none is ever set in a build without the feature.
 #[derive(Debug, Clone, Default)]
@@ -66,28 +67,39 @@ impl Remote {
         Ok(if self.is_set() { swath_optimizer::apply_executor_rules(plan)? } else { plan })
     }
 
-    /// The stages into which the cluster will split a plan, or `None` if it would run locally.
-    pub(crate) fn stages(
+    /// What runs the jobs of a statement, if there is a cluster.
+    pub(crate) fn client(
         &self,
-        plan: &Arc<dyn ExecutionPlan>,
-        options: &ConfigOptions,
-    ) -> Result<Option<StageGraph>> {
-        match self.is_set() {
-            true => swath_cluster::stages(plan, options),
-            false => Ok(None),
-        }
+        runtime: &SessionRuntime,
+        notes: &Notes,
+        progress: &RemoteProgress,
+    ) -> Option<swath_cluster::JobClient> {
+        Some(swath_cluster::JobClient {
+            cluster: self.cluster.clone()?,
+            context: runtime.task_context(),
+            notes: notes.clone(),
+            progress: progress.clone(),
+            threshold_divisor: runtime.settings().threshold_divisor,
+        })
+    }
+
+    pub(crate) fn inspector(&self, runtime: &SessionRuntime) -> Option<Arc<dyn RemoteInspector>> {
+        // The caller blocks its thread until the job has ended.
+        let flavor = tokio::runtime::Handle::try_current().ok()?.runtime_flavor();
+        let client = self.client(runtime, &Notes::default(), &RemoteProgress::default())?;
+        (flavor == tokio::runtime::RuntimeFlavor::MultiThread).then(|| Arc::new(client) as _)
     }
 
     /// The plan to execute: one that runs `plan` on the cluster, if there is one.
-    pub(crate) async fn submit(
+    pub(crate) fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        options: &ConfigOptions,
+        runtime: &SessionRuntime,
         notes: &Notes,
         progress: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        match &self.cluster {
-            Some(cluster) => swath_cluster::submit(plan, options, cluster, notes, progress).await,
+        match self.client(runtime, notes, progress) {
+            Some(client) => Ok(client.place(&plan, None)?.start()),
             None => Ok(plan),
         }
     }
@@ -110,18 +122,14 @@ impl Remote {
         Ok(state)
     }
 
-    pub(crate) fn stages(
-        &self,
-        _plan: &Arc<dyn ExecutionPlan>,
-        _options: &ConfigOptions,
-    ) -> Result<Option<StageGraph>> {
-        Ok(None)
+    pub(crate) fn inspector(&self, _: &SessionRuntime) -> Option<Arc<dyn RemoteInspector>> {
+        None
     }
 
-    pub(crate) async fn submit(
+    pub(crate) fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        _options: &ConfigOptions,
+        _runtime: &SessionRuntime,
         _notes: &Notes,
         _progress: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {

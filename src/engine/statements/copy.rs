@@ -20,9 +20,9 @@ use crate::runtime::read_set::ReadSet;
 use crate::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
 use crate::runtime::shared::blocking;
 use crate::table::files::copy_constraints::{open_existing, stage_checked};
-use crate::write::Target;
 use crate::write::options::OptionValue;
 use crate::write::writer::StagedWrite;
+use crate::write::{Target, WrittenQuery};
 
 pub(super) async fn run_copy(
     planner: &mut Planner<'_>,
@@ -128,7 +128,8 @@ impl PlannedWrite {
     }
 
     pub(super) async fn stage(self, planner: &Planner<'_>) -> Result<StagedWrite> {
-        let PlannedWrite { target, schema, plan, existing } = self;
+        let PlannedWrite { mut target, schema, plan, existing } = self;
+        target.query = Some(WrittenQuery { plan: Arc::clone(&plan), is_checked: false });
         planner.executor.timer.check()?;
         let deliver = target.is_pipe().then(|| prepare_delivery(&plan, &planner.executor));
         let rows = planner.executor.execute_lazily(plan, Arc::clone(&schema));

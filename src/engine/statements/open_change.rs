@@ -77,6 +77,14 @@ impl<'a> OpenChange<'a> {
         Ok(OpenChange { written, table, target })
     }
 
+    /// The files that an INSERT adds to.
+    pub(super) fn appended_files(&mut self) -> Option<&mut crate::write::Target> {
+        match &mut self.target {
+            Target::Append(target) => target.writer.target(),
+            Target::Change(_) | Target::Foreign(..) => None,
+        }
+    }
+
     pub(super) fn table(&self) -> ChangedTable<'_> {
         let (definition, rows) = match &self.target {
             Target::Append(target) => (&target.definition, None),

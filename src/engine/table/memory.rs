@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use swath_common::error::Result;
+use swath_common::relabel::relabel;
 use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::change::Verb;
 
@@ -19,7 +20,6 @@ use super::validator::Validator;
 use super::{AppendTarget, Staged, Table, not_a_table};
 use crate::catalog::memory_tables::{TableDetails, has_late_defaults};
 use crate::catalog::zoned_table::ZonedTable;
-use crate::runtime::batches::relabel;
 
 pub(crate) struct MemoryTable {
     pub(crate) name: TableReference,

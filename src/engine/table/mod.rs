@@ -32,6 +32,7 @@ use self::alter::BindAlter;
 use self::change::ChangeTarget;
 use self::context::Context;
 use super::runtime::shared::blocking;
+use crate::write::Target;
 
 /// The rows that a statement writes.
 pub(super) type NewRows<'a> = LocalBoxStream<'a, Result<RecordBatch>>;
@@ -67,6 +68,11 @@ pub(super) trait Appender {
     /// The parts of the record of the files that COPY INTO has loaded.
     fn load_record(&mut self) -> Result<HashSet<String>>;
 
+    /// The directory or the Delta table that gets the rows, if they go to one.
+    fn target(&mut self) -> Option<&mut Target> {
+        None
+    }
+
     /// Writes rows that have the columns of the table, with the types of `schema`. `load` is added
     /// to the record in the same commit.
     async fn stage(
@@ -80,7 +86,11 @@ pub(super) trait Appender {
 
 /// A complete change that no reader sees yet. Dropping it leaves the table as it was.
 #[must_use]
-pub(super) struct Staged(Box<dyn FnOnce() -> Result<()> + Send>);
+pub(super) struct Staged {
+    commit: Box<dyn FnOnce() -> Result<()> + Send>,
+    /// The number of rows that were appended to files.
+    pub(super) written_count: Option<u64>,
+}
 
 impl Staged {
     /// `commit` must pass the commit point. It runs on a thread that may block.
@@ -88,12 +98,12 @@ impl Staged {
     /// Call this outside `#[async_trait]` methods. In each of those, rustc proves anew that the
     /// whole engine is `Send`, which takes over ten seconds; see `common::forward_scan`.
     fn new(commit: impl FnOnce() -> Result<()> + Send + 'static) -> Self {
-        Staged(Box::new(commit))
+        Staged { commit: Box::new(commit), written_count: None }
     }
 
     /// A conflict with another writer is a transient error with the code `SerializationFailure`.
     pub(super) async fn commit(self) -> Result<()> {
-        blocking(self.0).await
+        blocking(self.commit).await
     }
 }
 

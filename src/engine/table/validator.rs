@@ -32,6 +32,11 @@ impl Validator {
         Ok(Validator { schema: Arc::clone(&table.schema), generated, checks, keys })
     }
 
+    /// Whether it does more than enforce NOT NULL, which the writer of a Delta table does too.
+    pub(crate) fn needs_rows(&self) -> bool {
+        self.generated.is_some() || self.checks.is_some() || self.keys.has_keys()
+    }
+
     /// Computes the generated columns of rows that start with the columns of the table.
     pub(crate) fn complete(&self, rows: RecordBatch) -> Result<RecordBatch> {
         let Some((positions, projection)) = &self.generated else { return Ok(rows) };
@@ -80,9 +85,7 @@ pub(crate) fn check_not_null(field: &Field, column: &ArrayRef) -> Result<()> {
     if field.is_nullable() || column.logical_null_count() == 0 {
         return Ok(());
     }
-    Err(Error::data(format!("NULL in column `{}` violates its NOT NULL constraint", field.name()))
-        .with_code(ErrorCode::NotNullViolation)
-        .hint("to replace NULL by another value: coalesce(x, 0)"))
+    Err(Error::not_null_violation(&format!("`{}`", field.name())))
 }
 
 /// Converts columns to the representation that a table has, and checks its NOT NULL constraints.

@@ -3,6 +3,8 @@
 //! Nothing is visible until all files are complete, so a failed statement can be retried.
 
 mod append_check;
+#[cfg(feature = "cluster")]
+pub(super) mod delegated;
 #[cfg(feature = "delta")]
 mod delta;
 mod existing_files;
@@ -25,6 +27,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::files::is_stdout;
 use swath_common::platform::paths::{path_text, portable_path};
@@ -82,6 +85,16 @@ pub(super) struct Target {
     depends_on_rows: bool,
     /// Set for COPY INTO.
     pub(super) load: Option<load::LoadedColumns>,
+    /// Where the rows come from, if that is one plan. Executors may then write them.
+    pub(super) query: Option<WrittenQuery>,
+}
+
+#[derive(Debug, Clone)]
+#[cfg_attr(not(feature = "cluster"), expect(dead_code))]
+pub(super) struct WrittenQuery {
+    pub(super) plan: Arc<dyn ExecutionPlan>,
+    /// Whether the statement checks, completes or returns the rows on their way.
+    pub(super) is_checked: bool,
 }
 
 /// How rows are written into a directory.
@@ -220,6 +233,7 @@ impl Target {
             is_insert: false,
             depends_on_rows: false,
             load: None,
+            query: None,
         }
     }
 

@@ -19,6 +19,8 @@ use swath_output::{
 };
 use tokio::sync::mpsc;
 
+#[cfg(feature = "cluster")]
+use super::delegated::DelegatedWrite;
 use super::immediate::{check_immediate_write, report_immediate_write};
 use super::null_partitions::find_null_word_keys;
 use super::padded_keys::find_padded_keys;
@@ -78,6 +80,11 @@ impl Target {
         self.record_inputs(&read_set);
         check_path_keys(planner, &self).await?;
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
+        #[cfg(feature = "cluster")]
+        let delegated = Box::pin(DelegatedWrite::plan(executor, &self, &schema)).await?;
+        #[cfg(not(feature = "cluster"))]
+        let delegated: Option<()> = None;
+        self.query = None;
         let mut warning_guard = self.guard.take_if(|_| self.existing.is_none());
         let mut read_back = ReadBack::new(&self, &schema).map(Box::new);
         let padded_keys = find_padded_keys(planner, &self, &schema).await;
@@ -104,28 +111,45 @@ impl Target {
             executor.has_emitted_rows.store(true, Ordering::Relaxed);
         }
         // Types that were inferred from no rows must not become those of a new target.
-        while first.is_none() && self.load.as_ref().is_some_and(|load| load.stored.is_empty()) {
+        let needs_rows = self.load.as_ref().is_some_and(|load| load.stored.is_empty());
+        while first.is_none() && needs_rows && delegated.is_none() {
             let Some(batch) = batches.try_next().await? else { return Ok(staged) };
             first = (batch.num_rows() > 0).then_some(batch);
         }
         let (format, open_output) = (self.format, runtime.engine().options.open_output);
+        let given = Arc::clone(&schema);
+        let begin = move || {
+            if self.overwrites_file {
+                replaced.observe_file(&self.path);
+            }
+            Writer::begin(&self, &given, commit_point, &notes, open_output)
+        };
+        let Some(writer) = blocking(begin).await? else {
+            return Ok(StagedWrite { files: Unpublished::Duplicate, ..staged });
+        };
+        let mut shapes = read_back.as_mut().map(|it| &mut it.shapes);
+        let written = match (delegated, writer) {
+            #[cfg(feature = "cluster")]
+            (Some(write), Writer::Directory { files, guard, commit_point }) => {
+                let run = Box::pin(write.run(executor, (files, schema), shapes.as_deref_mut()));
+                run.await?.map_err(|files| Writer::Directory { files, guard, commit_point })
+            }
+            (_, writer) => Err(writer),
+        };
         let batches = futures::stream::iter(first.map(Ok)).chain(batches).inspect_ok(|batch| {
             if let Some(loss) = format.describe_loss(batch) {
                 executor.notes.add(NoteKind::Lost, loss);
             }
             warning_guard.iter_mut().for_each(|guard| guard.warn(batch, &executor.notes));
-            read_back.iter_mut().for_each(|read_back| read_back.observe(batch));
+            shapes.iter_mut().for_each(|shapes| shapes.observe(batch));
         });
-        let begin = move || {
-            if self.overwrites_file {
-                replaced.observe_file(&self.path);
-            }
-            Writer::begin(&self, &schema, commit_point, &notes, open_output)
+        staged.files = match written {
+            Ok(files) => Unpublished::Directory(files),
+            Err(writer) => fill(writer, batches).await?,
         };
-        staged.files = match blocking(begin).await? {
-            Some(writer) => fill(writer, batches).await?,
-            None => return Ok(StagedWrite { files: Unpublished::Duplicate, ..staged }),
-        };
+        if needs_rows && staged.row_count() == 0 {
+            return Ok(StagedWrite { files: Unpublished::Nothing, ..staged });
+        }
         if let Some(read_back) = read_back {
             let files = match &staged.files {
                 Unpublished::Directory(files) => files.files(),

@@ -95,6 +95,7 @@ impl CacheKey {
             skipped_ranges: _,
             statistics: _,
             dataset_file_count: _,
+            has_unchecked_bounds: _,
         } = file.extension::<FilePlan>()?
         else {
             return None;

@@ -40,7 +40,7 @@ use crate::ordered_coalesce;
 use crate::parquet_scan::FALLBACK_FILES;
 use crate::range_join::RangeJoinExec;
 use crate::shared_subplan::SharedSubplanExec;
-use crate::stage_graph::{Exchange, Measured, Scan, Stage, StageGraph};
+use crate::stage_graph::{Exchange, Measured, Placement, Scan, Stage, StageGraph};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -51,7 +51,17 @@ pub fn split(plan: &Plan, measured: bool) -> StageGraph {
 
 /// The same for a plan that runs after the stages of `graph`.
 pub fn split_after(graph: StageGraph, plan: &Plan, measured: bool) -> StageGraph {
-    let mut splitter = StageSplitter { graph, measured, shared: HashMap::new() };
+    split_with_shared(graph, plan, measured, HashMap::new())
+}
+
+/// The same if `graph` has the stages of some shared subplans, whose IDs are given by identity.
+pub fn split_with_shared(
+    graph: StageGraph,
+    plan: &Plan,
+    measured: bool,
+    shared: HashMap<usize, usize>,
+) -> StageGraph {
+    let mut splitter = StageSplitter { graph, measured, shared };
     splitter.stage(plan, Exchange::Answer);
     splitter.graph
 }
@@ -97,6 +107,7 @@ impl StageSplitter {
             len_estimate_bytes: estimate(|statistics| statistics.total_byte_size)
                 .or_else(|| Some(row_estimate?.saturating_mul(row_len_bytes(top)))),
             measured: self.measured.then(|| measure(top, &builder.nodes)),
+            placement: None,
         });
         id
     }
@@ -167,9 +178,10 @@ pub fn describe_planned_stage(
 ) -> Stage {
     let mut builder = StageBuilder::default();
     walk_planned(top, &mut builder, input);
+    let task_count = top.output_partitioning().partition_count();
     Stage {
         id,
-        task_count: top.output_partitioning().partition_count(),
+        task_count,
         inputs: builder.inputs,
         scans: builder.nodes.iter().flat_map(scans_below).collect(),
         pipelines: builder.pipelines,
@@ -177,6 +189,7 @@ pub fn describe_planned_stage(
         row_estimate: None,
         len_estimate_bytes: None,
         measured: None,
+        placement: Some(if task_count == 1 { Placement::OneTask } else { Placement::Executors }),
     }
 }
 
@@ -332,6 +345,7 @@ pub fn draw(graph: &StageGraph) -> String {
             let _ = write!(text, ", about {}", format_counted(rows, "row"));
             text.extend(stage.len_estimate_bytes.map(|len| format!(", {}", format_bytes(len))));
         }
+        text.push_str(show_placement(stage));
         if let Some(measured) = &stage.measured {
             let _ = write!(text, "  [{}]", show_measured(measured));
         }
@@ -348,15 +362,27 @@ pub fn draw(graph: &StageGraph) -> String {
     text
 }
 
+/// The mark of a stage that does not use the whole cluster.
+pub fn show_placement(stage: &Stage) -> &'static str {
+    match stage.placement {
+        Some(Placement::OneTask) => " [not distributed]",
+        Some(Placement::Client) => " [on the client]",
+        Some(Placement::Executors) | None => "",
+    }
+}
+
 /// Formats the metrics of a stage.
 pub fn show_measured(measured: &Measured) -> String {
     let mut parts = vec![format_counted(measured.row_count, "row")];
     if measured.read_bytes > 0 {
         parts.push(format!("{} read", format_bytes(measured.read_bytes)));
     }
+    parts.extend(measured.shuffled_bytes.map(|len| format!("{} shuffled", format_bytes(len))));
     parts.push(format!("{:.1} ms compute time", measured.work_seconds * 1e3));
-    if let Some(skew) = measured.skew {
-        parts.push(format!("slowest task {skew:.1}x the median"));
+    let time = measured.slowest_task_seconds.map(|it| format!("{:.0} ms", it * 1e3));
+    match (time, measured.skew.map(|skew| format!("{skew:.1}x the median"))) {
+        (Some(time), Some(skew)) => parts.push(format!("slowest task {time} ({skew})")),
+        (time, skew) => parts.extend(time.or(skew).map(|it| format!("slowest task {it}"))),
     }
     if measured.spilled_bytes > 0 {
         parts.push(format!("{} spilled", format_bytes(measured.spilled_bytes)));

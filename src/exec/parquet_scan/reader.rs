@@ -102,8 +102,9 @@ impl FileReader {
         if plan.file.as_object().is_some() && has_bloom_filters(&program, footer) {
             return Ok(None);
         }
-        let has_bounds =
-            footer.spans.len() > 1 || task.has_dynamic_filter && file.statistics.is_none();
+        let has_bounds = footer.spans.len() > 1
+            || plan.has_unchecked_bounds
+            || task.has_dynamic_filter && file.statistics.is_none();
         let order = source.preferred_order.as_ref().filter(|_| has_bounds);
         let reader = FileReader {
             task: Arc::clone(task),

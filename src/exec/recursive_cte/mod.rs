@@ -165,17 +165,18 @@ impl Recursion {
 
     /// A copy of a part of the step that has no state, and whose scans hold the collected rows.
     /// `renewed` has the copies of shared subplans, by their identity.
-    fn renew(&self, plan: &Plan, renewed: &mut HashMap<usize, Plan>) -> Result<Plan> {
+    fn renew(&self, plan: &Plan, renewed: &mut HashMap<usize, SharedSubplanExec>) -> Result<Plan> {
         let copy = Arc::clone(plan).transform_up(|operator| {
             if let Some(shared) = operator.downcast_ref::<SharedSubplanExec>()
                 && shared.work_tables.iter().any(|(name, _)| name == self.query.name())
             {
-                if let Some(known) = renewed.get(&shared.identity()) {
-                    return Ok(Transformed::yes(Arc::clone(known)));
+                if !renewed.contains_key(&shared.identity()) {
+                    let copy = shared.with_inner(self.renew(shared.inner(), renewed)?);
+                    renewed.insert(shared.identity(), copy);
                 }
-                let copy = shared.with_inner(self.renew(shared.inner(), renewed)?);
-                renewed.insert(shared.identity(), Arc::clone(&copy));
-                return Ok(Transformed::yes(copy));
+                let partition_count = shared.properties().partitioning.partition_count();
+                let consumer = renewed[&shared.identity()].new_consumer(partition_count);
+                return Ok(Transformed::yes(Arc::new(consumer)));
             }
             if let Some(scan) = operator.downcast_ref::<WorkTableScanExec>()
                 && scan.cte_name() == self.query.name()

@@ -8,15 +8,17 @@
 mod table;
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::runtime::SpawnedTask;
+use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
-use datafusion::common::{DataFusionError, Result, exec_datafusion_err};
+use datafusion::common::{DataFusionError, Result, Statistics, exec_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
 use datafusion::physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr};
@@ -26,14 +28,14 @@ use datafusion::physical_plan::metrics::{
 };
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SpillManager,
+    DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SpillManager, StatisticsArgs,
     execute_stream_partitioned,
 };
 use futures::future::{BoxFuture, Shared};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
-pub use table::{SharedTable, column_name, numbered_schema};
+pub use table::{PartitionsSharedRows, SharedTable, column_name, numbered_schema};
 
 use crate::recursive_cte::{WorkTables, find_work_tables};
 
@@ -80,6 +82,8 @@ pub struct SharedSubplanExec {
     /// The work tables of enclosing recursions that `inner` reads.
     pub(crate) work_tables: WorkTables,
     state: Arc<State>,
+    /// The estimated number of rows, on a cluster.
+    pub row_estimate: Option<usize>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
@@ -97,29 +101,34 @@ impl SharedSubplanExec {
             work_tables: find_work_tables(&inner),
             inner,
             state: Arc::default(),
+            row_estimate: None,
             properties: Arc::new(properties),
             metrics: ExecutionPlanMetricsSet::new(),
         }
     }
 
-    /// A replacement for all uses of this subplan, which runs `inner` instead.
-    pub fn with_inner(&self, inner: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-        Arc::new(SharedSubplanExec::new(self.id, inner, self.schema()))
+    /// The same rows, computed by `inner`. Its uses are made with [`Self::new_consumer`].
+    pub fn with_inner(&self, inner: Arc<dyn ExecutionPlan>) -> Self {
+        let shared = SharedSubplanExec::new(self.id, inner, self.schema());
+        SharedSubplanExec { row_estimate: self.row_estimate, ..shared }
     }
 
-    fn new_consumer(&self) -> Arc<Self> {
-        Arc::new(SharedSubplanExec {
+    /// Another use, whose partitions have consecutive runs of the rows.
+    pub fn new_consumer(&self, partition_count: usize) -> Self {
+        let partitioning = Partitioning::UnknownPartitioning(partition_count);
+        SharedSubplanExec {
             id: self.id,
             inner: Arc::clone(&self.inner),
             work_tables: self.work_tables.clone(),
             state: Arc::clone(&self.state),
-            properties: Arc::clone(&self.properties),
+            row_estimate: self.row_estimate,
+            properties: Arc::new(self.properties.as_ref().clone().with_partitioning(partitioning)),
             metrics: ExecutionPlanMetricsSet::new(),
-        })
+        }
     }
 
     /// Its number among the shared subplans of the statement, starting at 1.
-    pub(crate) fn id(&self) -> usize {
+    pub fn id(&self) -> usize {
         self.id
     }
 
@@ -146,6 +155,31 @@ impl SharedSubplanExec {
         });
         started.clone()
     }
+}
+
+/// The positions among `len` items that belong to one of `count` consecutive parts.
+pub fn share_of(len: usize, part: usize, count: usize) -> Range<usize> {
+    len * part / count..len * (part + 1) / count
+}
+
+/// The fields of nested types may differ from those that the logical plan declared.
+pub fn cast_to_declared(batch: &RecordBatch, declared: &SchemaRef) -> Result<RecordBatch> {
+    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+    let columns = batch.columns().iter().zip(declared.fields());
+    let columns = columns.map(|(column, field)| cast(column, field.data_type()));
+    let columns = columns.collect::<Result<_, _>>()?;
+    Ok(RecordBatch::try_new_with_options(Arc::clone(declared), columns, &options)?)
+}
+
+/// The statistics of an operator of which only the total number of rows is estimated.
+pub fn estimate_statistics(
+    plan: &dyn ExecutionPlan,
+    row_count: Option<usize>,
+    args: &StatisticsArgs,
+) -> Arc<Statistics> {
+    let row_count = row_count.filter(|_| args.partition().is_none());
+    let row_count = row_count.map_or(Precision::Absent, Precision::Inexact);
+    Arc::new(Statistics::new_unknown(&plan.schema()).with_num_rows(row_count))
 }
 
 pub(super) async fn finished<T: Send + 'static>(task: SpawnedTask<Result<T>>) -> Result<T> {
@@ -248,24 +282,26 @@ impl ExecutionPlan for SharedSubplanExec {
         let declared = Arc::clone(&schema);
         let outcome = self.outcome(&context);
         let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let count = self.properties.partitioning.partition_count();
         let batches = async move {
             let kept = outcome.await.map_err(DataFusionError::Shared)?;
-            let partitions = (0..kept.len()).map(move |partition| kept[partition].read());
+            let partitions = share_of(kept.len(), partition, count).map(move |at| kept[at].read());
             Ok::<_, DataFusionError>(futures::stream::iter(partitions).try_flatten())
         };
         let batches = batches.try_flatten_stream().map(move |batch| {
-            let batch = batch?;
-            let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-            // The fields of nested types may differ from those that the logical plan declared.
-            let columns = batch.columns().iter().zip(declared.fields());
-            let columns = columns.map(|(column, field)| cast(column, field.data_type()));
-            let columns = columns.collect::<Result<_, _>>()?;
-            let batch =
-                RecordBatch::try_new_with_options(Arc::clone(&declared), columns, &options)?;
+            let batch = cast_to_declared(&batch?, &declared)?;
             metrics.record_output(batch.num_rows());
             Ok(batch)
         });
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, batches)))
+    }
+
+    fn statistics_from_inputs(
+        &self,
+        _: &[Arc<Statistics>],
+        args: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
+        Ok(estimate_statistics(self, self.row_estimate, args))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

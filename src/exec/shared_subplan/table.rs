@@ -12,11 +12,15 @@ use datafusion::common::{Result, Statistics, internal_datafusion_err};
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use swath_common::forward_scan;
 
 use super::SharedSubplanExec;
+
+/// A session extension: as many tasks read a shared table as have computed it, and the physical
+/// optimizer knows its size.
+pub struct PartitionsSharedRows;
 
 /// The table.
 #[derive(Debug)]
@@ -69,13 +73,21 @@ impl SharedTable {
 
     async fn plan_scan(
         &self,
-        _state: &dyn Session,
+        state: &dyn Session,
         projection: Option<&Vec<usize>>,
         _filters: &[Expr],
         _limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let plan = self.plan.get().ok_or_else(|| internal_datafusion_err!("a CTE has no plan"))?;
-        let plan = plan.new_consumer();
+        let plan = Arc::new(match state.config().get_extension::<PartitionsSharedRows>() {
+            Some(_) => {
+                let computed = plan.inner.output_partitioning().partition_count();
+                let count = computed.min(state.config().target_partitions()).max(1);
+                let rows = self.estimate.as_ref().and_then(|it| it.num_rows.get_value());
+                SharedSubplanExec { row_estimate: rows.copied(), ..plan.new_consumer(count) }
+            }
+            None => plan.new_consumer(1),
+        });
         let Some(projection) = projection else { return Ok(plan) };
         let schema = plan.schema();
         let columns = projection.iter().map(|idx| {

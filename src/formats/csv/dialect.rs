@@ -134,7 +134,7 @@ impl Dialect {
 }
 
 /// The CSV options that the user specified. Those that are `None` are detected.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct CsvOptions {
     /// The first byte of `delim`.
     pub delimiter: Option<u8>,

@@ -71,7 +71,7 @@ impl Transition {
 pub struct SplitSummary {
     transition: Transition,
     /// Whether its last bytes determine the state, so that the next split does not need this.
-    pub ends_with_quotes: bool,
+    pub is_converged: bool,
 }
 
 /// The splits of one file, and the quote states that are known at their boundaries.
@@ -103,8 +103,8 @@ pub struct SplitBoundaries {
 }
 
 impl SplitBoundaries {
-    /// The number of splits that precede one whose first record has to be searched.
-    pub fn summarized_count(&self) -> usize {
+    /// The number of splits whose first record has to be searched. Each depends on the one before.
+    pub fn searched_count(&self) -> usize {
         if self.are_known { 0 } else { self.bounds.len().saturating_sub(1) }
     }
 
@@ -256,11 +256,11 @@ impl Splits {
     pub fn summarize_first(&self) -> Result<SplitSummary> {
         let (file, (start, end)) = (self.file.open()?, self.bounds(0));
         let mut transition = self.transition_before(&file, end)?;
-        let ends_with_quotes = transition.converged().is_some();
-        if !ends_with_quotes {
+        let is_converged = transition.converged().is_some();
+        if !is_converged {
             transition = self.compute_transition(&file, start, end)?;
         }
-        Ok(SplitSummary { transition, ends_with_quotes })
+        Ok(SplitSummary { transition, is_converged })
     }
 
     /// The transition of the bytes just before an offset.
@@ -477,7 +477,7 @@ mod tests {
                 let all =
                     Splits::new(Arc::clone(&file), Dialect::default(), 0, count, 1).boundaries;
                 let summary = |split| open(all.select(split)).summarize_first().expect("read");
-                for known_count in [0, all.summarized_count() / 2, all.summarized_count()] {
+                for known_count in [0, all.searched_count() / 2, all.searched_count()] {
                     let splits = open(all.with_states((0..known_count).map(summary)));
                     let mut starts = Vec::new();
                     for split in 0..splits.split_count() {

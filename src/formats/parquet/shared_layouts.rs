@@ -85,6 +85,14 @@ impl SharedLayouts {
         if layout.parquet().is_some() { self.read(file, options) } else { Ok(layout) }
     }
 
+    /// The bytes before and after the row groups of a footer that has this layout, if other files
+    /// can share it. They give the same layout in any process.
+    pub fn find_frame(&self, layout: &Arc<FileLayout>) -> Option<(Vec<u8>, Vec<u8>)> {
+        let all = self.known.read();
+        let known = all.iter().find(|known| Arc::ptr_eq(&known.layout, layout))?;
+        Some((known.origin.head.clone(), known.tail.clone()))
+    }
+
     fn read_footer(&self, file: &Arc<SourceFile>) -> Result<Bytes> {
         let entry = self.store.as_ref().filter(|_| file.is_settled());
         let entry = entry.and_then(|store| Some((store, format!("footer\n{}", file.state_key()?))));

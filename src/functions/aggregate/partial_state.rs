@@ -54,15 +54,20 @@ impl Decomposed {
         if !is_plain || !has_property(call.func.name(), Property::OrderInsensitive) {
             return Ok(None);
         }
+        let types = params.args.iter().map(|argument| argument.get_type(input));
+        Decomposed::bind(&call.func, types.collect::<Result<_>>()?)
+    }
+
+    /// The same for an aggregate that is known to ignore the order of its rows.
+    pub fn bind(func: &Arc<AggregateUDF>, argument_types: Vec<DataType>) -> Result<Option<Self>> {
         let (mut fields, mut args) = (Vec::new(), Vec::<Arc<dyn PhysicalExpr>>::new());
-        for (idx, arg) in params.args.iter().enumerate() {
+        for (idx, data_type) in argument_types.iter().enumerate() {
             let name = format!("argument {idx}");
             args.push(Arc::new(Column::new(&name, idx)));
-            fields.push(Field::new(name, arg.get_type(input)?, true));
+            fields.push(Field::new(name, data_type.clone(), true));
         }
-        let argument_types = fields.iter().map(|field| field.data_type().clone()).collect();
-        let builder = AggregateExprBuilder::new(Arc::clone(&call.func), args);
-        let builder = builder.schema(Arc::new(Schema::new(fields))).alias(call.func.name());
+        let builder = AggregateExprBuilder::new(Arc::clone(func), args);
+        let builder = builder.schema(Arc::new(Schema::new(fields))).alias(func.name());
         let Ok(function) = builder.build() else { return Ok(None) };
         if !function.groups_accumulator_supported() {
             return Ok(None);
@@ -93,9 +98,34 @@ impl Decomposed {
 
     /// The result for one state.
     pub fn finalize(&self, state: Expr) -> Expr {
+        self.finalizer().call(vec![state])
+    }
+
+    pub fn finalizer(&self) -> ScalarUDF {
         let name = format!("{}_final", self.function.fun().name());
         let signature = Signature::any(1, Volatility::Immutable);
-        ScalarUDF::new_from_impl(Finalize { base: self.clone(), name, signature }).call(vec![state])
+        ScalarUDF::new_from_impl(Finalize { base: self.clone(), name, signature })
+    }
+
+    /// Its `_state` or `_merge` aggregate.
+    pub fn find_combinator(&self, name: &str) -> Option<AggregateUDF> {
+        let mut both = [Step::State, Step::Merge].into_iter().map(|step| self.combinator(step));
+        both.find(|it| it.name == name).map(AggregateUDF::new_from_impl)
+    }
+
+    /// What a `_state` or `_merge` aggregate was made from.
+    pub fn of_combinator(function: &AggregateUDF) -> Option<&Self> {
+        function.inner().downcast_ref::<Combinator>().map(|it| &it.base)
+    }
+
+    /// What a `_final` function was made from.
+    pub fn of_finalizer(function: &ScalarUDF) -> Option<&Self> {
+        function.inner().downcast_ref::<Finalize>().map(|it| &it.base)
+    }
+
+    /// The name of the aggregate, and the types of its arguments.
+    pub fn signature(&self) -> (&str, &[DataType]) {
+        (self.function.fun().name(), &self.argument_types)
     }
 
     fn combinator(&self, step: Step) -> Combinator {
@@ -112,7 +142,7 @@ impl Decomposed {
 
 /// Whether a function is a `_state` or `_merge` aggregate. Both ignore the order of their rows.
 pub fn is_combinator(function: &AggregateUDF) -> bool {
-    function.inner().downcast_ref::<Combinator>().is_some()
+    Decomposed::of_combinator(function).is_some()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -13,6 +13,7 @@
 //! | `eager_aggregation` | yes | Rows are aggregated by their join keys before the join |
 //! | `eliminate_group_keys` | yes | Keys derived from other keys are computed per group |
 //! | `empty_scan` | yes | A scan whose filter is never true is an empty relation |
+//! | `expand_distinct` | yes | On a cluster, several DISTINCT aggregates group by their values first |
 //! | `grouping_sets` | yes | ROLLUP and CUBE derive their sets from the finest groups |
 //! | `join_reorder` | yes | Inner and semi joins are ordered by estimated size |
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
@@ -32,8 +33,8 @@
 //! The planner calls some of them directly: `tie_break`, `constant_rows`, `decode_dictionaries`,
 //! `shared_ctes` and `prune_columns` before all other rules; then, on the optimized plan,
 //! `common_subplan`, `grouping_sets`, `window_filters`, `eager_aggregation`, `aggregate_join_keys`,
-//! `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups`, `build_side` and
-//! `semi_join_reduction`.
+//! `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups`, `build_side`,
+//! `expand_distinct` and `semi_join_reduction`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -46,6 +47,7 @@ pub(crate) mod distinct_to_group_by;
 pub(crate) mod eager_aggregation;
 pub(crate) mod eliminate_group_keys;
 pub(crate) mod empty_scan;
+pub(crate) mod expand_distinct;
 pub(crate) mod grouping_sets;
 pub(crate) mod join_reorder;
 pub(crate) mod list_limit_pushdown;

@@ -30,6 +30,7 @@ use swath_exec::input_order::{
     OrderNeed, is_full_sort, is_pipelined, order_need, waits_for_all, windows,
 };
 use swath_exec::ordered_coalesce::{HEAD_ROWS_MAX, MorselExec, OrderedCoalesceExec, file_scan};
+use swath_exec::shared_subplan::SharedSubplanExec;
 
 use crate::trace;
 use crate::tree::{Plan, recurse, replace_operators};
@@ -179,6 +180,9 @@ impl Rewriter {
             }
             Some(config) if config.limit.is_none_or(|count| count > HEAD_ROWS_MAX) => {
                 MorselExec::from_files(config)
+            }
+            None if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() => {
+                Arc::new(shared.new_consumer(1))
             }
             None if is_in_memory || self.task_count == 1 => self.spread(Arc::clone(plan)),
             _ => pin_files(plan),

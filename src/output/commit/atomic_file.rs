@@ -84,7 +84,7 @@ impl OutputFile {
                 return Err(directory_error(target));
             }
             check_outside_table(target, objects, sandbox)?;
-            return OutputFile::upload(target, objects);
+            return OutputFile::upload(target, target, objects);
         }
         if is_device(target) {
             return OutputFile::direct(target, open_device(target));
@@ -140,12 +140,13 @@ impl OutputFile {
         Ok(OutputFile { target, mode: PublishMode::Replace(temp_file, pinned), compressor })
     }
 
-    /// Starts a temporary file that is uploaded to the URL `target` when it is published.
-    pub(crate) fn upload(target: &Path, objects: &Objects) -> Result<Self> {
+    /// Starts a temporary file that is uploaded to the URL `target` when it is published. The
+    /// extension of `name` selects the compression.
+    pub(crate) fn upload(target: &Path, name: &Path, objects: &Objects) -> Result<Self> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let temp_file = NamedTempFile::new_in(objects.temp_dir()).map_err(fail)?;
         let file = temp_file.as_file().try_clone().map_err(fail)?;
-        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, target)));
+        let compressor = Arc::new(Mutex::new(Compressor::for_stage(file, name)));
         let mode =
             PublishMode::Upload { file: temp_file, objects: objects.clone(), may_replace: true };
         Ok(OutputFile { target: target.to_path_buf(), mode, compressor })

@@ -4,11 +4,14 @@
 
 use datafusion::arrow::array::RecordBatch;
 use parking_lot::Mutex;
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
 use swath_common::platform::paths::path_text;
 
-use super::Commit;
 use super::atomic_file::OutputFile;
+use super::{Commit, TaskStage};
+#[cfg(feature = "delta")]
+use crate::delta::TableEncoder;
+use crate::partition::tasks::TaskFile;
 use crate::partition::writer::WrittenFile;
 
 /// A local directory, a directory in an object store, or a Delta table.
@@ -31,6 +34,24 @@ pub(crate) trait Destination: Send + Sync {
         Ok(())
     }
 
+    /// Opens a stage in which tasks create files for it.
+    fn open_task_stage(&self) -> Result<TaskStage> {
+        Err(Error::internal("tasks cannot write to this destination"))
+    }
+
+    /// What does the work of `convert` and `observe` in a task.
+    #[cfg(feature = "delta")]
+    fn table_encoder(&self) -> Option<TableEncoder> {
+        None
+    }
+
+    /// Takes the files of a stage, as if it had created them in this order.
+    fn adopt(&self, stage: TaskStage, files: &[TaskFile], extension: &str) -> Result<()> {
+        files.iter().try_for_each(|file| {
+            stage.move_file(&file.name, self.create(&file.partition, extension)?).map(drop)
+        })
+    }
+
     /// Makes the finished files visible, and sets their paths. Returns false if another writer
     /// committed the same batch first.
     fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool>;
@@ -39,6 +60,10 @@ pub(crate) trait Destination: Send + Sync {
 impl Destination for Mutex<Commit> {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
         self.lock().create(partition, extension)
+    }
+
+    fn open_task_stage(&self) -> Result<TaskStage> {
+        self.lock().open_task_stage()
     }
 
     fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {

@@ -41,6 +41,7 @@ mod replace;
 mod row_change_lock;
 pub(super) mod stage;
 pub(super) mod store_directory;
+mod task_stage;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -83,6 +84,7 @@ pub use self::replace::Replacement;
 pub use self::row_change_lock::RowChangeLock;
 pub use self::stage::STAGED_SUFFIX;
 use self::stage::Stage;
+pub use self::task_stage::{StageAddress, TaskFiles, TaskStage};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use super::transaction::PendingWrites;
 
@@ -287,6 +289,11 @@ impl Commit {
             fs::set_permissions(file.target(), permissions).map_err(|it| self.to_error(&it))?;
         }
         Ok(file)
+    }
+
+    /// A stage for the files that tasks write for this commit.
+    fn open_task_stage(&self) -> Result<TaskStage> {
+        TaskStage::on_disk(&self.target, &self.disk)
     }
 
     fn stage_file(&mut self, directory: String, name: String) -> Result<OutputFile> {

@@ -22,7 +22,7 @@ use super::fs_ops::Disk;
 use super::journal::{Journal, JournalStep, check_journal};
 use super::origins::{COMPACTED, compaction_markers, origin_key_from_metadata};
 use super::publish::bump_versions;
-use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX};
+use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX, TaskStage};
 use crate::{OutputFile, PartitionedWriteOptions};
 
 /// Leaves room for the marker, the ID, an origin and the extension in a file name of 255 bytes.
@@ -89,16 +89,9 @@ impl Replacement {
         self.commit.origin_markers.extend(compaction_markers(&name, &keys));
     }
 
-    /// Deletes a staged file, which is then not part of the commit.
-    pub fn discard(&mut self, file: OutputFile) {
-        let commit = &mut self.commit;
-        let is_staged_as = |(directory, name): &(String, String)| {
-            commit.staged_path(directory, name) == file.target()
-        };
-        if let Some(idx) = commit.files.iter().position(is_staged_as) {
-            commit.files.remove(idx);
-        }
-        commit.disk.discard(file.target());
+    /// A stage for the files that take the place of those from [`Replacement::create`].
+    pub fn open_task_stage(&self) -> Result<TaskStage> {
+        self.commit.open_task_stage()
     }
 
     /// Adds the staged files and removes the `replaced` ones: paths below the target, each with
@@ -246,9 +239,7 @@ mod tests {
         let replaced = ["k=2/part-00001.csv", "k=2/part-00002.csv"]
             .map(|path| (path.into(), fs::metadata(target.join(path)).expect("exists")));
         let mut commit = Replacement::begin(target, &Sandbox::default(), &CommitPoint::default())?;
-        let unused = commit.create("k=2", "part-00001", "csv")?;
         commit.create("k=2", "part-00001", "csv")?.handle().write_all(b"bc").expect("written");
-        commit.discard(unused);
         meanwhile();
         commit.publish(replaced.into()).map(drop)
     }

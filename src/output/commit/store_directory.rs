@@ -1,8 +1,8 @@
 //! Multi-file writes of plain files to an object store, which cannot publish them in one step.
 //!
-//! All files are written locally first, so a query that fails leaves the store unchanged. Then
-//! `_SUCCESS` is deleted, the files are uploaded, the replaced ones are deleted, and `_SUCCESS` is
-//! written.
+//! All files are written first, locally or by tasks to a hidden stage, so a query that fails leaves
+//! the store unchanged. Then `_SUCCESS` is deleted, the files are uploaded or copied, the replaced
+//! ones are deleted, and `_SUCCESS` is written.
 //!
 //! Invariant: old files are deleted only after all new ones are complete, and `_SUCCESS` does not
 //! exist while this write is partly visible.
@@ -10,8 +10,8 @@
 use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{Field, SchemaRef};
 use parking_lot::Mutex;
@@ -25,10 +25,12 @@ use tempfile::TempDir;
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
 use super::own_files::OwnFiles;
-use super::{FilePattern, IfExists};
+use super::task_stage::{is_abandoned, is_staged};
+use super::{FilePattern, IfExists, TaskStage};
 use crate::format::{FileOptions, OutputFormat};
 use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::partition_id;
+use crate::partition::tasks::TaskFile;
 use crate::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile, try_map_parallel,
 };
@@ -42,9 +44,11 @@ const CONCURRENT_UPLOADS_MAX: usize = 8;
 pub struct StoreDirectory {
     url: String,
     objects: Objects,
-    /// Relative to the prefix, sorted, and without `_SUCCESS`.
+    /// Relative to the prefix, sorted, and without `_SUCCESS` and the stages of tasks.
     names: Arc<[String]>,
     has_success: bool,
+    /// The URLs of what killed writers have staged.
+    abandoned: Arc<[String]>,
 }
 
 impl StoreDirectory {
@@ -54,12 +58,21 @@ impl StoreDirectory {
         check_outside_table(Path::new(&join(url, SUCCESS)), objects, sandbox)?;
         let (bucket, key) = object_store::bucket_and_key(url)?;
         let url = join(bucket, key).trim_end_matches('/').to_string();
-        let (listed, prefix) = (objects.list(&url, usize::MAX)?, join(&url, ""));
+        let (mut listed, prefix) = (objects.list(&url, usize::MAX)?, join(&url, ""));
+        let staged =
+            listed.extract_if(.., |it| it.url.strip_prefix(&prefix).is_some_and(is_staged));
+        let abandoned = staged.filter(is_abandoned).map(|object| object.url).collect();
         let names = listed.iter().filter_map(|object| object.url.strip_prefix(&prefix));
         let mut names: Vec<String> = names.map(str::to_string).collect();
         names.sort();
         let has_success = names.extract_if(.., |name| name == SUCCESS).count() > 0;
-        Ok(StoreDirectory { url, objects: objects.clone(), names: names.into(), has_success })
+        Ok(StoreDirectory {
+            url,
+            objects: objects.clone(),
+            names: names.into(),
+            has_success,
+            abandoned,
+        })
     }
 
     /// The names of the objects, relative to the prefix.
@@ -95,6 +108,7 @@ impl StoreDirectory {
             id: uuid::Uuid::now_v7().simple().to_string(),
             stage: stage.map_err(|error| Error::cannot_write(&parent, &error))?,
             urls: Mutex::default(),
+            adopted: OnceLock::new(),
         };
         let existing = options
             .if_exists
@@ -149,22 +163,24 @@ struct Upload {
     stage: TempDir,
     /// The destination of each file.
     urls: Mutex<Vec<String>>,
+    /// If tasks have written the files: their stage, and the name of each file in it.
+    adopted: OnceLock<(TaskStage, Vec<String>)>,
 }
 
 impl Destination for Upload {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
-        let mut urls = self.urls.lock();
-        let marker = if self.moves_rows { super::origins::MOVED_ROWS } else { "" };
-        let end = format!("{marker}.{extension}");
-        let name = match &self.file_pattern {
-            Some(pattern) => pattern.lock().next_name(partition, &end, |name| {
-                self.directory.names.binary_search(&join(partition, name)).is_ok()
-            }),
-            None => format!("part-{}-{:05}{end}", self.id, urls.len()),
-        };
-        let file = OutputFile::staged(&self.staged_path(urls.len()), &name, &Sandbox::default())?;
-        urls.push(join(&self.directory.url, &join(partition, &name)));
-        Ok(file)
+        let (number, name) = self.add_file(partition, extension);
+        OutputFile::staged(&self.staged_path(number), &name, &Sandbox::default())
+    }
+
+    fn open_task_stage(&self) -> Result<TaskStage> {
+        TaskStage::in_store(&self.directory.url, &self.directory.objects)
+    }
+
+    fn adopt(&self, stage: TaskStage, files: &[TaskFile], extension: &str) -> Result<()> {
+        files.iter().for_each(|file| drop(self.add_file(&file.partition, extension)));
+        self.adopted.get_or_init(|| (stage, files.iter().map(|it| it.name.clone()).collect()));
+        Ok(())
     }
 
     fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {
@@ -211,11 +227,27 @@ impl Destination for Upload {
         self.write_success(&success).map_err(|error| {
             self.incomplete_error(&error, "all rows were written; only _SUCCESS is missing")
         })?;
+        let _ = objects.delete_all(&self.directory.abandoned);
         Ok(true)
     }
 }
 
 impl Upload {
+    /// Returns the number and the name of a new file.
+    fn add_file(&self, partition: &str, extension: &str) -> (usize, String) {
+        let mut urls = self.urls.lock();
+        let marker = if self.moves_rows { super::origins::MOVED_ROWS } else { "" };
+        let end = format!("{marker}.{extension}");
+        let name = match &self.file_pattern {
+            Some(pattern) => pattern.lock().next_name(partition, &end, |name| {
+                self.directory.names.binary_search(&join(partition, name)).is_ok()
+            }),
+            None => format!("part-{}-{:05}{end}", self.id, urls.len()),
+        };
+        urls.push(join(&self.directory.url, &join(partition, &name)));
+        (urls.len() - 1, name)
+    }
+
     fn staged_path(&self, number: usize) -> PathBuf {
         self.stage.path().join(number.to_string())
     }
@@ -248,11 +280,17 @@ impl Upload {
             if has_failed.load(Ordering::Relaxed) {
                 return Ok(());
             }
-            File::open(self.staged_path(number))
-                .map_err(|error| Error::cannot_write(Path::new(url), &error))
-                .and_then(|file| objects.upload(url, file, may_replace, &self.commit_point))
-                .map(|()| uploaded.lock().push(url.clone()))
-                .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
+            let adopted = self.adopted.get();
+            match adopted
+                .and_then(|(stage, names)| Some(stage.address().locate(names.get(number)?)))
+            {
+                Some(staged) => objects.copy_object(&staged, url, may_replace),
+                None => File::open(self.staged_path(number))
+                    .map_err(|error| Error::cannot_write(Path::new(url), &error))
+                    .and_then(|file| objects.upload(url, file, may_replace, &self.commit_point)),
+            }
+            .map(|()| uploaded.lock().push(url.clone()))
+            .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
         };
         try_map_parallel(urls.iter().enumerate().collect(), CONCURRENT_UPLOADS_MAX, upload)
             .map(drop)

@@ -66,7 +66,7 @@ impl DeltaChange {
 
     /// Converts new values of a column to the type that data files have.
     pub fn convert(&self, column: usize, values: &ArrayRef) -> Result<ArrayRef> {
-        self.destination.converter.convert_column(column, values)
+        self.destination.encoder.converter.convert_column(column, values)
     }
 
     /// Fails if the table is append-only.
@@ -112,7 +112,7 @@ impl DeltaChange {
         let matches_field_ids = self.matches_field_ids();
         let mut destination = Arc::into_inner(self.destination)
             .ok_or_else(|| Error::internal("a data file is still being written"))?;
-        let TableDestination { table, transaction, indexed_columns, .. } = &mut destination;
+        let TableDestination { table, transaction, encoder, .. } = &mut destination;
         if !removed.is_empty() && !added.is_empty() {
             table.check_no_change_feed()?;
         }
@@ -136,7 +136,12 @@ impl DeltaChange {
                 // Copied verbatim: a reformatted value could change its meaning in another time
                 // zone.
                 partition_values: file.partition_values.clone(),
-                statistics: footer_statistics(&footer, schema, indexed_columns, matches_field_ids),
+                statistics: footer_statistics(
+                    &footer,
+                    schema,
+                    &encoder.indexed_columns,
+                    matches_field_ids,
+                ),
             });
         }
         table.pending_load = self.options.load;

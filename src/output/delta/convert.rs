@@ -14,6 +14,8 @@ use datafusion::arrow::compute::{CastOptions, cast_with_options, take};
 use datafusion::arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::array_value_to_string;
+use serde::{Deserialize, Serialize};
+use swath_common::arrow_serde;
 use swath_common::error::{Detail, Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::sql_type::{sql_type_name, wider_type_name};
@@ -21,9 +23,11 @@ use swath_storage::delta::write::Layout;
 
 use super::find_column;
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Converter {
+    #[serde(with = "arrow_serde")]
     logical: SchemaRef,
+    #[serde(with = "arrow_serde")]
     physical: SchemaRef,
     /// For each column of the table, its position in the query.
     sources: Vec<Option<usize>>,
@@ -80,7 +84,7 @@ impl Converter {
                 None => new_null_array(physical.data_type(), batch.num_rows()),
             };
             if !logical.is_nullable() && converted.null_count() > 0 {
-                return Err(column.null_error("it is NOT NULL"));
+                return Err(Error::not_null_violation(&format!("`{}`", logical.name())));
             }
             columns.push(converted);
         }

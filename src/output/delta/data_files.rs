@@ -23,7 +23,7 @@ use crate::commit::atomic_file::OutputFile;
 use crate::commit::destination::join;
 use crate::commit::fs_ops::{Disk, sync_each};
 use crate::commit::stage::Stage;
-use crate::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal, check_within};
+use crate::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, TaskStage, check_journal, check_within};
 
 #[derive(Debug)]
 pub(super) struct DataFiles {
@@ -131,12 +131,25 @@ impl DataFiles {
             return OutputFile::staged(&staged, "", &self.disk.0);
         }
         let file = match &self.objects {
-            Some(objects) => OutputFile::upload(path, objects)?,
+            Some(objects) => OutputFile::upload(path, path, objects)?,
             // A failing writer deletes its empty directories, which this one may have just found.
             None => self.create_local(path).or_else(|_| self.create_local(path))?,
         };
         self.files.lock().push(location);
         Ok(file)
+    }
+
+    pub(super) fn open_task_stage(&self) -> Result<TaskStage> {
+        match &self.objects {
+            Some(it) => TaskStage::in_table(&self.root, TableFormat::Delta.log_directory(), it),
+            None => TaskStage::on_disk(Path::new(&self.root), &self.disk),
+        }
+    }
+
+    /// Adds an object that a task has uploaded.
+    pub(super) fn add_object(&self, name: &str) {
+        self.pending.iter().for_each(|log| log.add_data_file(name, None));
+        self.files.lock().push(join(&self.root, name));
     }
 
     fn create_local(&self, path: &Path) -> Result<OutputFile> {

@@ -6,6 +6,7 @@
 mod change;
 mod convert;
 mod data_files;
+mod encoder;
 mod footer_statistics;
 pub(super) mod pending;
 mod statistics;
@@ -28,15 +29,16 @@ use swath_storage::object_store::Objects;
 pub use self::change::DeltaChange;
 use self::convert::Converter;
 use self::data_files::DataFiles;
-use self::statistics::Statistics;
+pub(crate) use self::encoder::TableEncoder;
 pub use self::stored_rows::StoredRows;
 pub use self::types::storable_schema;
-use super::commit::IfExists;
 use super::commit::atomic_file::OutputFile;
 use super::commit::destination::{Destination, join};
+use super::commit::{IfExists, TaskStage};
 use super::encode::json::with_unique_names;
 use super::format::{FileOptions, OutputFormat};
 use super::partition::names::key_and_value;
+use super::partition::tasks::TaskFile;
 use super::partition::writer::{PartitionedWriteOptions, PartitionedWriter, WrittenFile};
 
 /// How many columns get statistics, unless a table property overrides it.
@@ -107,9 +109,8 @@ impl DeltaWrite {
         };
         let destination = TableDestination {
             files,
-            indexed_columns: indexed_columns(&table, &layout, &file),
-            statistics: Mutex::default(),
-            converter,
+            encoder: TableEncoder::new(converter, indexed_columns(&table, &layout, &file)),
+            names: Mutex::default(),
             commit_point: options.commit_point.clone(),
             notes: notes.clone(),
             transaction: Transaction {
@@ -188,18 +189,17 @@ fn indexed_columns(table: &DeltaTable, layout: &Layout, file: &FileOptions) -> V
 struct TableDestination {
     table: DeltaTable,
     transaction: Transaction,
-    converter: Converter,
+    encoder: TableEncoder,
     files: Arc<DataFiles>,
-    indexed_columns: Vec<String>,
-    /// The name and the statistics of each file.
-    statistics: Mutex<Vec<(String, Statistics)>>,
+    /// The name of each file, with its statistics if a task has written it.
+    names: Mutex<Vec<(String, Option<String>)>>,
     commit_point: CommitPoint,
     notes: Notes,
 }
 
 impl Destination for TableDestination {
     fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
-        self.converter.convert(batch)
+        self.encoder.convert(batch)
     }
 
     fn needs_empty_file(&self) -> bool {
@@ -207,25 +207,41 @@ impl Destination for TableDestination {
     }
 
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
-        // Rejects an invalid partition value before its rows are written.
-        self.partition_values(partition)?;
-        let mut statistics = self.statistics.lock();
-        let name = format!("part-{:05}-{}.{extension}", statistics.len(), uuid::Uuid::new_v4());
-        let name = join(partition, &name);
-        let file = self.files.create(&name)?;
-        statistics.push((name, Statistics::default()));
-        Ok(file)
+        self.create_file(partition, extension, None)
     }
 
     fn observe(&self, number: usize, rows: &RecordBatch) -> Result<()> {
-        let observed = Statistics::compute(rows, &self.indexed_columns)?;
-        self.statistics.lock()[number].1.merge(observed);
+        self.encoder.observe(number, rows)
+    }
+
+    fn open_task_stage(&self) -> Result<TaskStage> {
+        self.files.open_task_stage()
+    }
+
+    fn table_encoder(&self) -> Option<TableEncoder> {
+        Some(TableEncoder::new(
+            self.encoder.converter.clone(),
+            self.encoder.indexed_columns.clone(),
+        ))
+    }
+
+    fn adopt(&self, mut stage: TaskStage, files: &[TaskFile], extension: &str) -> Result<()> {
+        for TaskFile { name, partition, statistics, .. } in files {
+            if self.table.is_remote() {
+                self.files.add_object(name);
+                stage.take_object(name);
+                self.names.lock().push((name.clone(), statistics.clone()));
+            } else {
+                stage
+                    .move_file(name, self.create_file(partition, extension, statistics.clone())?)?;
+            }
+        }
         Ok(())
     }
 
     fn commit(mut self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {
-        let statistics = std::mem::take(self.statistics.get_mut());
-        for (file, (name, statistics)) in files.iter_mut().zip(statistics) {
+        let names = std::mem::take(self.names.get_mut());
+        for (number, (file, (name, statistics))) in files.iter_mut().zip(names).enumerate() {
             file.path = join(self.table.location(), &name);
             let partition_values = self.partition_values(&file.partition)?;
             self.transaction.files.push(NewFile {
@@ -233,7 +249,8 @@ impl Destination for TableDestination {
                 size: file.len_bytes,
                 row_count: file.row_count,
                 partition_values,
-                statistics: statistics.to_json(file.row_count, &self.indexed_columns),
+                statistics: statistics
+                    .unwrap_or_else(|| self.encoder.take_statistics(number, file.row_count)),
             });
         }
         self.table.keep_partition_values(&mut self.transaction)?;
@@ -266,6 +283,22 @@ impl Destination for TableDestination {
 }
 
 impl TableDestination {
+    fn create_file(
+        &self,
+        partition: &str,
+        extension: &str,
+        statistics: Option<String>,
+    ) -> Result<OutputFile> {
+        // Rejects an invalid partition value before its rows are written.
+        self.partition_values(partition)?;
+        let mut names = self.names.lock();
+        let name = format!("part-{:05}-{}.{extension}", names.len(), uuid::Uuid::new_v4());
+        let name = join(partition, &name);
+        let file = self.files.create(&name)?;
+        names.push((name, statistics));
+        Ok(file)
+    }
+
     /// The values of a partition such as `day=2024-01-01/n=1`, in the notation of the log.
     fn partition_values(&self, partition: &str) -> Result<PartitionValues> {
         let layout = &self.transaction.layout;

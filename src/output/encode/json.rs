@@ -86,7 +86,7 @@ fn can_format_date(days: i32) -> bool {
 ///
 /// # Errors
 /// When a value cannot be written as JSON.
-pub fn encode_json_values(field: &Field, values: ArrayRef) -> io::Result<Vec<String>> {
+pub(crate) fn encode_json_values(field: &Field, values: ArrayRef) -> io::Result<Vec<String>> {
     let rows = RecordBatch::try_from_iter([("v", values)]).map_err(io::Error::other)?;
     let mut lines = Vec::new();
     write_rows(&rows, &[embedded_paths(field)], false, &mut lines)?;

@@ -28,15 +28,15 @@ use super::parquet::{Chunk, with_checksums};
 const BATCH_ROWS: usize = 4096;
 
 /// A row group as it is stored in a file.
-pub struct StoredRowGroup<'a> {
-    pub file_name: &'a str,
-    pub metadata: &'a RowGroupMetaData,
+pub(crate) struct StoredRowGroup<'a> {
+    pub(crate) file_name: &'a str,
+    pub(crate) metadata: &'a RowGroupMetaData,
     /// The bytes of each column chunk.
-    pub chunks: Vec<Bytes>,
+    pub(crate) chunks: Vec<Bytes>,
 }
 
 /// Writes one Parquet file from the row groups of others.
-pub struct ParquetConcat<W: Write + Send> {
+pub(crate) struct ParquetConcat<W: Write + Send> {
     file: SerializedFileWriter<W>,
 }
 
@@ -46,7 +46,7 @@ impl<W: Write + Send> ParquetConcat<W> {
     ///
     /// # Errors
     /// When the output cannot be written to.
-    pub fn new(
+    pub(crate) fn new(
         out: W,
         footer: &ParquetMetaData,
         sample: Option<&RowGroupMetaData>,
@@ -76,7 +76,11 @@ impl<W: Write + Send> ParquetConcat<W> {
     ///
     /// # Errors
     /// When a source is damaged, or the output cannot be written to.
-    pub fn append(&mut self, sources: &[StoredRowGroup<'_>], thread_count: usize) -> Result<()> {
+    pub(crate) fn append(
+        &mut self,
+        sources: &[StoredRowGroup<'_>],
+        thread_count: usize,
+    ) -> Result<()> {
         let (columns, properties) = (self.file.schema_descr().columns(), self.file.properties());
         let encode = |leaf: usize| {
             let encode = match columns[leaf].physical_type() {
@@ -107,7 +111,7 @@ impl<W: Write + Send> ParquetConcat<W> {
     ///
     /// # Errors
     /// When the output cannot be written to.
-    pub fn finish(self) -> Result<()> {
+    pub(crate) fn finish(self) -> Result<()> {
         self.file.into_inner().map(drop).map_err(write_error)
     }
 }

@@ -4,7 +4,12 @@ use std::sync::Arc;
 
 use parquet::basic::Repetition;
 use parquet::errors::Result;
-use parquet::schema::types::{Type, TypePtr};
+use parquet::file::FOOTER_SIZE;
+use parquet::file::metadata::{
+    FileMetaData, ParquetMetaData, ParquetMetaDataReader, ParquetMetaDataWriter,
+};
+use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
 pub(crate) fn node_id(node: &Type) -> Option<i32> {
     let info = node.get_basic_info();
@@ -69,4 +74,32 @@ pub(crate) fn with_ids_of(node: &Type, counterpart: &Type) -> Result<TypePtr> {
     let fields = children(node).iter().map(child).collect::<Result<_>>()?;
     let id = node_id(counterpart).or(node_id(node));
     rebuild(node, node.get_basic_info().repetition(), id, fields)
+}
+
+/// Serializes a node as the footer of a file that has this column and no rows.
+pub(super) fn serialize_node<S: Serializer>(
+    node: &TypePtr,
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    let encode = || -> Result<Vec<u8>> {
+        let root =
+            Type::group_type_builder("schema").with_fields(vec![Arc::clone(node)]).build()?;
+        let schema = Arc::new(SchemaDescriptor::new(Arc::new(root)));
+        let footer =
+            ParquetMetaData::new(FileMetaData::new(1, 0, None, None, schema, None), vec![]);
+        let mut bytes = Vec::new();
+        ParquetMetaDataWriter::new(&mut bytes, &footer).finish()?;
+        bytes.truncate(bytes.len() - FOOTER_SIZE);
+        Ok(bytes)
+    };
+    encode().map_err(ser::Error::custom)?.serialize(serializer)
+}
+
+pub(super) fn deserialize_node<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> std::result::Result<TypePtr, D::Error> {
+    let bytes = Vec::<u8>::deserialize(deserializer)?;
+    let schema = ParquetMetaDataReader::decode_schema(&bytes).map_err(de::Error::custom)?;
+    let node = schema.root_schema().get_fields().first().cloned();
+    node.ok_or_else(|| de::Error::custom("expected a column"))
 }

@@ -16,13 +16,15 @@ use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::Result;
 use parquet::file::metadata::{ColumnChunkMetaData, KeyValue};
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use swath_common::arrow_serde;
 use swath_common::logical_type::{LogicalType, marked_type};
 use swath_formats::parquet::ParquetLayout;
 use swath_formats::parquet::original::{map_leaf_types, value_field};
 use swath_formats::parquet::raw_types::has_raw_values;
 
-use super::parquet_nodes::{optional_node, with_ids_of};
+use super::parquet_nodes::{deserialize_node, optional_node, serialize_node, with_ids_of};
 
 /// The metadata keys in which other tools store a schema. They prefer it to the Parquet schema, but
 /// do not require it.
@@ -31,7 +33,7 @@ pub(crate) const SCHEMA_KEYS: [&str; 3] =
 const PANDAS: &str = "pandas";
 const GEO: &str = "geo";
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ParquetTemplate {
     columns: Vec<Column>,
     /// Whether the file has an Arrow schema. Some readers choose other types without one.
@@ -41,12 +43,15 @@ pub struct ParquetTemplate {
     keeps_int96: bool,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Column {
     /// As swath reads it.
+    #[serde(with = "arrow_serde")]
     field: FieldRef,
     /// As the Arrow schema in the footer has it.
+    #[serde(with = "arrow_serde")]
     hint: FieldRef,
+    #[serde(serialize_with = "serialize_node", deserialize_with = "deserialize_node")]
     node: TypePtr,
     logical_type: Option<LogicalType>,
 }

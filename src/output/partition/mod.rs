@@ -3,4 +3,5 @@
 pub(super) mod buffer;
 pub(crate) mod existing;
 pub mod names;
+pub mod tasks;
 pub mod writer;

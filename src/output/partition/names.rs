@@ -115,7 +115,7 @@ pub fn is_varchar_key(schema: &Schema, key: &str) -> bool {
     names.is_some_and(|names| names.split('/').any(|name| name.eq_ignore_ascii_case(&key)))
 }
 
-pub(super) fn value_type(key: &Field) -> &DataType {
+pub(crate) fn value_type(key: &Field) -> &DataType {
     match key.data_type() {
         DataType::Dictionary(_, values) => values,
         other => other,

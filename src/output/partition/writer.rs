@@ -123,10 +123,10 @@ pub struct WrittenFile {
 
 /// Writes rows to a directory, where they become visible only at the commit.
 pub struct PartitionedWriter {
-    files: Files,
-    schema: SchemaRef,
+    pub(super) files: Files,
+    pub(super) schema: SchemaRef,
     /// The positions of the partition keys.
-    keys: Vec<usize>,
+    pub(super) keys: Vec<usize>,
     /// The partitions that new rows may join; `None` if no existing files are kept.
     existing: Option<ExistingPartitions>,
     /// The columns that go into files.
@@ -139,16 +139,16 @@ pub struct PartitionedWriter {
 }
 
 /// Creates and finishes the files of a commit, from any thread.
-struct Files {
+pub(super) struct Files {
     /// Each returns the number and the size of a file. They end before the destination cleans up.
     syncs: Mutex<Workers<Result<(usize, u64)>>>,
-    destination: Box<dyn Destination>,
+    pub(super) destination: Box<dyn Destination>,
     /// An entry for each file that was created.
-    written: Mutex<Vec<WrittenFile>>,
-    format: OutputFormat,
+    pub(super) written: Mutex<Vec<WrittenFile>>,
+    pub(super) format: OutputFormat,
     schema: SchemaRef,
-    file: FileOptions,
-    options: PartitionedWriteOptions,
+    pub(super) file: FileOptions,
+    pub(super) options: PartitionedWriteOptions,
 }
 
 struct OpenPartition {
@@ -322,7 +322,7 @@ impl PartitionedWriter {
         for partition in partitions {
             let open = self.open.remove(&partition.key);
             let directory =
-                if open.is_some() { String::new() } else { self.directory_of(partition)? };
+                if open.is_some() { String::new() } else { self.directory_of(&partition.values)? };
             tasks.push_back((partition, open, directory));
         }
         let (files, tasks, kept) = (&self.files, Mutex::new(tasks), Mutex::new(Vec::new()));
@@ -357,9 +357,9 @@ impl PartitionedWriter {
         .map(drop)
     }
 
-    fn directory_of(&mut self, partition: &Partition) -> Result<String> {
+    pub(super) fn directory_of(&mut self, values: &[Option<String>]) -> Result<String> {
         let mut names: Vec<String> = Vec::with_capacity(self.keys.len());
-        for (at, value) in self.keys.iter().zip(&partition.values) {
+        for (at, value) in self.keys.iter().zip(values) {
             let (key, value) = (self.schema.field(*at), value.as_deref());
             let is_padded = self.files.options.padded_keys.contains(&key.name().to_lowercase());
             let name = match (&mut self.existing, value) {
@@ -386,7 +386,8 @@ impl PartitionedWriter {
     /// # Errors
     /// When the disk fails.
     pub fn stage(mut self) -> Result<StagedFiles> {
-        if self.keys.is_empty() && self.open.is_empty() && !self.files.options.skips_empty_file {
+        let has_files = !self.files.written.get_mut().is_empty();
+        if self.keys.is_empty() && !has_files && !self.files.options.skips_empty_file {
             // Without rows, one file still records the columns.
             self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
         }

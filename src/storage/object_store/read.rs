@@ -5,6 +5,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -51,6 +52,28 @@ pub struct Object {
 impl fmt::Debug for Object {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Object({})", self.name)
+    }
+}
+
+impl Objects {
+    /// The version of an object that another process has found, without a request. Reading it fails
+    /// if the object has changed. `None` if the tag is too weak for that.
+    ///
+    /// # Errors
+    /// When the URL is invalid or not allowed.
+    pub fn assume(
+        &self,
+        url: &str,
+        len_bytes: u64,
+        modified_ns: i128,
+        tag: &str,
+    ) -> Result<Option<Object>> {
+        let age = u64::try_from(modified_ns).ok().map(Duration::from_nanos);
+        let Some(age) = age.filter(|_| is_strong(tag) && !is_web(url)) else { return Ok(None) };
+        let (store, location) = self.resolve(url)?;
+        let (last_modified, e_tag) = ((UNIX_EPOCH + age).into(), Some(tag.to_string()));
+        let meta = ObjectMeta { location, last_modified, size: len_bytes, e_tag, version: None };
+        Ok(Some(Object::new(url.to_string(), store, meta, self)))
     }
 }
 

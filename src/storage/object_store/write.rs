@@ -47,6 +47,20 @@ impl Objects {
         })?
     }
 
+    /// Copies an object within its bucket. Its bytes stay in the store.
+    ///
+    /// # Errors
+    /// When a request fails or is denied, or the copy exists and may not be replaced.
+    pub fn copy_object(&self, from: &str, to: &str, may_replace: bool) -> Result<()> {
+        // Few stores can make a copy conditional.
+        if !may_replace && self.find(to)?.is_some() {
+            return Err(already_exists(to));
+        }
+        let ((store, source), (_, target)) = (self.resolve(from)?, self.resolve(to)?);
+        let copied = wait(async move { store.copy(&source, &target).await })?;
+        copied.map_err(|error| failed(Action::Write, to, &error))
+    }
+
     /// Whether an object exists. False if the credentials do not allow asking.
     ///
     /// # Errors

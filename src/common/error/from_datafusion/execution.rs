@@ -106,9 +106,7 @@ fn not_null_violation(text: &str) -> Option<Error> {
     // The columns of VALUES are named column1, column2, ...
     let ordinal = name.strip_prefix("column").filter(|ordinal| ordinal.parse::<usize>().is_ok());
     let column = ordinal.map_or_else(|| format!("`{name}`"), str::to_string);
-    let error = Error::data(format!("NULL in column {column} violates its NOT NULL constraint"))
-        .with_code(ErrorCode::NotNullViolation);
-    Some(error.hint("to replace NULL by another value: coalesce(x, 0)"))
+    Some(Error::not_null_violation(&column))
 }
 
 fn disk_full(text: &str) -> Option<Error> {

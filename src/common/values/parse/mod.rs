@@ -79,7 +79,7 @@ pub enum LeadingZeros {
 
 /// How numbers, dates and timestamps are written in a file. A field that is `None` is inferred or
 /// not used.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notation {
     /// The decimal separator.
     pub decimal: u8,

@@ -10,6 +10,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{JoinType, LogicalPlan};
 use swath_common::error::Result;
+use swath_common::relabel::relabel;
 use swath_common::traverse::TraverseSubqueries;
 use swath_dataset::provider::{file_bytes, file_count};
 use swath_exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
@@ -21,7 +22,6 @@ use swath_plan::cte_marker::reads_work_table;
 use super::memory_table;
 use crate::planner::Planner;
 use crate::planner::rebind::Planning;
-use crate::runtime::batches::relabel;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.
 pub(super) async fn read_small_inputs(

@@ -19,13 +19,13 @@ use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, Result};
 use swath_common::notes::{Note, NoteKind};
 use swath_common::platform::files::sync_file;
+use swath_common::relabel::relabel;
 use swath_common::string_view::release_unused_buffers;
 use swath_exec::aggregate_cache::AggregateCache;
 use swath_storage::disk_cache;
 use tempfile::NamedTempFile;
 
 use super::memory_table;
-use crate::runtime::batches::relabel;
 
 /// A longer result is written to a file.
 const INLINE_LEN_MAX_BYTES: usize = 4 << 20;

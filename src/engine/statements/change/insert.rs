@@ -15,6 +15,7 @@ use crate::statements::inherited_record::Inheritance;
 use crate::table::unique::OldRows;
 use crate::table::validator::Validator;
 use crate::table::{AppendTarget, Staged, Table};
+use crate::write::WrittenQuery;
 
 pub(crate) async fn run_insert(
     planner: &mut Planner<'_>,
@@ -39,7 +40,7 @@ pub(crate) async fn run_insert(
 /// Stages the rows of a plan unless they violate a constraint, and counts them.
 pub(crate) async fn append(
     planner: &Planner<'_>,
-    (table, target): (&dyn Table, AppendTarget),
+    (table, mut target): (&dyn Table, AppendTarget),
     plan: Arc<dyn ExecutionPlan>,
     load: Option<Load>,
     mut returned: Option<&mut ReturnedRows>,
@@ -51,6 +52,10 @@ pub(crate) async fn append(
         OldRows::None
     };
     let schema = plan.schema();
+    if let Some(target) = target.writer.target() {
+        let is_checked = validator.needs_rows() || returned.is_some();
+        target.query = Some(WrittenQuery { plan: Arc::clone(&plan), is_checked });
+    }
     planner.executor.timer.check()?;
     let rows = planner.executor.execute_lazily(plan, Arc::clone(&schema)).map(|batch| {
         let batch = validator.validate(batch?)?;
@@ -60,5 +65,6 @@ pub(crate) async fn append(
     });
     let staged = target.writer.stage(planner, schema, rows.boxed_local(), load).await?;
     validator.keys.run(planner, old).await?;
+    let count = staged.written_count.unwrap_or(count);
     Ok((staged, count))
 }

@@ -72,6 +72,14 @@ pub(super) async fn run_load(
     }
 }
 
+/// The directory or the Delta table that a statement loads into, for EXPLAIN.
+#[cfg(feature = "cluster")]
+pub(super) fn find_target(planner: &Planner<'_>, copy: &CopyInto) -> Result<Target> {
+    let mut written = copy.options.clone();
+    LoadOptions::take(&mut written)?;
+    Target::for_load(&resolve_target(planner, &copy.table)?, written, &planner.executor.storage)
+}
+
 /// A statement, its options, and whether its query may select files.
 type Parsed<'a> = (&'a CopyInto, &'a LoadOptions, bool);
 

@@ -25,6 +25,7 @@ use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use futures::{StreamExt, TryStreamExt};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteTag;
+use swath_common::relabel::relabel;
 use swath_common::units::quote_literal;
 use swath_dataset::listing::{self, StorageContext};
 use swath_exec::external_sort::BlockingSortFactory;
@@ -42,7 +43,6 @@ use super::change::ChangeWriter;
 use super::create::NewTable;
 use super::validator::conform;
 use super::{AppendTarget, Appender, NewRows, Staged, Table};
-use crate::runtime::batches::relabel;
 use crate::runtime::shared::blocking;
 use crate::table::context::{Context, with_defaults};
 use crate::write::writer::StagedWrite;
@@ -133,13 +133,18 @@ impl FileAppender {
 }
 
 fn into_staged(written: StagedWrite) -> Staged {
-    Staged::new(move || written.commit().map(drop))
+    let written_count = Some(written.row_count());
+    Staged { written_count, ..Staged::new(move || written.commit().map(drop)) }
 }
 
 #[async_trait(?Send)]
 impl Appender for FileAppender {
     fn load_record(&mut self) -> Result<HashSet<String>> {
         self.target.load_record()
+    }
+
+    fn target(&mut self) -> Option<&mut Target> {
+        Some(&mut self.target)
     }
 
     async fn stage(

@@ -3,21 +3,22 @@
 //! Inference sees UUIDs, lists and intervals as strings, so it takes a first row of them for names.
 
 use datafusion::arrow::datatypes::DataType;
+use serde::{Deserialize, Serialize};
 
 use super::sample::Record;
 use crate::csv::decode::{ColumnBuilder, ColumnSpec};
 
 /// A column of the table that a file is read into.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct DeclaredColumn {
     pub name: String,
     pub values: DeclaredValues,
 }
 
 /// The values that a column accepts.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum DeclaredValues {
-    Type(DataType),
+    Type(#[serde(with = "swath_common::arrow_serde")] DataType),
     Enum(Vec<String>),
     Json,
     Uuid,

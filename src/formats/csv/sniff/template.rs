@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use encoding_rs::UTF_8;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
 use swath_common::notes::FileNote;
 
@@ -73,7 +73,7 @@ impl<'a> Head<'a> {
 }
 
 /// What the files of one writer have in common.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Template {
     dialect: Dialect,
     heading: Heading,

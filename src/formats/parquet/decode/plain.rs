@@ -229,8 +229,10 @@ static INLINE_MASKS: [u128; INLINE_LEN_MAX + 1] = {
 #[inline(always)]
 fn end_of_value(bytes: &[u8], position: usize) -> Decoding<usize> {
     // A large page has left the cache, and each length is needed to find the next.
-    prefetch(bytes, position.wrapping_add(2048));
-    prefetch(bytes, position.wrapping_add(2048 + 64));
+    const AHEAD_BYTES: usize = 2048;
+    const CACHE_LINE_BYTES: usize = 64;
+    prefetch(bytes, position.wrapping_add(AHEAD_BYTES));
+    prefetch(bytes, position.wrapping_add(AHEAD_BYTES + CACHE_LINE_BYTES));
     match bytes.get(position..).and_then(<[u8]>::first_chunk) {
         Some(len) => Ok(position.wrapping_add(4).saturating_add(u32::from_le_bytes(*len) as usize)),
         None => Err(TRUNCATED),

@@ -20,10 +20,9 @@ use swath_formats::csv::{CsvLayout, Depth};
 use swath_formats::source_file::SourceFile;
 use swath_formats::text::type_inference::{Decision, Evidence};
 use swath_formats::{FileLayout, FilePart, FormatOptions, Found, ReadRequest, Wanted};
-use swath_output::OutputFormat;
 
-use super::Job;
-use super::directory::{Candidate, Output, Reason};
+use super::{Input, Merger, Output, Reason};
+use crate::OutputFormat;
 
 const BATCH_ROWS: usize = 8192;
 const BUFFER_LEN_BYTES: usize = 64 * 1024;
@@ -121,13 +120,13 @@ fn read_json_start(text: &mut Text) -> io::Result<Result<Framing, Reason>> {
 
 /// Merges the first files into the output, and returns how many. Returns `None` if the output would
 /// be read differently from them.
-pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<Option<usize>> {
+pub(super) fn merge(files: &[&Input], output: &Output<'_>) -> Result<Option<usize>> {
     let fail = |error: io::Error| Error::cannot_write(output.file.target(), &error);
     let mut out = BufWriter::with_capacity(BUFFER_LEN_BYTES, output.file.handle());
     let mut previous = None;
     let count = output.fill(files, |files| {
         for file in files {
-            output.job.commit_point.check()?;
+            output.merger.commit_point.check()?;
             let (framing, text) = open_records(&file.source, &file.layout)?.map_err(Error::data)?;
             append(&mut out, text, &framing, previous.is_none())
                 .map_err(|error| Error::io("copy", &file.source.name, &error))?;
@@ -193,23 +192,24 @@ pub(super) fn types(layouts: &[&FileLayout]) -> BTreeMap<String, Decision> {
 ///
 /// # Errors
 /// When a source cannot be read.
-fn is_read_the_same(files: &[&Candidate], output: &Output<'_>) -> Result<bool> {
-    let (job, path) = (output.job, output.file.target().to_path_buf());
+fn is_read_the_same(files: &[&Input], output: &Output<'_>) -> Result<bool> {
+    let (merger, path) = (output.merger, output.file.target().to_path_buf());
     let Some(first) = files.first() else { return Ok(false) };
     let sources = files.iter().map(|file| (&file.source, &file.layout));
-    let expected = hash_rows(sources, &first.layout, job)?;
+    let expected = hash_rows(sources, &first.layout, merger)?;
     // The format is detected from the name too, and the staged file has another extension.
     let name = first.source.name.clone();
-    let merged = SourceFile::within(job.storage().sandbox.clone(), name, path, &output.metadata()?);
+    let merged =
+        SourceFile::within(merger.files.sandbox().clone(), name, path, &output.metadata()?);
     let merged = Arc::new(merged);
     let layouts: Vec<_> = files.iter().map(|file| &file.layout).collect();
     let compare = || -> Result<bool> {
         let layout = swath_formats::inspect(&merged, &FormatOptions::default(), Depth::Deep)?;
         Ok(types(&[&layout]) == types(&layouts)
-            && hash_rows([(&merged, &layout)], &first.layout, job)? == expected)
+            && hash_rows([(&merged, &layout)], &first.layout, merger)? == expected)
     };
     match compare() {
-        Err(error) if !error.is_transient() => job.commit_point.check().map(|()| false),
+        Err(error) if !error.is_transient() => merger.commit_point.check().map(|()| false),
         result => result,
     }
 }
@@ -218,7 +218,7 @@ fn is_read_the_same(files: &[&Candidate], output: &Output<'_>) -> Result<bool> {
 fn hash_rows<'a>(
     files: impl IntoIterator<Item = (&'a Arc<SourceFile>, &'a FileLayout)>,
     first: &FileLayout,
-    job: &Job,
+    merger: &Merger<'_>,
 ) -> Result<Vec<u64>> {
     let names = first.columns.iter().map(|column| &column.name);
     let columns: Vec<_> =
@@ -237,7 +237,7 @@ fn hash_rows<'a>(
     });
     for (file, layout) in files {
         for batch in layout.format.reader().open(file, layout, FilePart::default(), &request)? {
-            job.commit_point.check()?;
+            merger.commit_point.check()?;
             for (column, hasher) in batch?.columns().iter().zip(&mut hashers) {
                 let strings = column.as_string_view_opt();
                 let strings = strings.ok_or_else(|| Error::internal("expected strings"))?;

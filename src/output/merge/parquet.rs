@@ -13,9 +13,10 @@ use serde_json::Value;
 use swath_common::error::{Error, Result};
 use swath_formats::FileLayout;
 use swath_formats::parquet::Footer;
-use swath_output::{OutputFormat, ParquetConcat, StoredRowGroup};
 
-use super::directory::{Candidate, Output, Reason};
+use super::{Input, Output, Reason};
+use crate::OutputFormat;
+use crate::encode::parquet_concat::{ParquetConcat, StoredRowGroup};
 
 /// What Parquet files must have in common to be merged.
 #[derive(PartialEq)]
@@ -71,14 +72,13 @@ fn remove_row_numbers(pandas: &mut String) -> Result<(), Reason> {
 }
 
 /// Merges the first files into the output, and returns how many.
-pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> {
+pub(super) fn merge(files: &[&Input], output: &Output<'_>) -> Result<usize> {
     let first = files.first().ok_or_else(|| Error::internal("there are no files to merge"))?;
     let first = Footer::read(&first.source)?;
     let filled = files.iter().flat_map(|it| Footer::read(&it.source)).find(|it| it.row_count() > 0);
     let sample = filled.iter().flat_map(row_groups).next();
     let mut writer = ParquetConcat::new(output.file.handle(), &first.metadata, sample)?;
-    let thread_count = output.job.runtime.thread_count() / output.task_count;
-    let len_max = output.job.runtime.row_group_len_max_bytes() / output.task_count;
+    let (thread_count, len_max) = (output.merger.thread_count, output.merger.memory_bytes);
     let mut total_row_count = 0;
     let count = output.fill(files, |files| {
         let footers = files.iter().map(|file| Footer::read(&file.source));
@@ -86,7 +86,7 @@ pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> 
         let (mut pending, mut row_count, mut len) = (Vec::new(), 0, 0);
         for (file, footer) in files.iter().zip(&footers) {
             for group in row_groups(footer) {
-                output.job.commit_point.check()?;
+                output.merger.commit_point.check()?;
                 let group_row_count = group.num_rows() as usize;
                 let is_full =
                     row_count + group_row_count > DEFAULT_MAX_ROW_GROUP_ROW_COUNT || len >= len_max;
@@ -114,7 +114,7 @@ fn row_groups(footer: &Footer) -> impl Iterator<Item = &RowGroupMetaData> {
 }
 
 fn read_row_group<'a>(
-    file: &'a Candidate,
+    file: &'a Input,
     metadata: &'a RowGroupMetaData,
 ) -> Result<StoredRowGroup<'a>> {
     let open = file.source.open()?;

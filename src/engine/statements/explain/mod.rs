@@ -1,5 +1,8 @@
 //! EXPLAIN, EXPLAIN STAGES and EXPLAIN ANALYZE. A statement that writes is explained by its queries.
 
+#[cfg(feature = "cluster")]
+mod cluster;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,9 +13,8 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_common::secrets::mask_url_secrets;
 use swath_exec::explain::stages;
-use swath_exec::progress::RemoteProgress;
 use swath_exec::spool::Spool;
-use swath_exec::stage_graph::{Exchange, Run, StageGraph};
+use swath_exec::stage_graph::{Exchange, Placement, Run, StageGraph};
 use swath_optimizer::logical::tie_break;
 use swath_optimizer::passes::with_partitions;
 use swath_sql::binder::change::Role;
@@ -27,6 +29,7 @@ use crate::planner::rebind::Unplanned;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::executor::Executor;
+use crate::write::Target;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -35,6 +38,8 @@ struct Explanation<'a> {
     explain: &'a Explain,
     tree: String,
     graph: StageGraph,
+    /// On a cluster, the files that the statement writes, and whether it checks or returns the rows.
+    target: Option<(Target, bool)>,
 }
 
 pub(super) async fn plan_explain(
@@ -43,7 +48,8 @@ pub(super) async fn plan_explain(
     request: Request<'_>,
 ) -> Result<Planned> {
     planner.views.explain_only();
-    let mut shown = Explanation { explain, tree: String::new(), graph: StageGraph::default() };
+    let mut shown =
+        Explanation { explain, tree: String::new(), graph: StageGraph::default(), target: None };
     if let SqlStatement::Change(change) = &explain.statement {
         return Box::pin(explain_change(planner, change, shown, request)).await;
     }
@@ -65,6 +71,10 @@ pub(super) async fn plan_explain(
     if explain.is_drawn_by_datafusion() {
         return Ok(Planned::from_plan(physical, None));
     }
+    #[cfg(feature = "cluster")]
+    if planner.executor.remote.is_set() && !shown.is_tree() {
+        shown.target = cluster::find_target(planner, &explain.statement).map(|it| (it, false));
+    }
     shown.add_last(&planner.executor, physical, written).await?;
     shown.finish(planner)
 }
@@ -77,14 +87,15 @@ async fn explain_change(
     request: Request<'_>,
 ) -> Result<Planned> {
     planner.inherited.is_dry_run = true;
-    let open = match OpenChange::new(planner, written).await {
+    let mut open = match OpenChange::new(planner, written).await {
         Err(error) if error.code() == ErrorCode::FeatureNotSupported => {
             let nothing: Plan = Arc::new(EmptyExec::new(Planned::done().schema));
-            shown.add(&nothing, None, Some(format!("Refused: {}", error.message())));
+            shown.add(&nothing, Some(format!("Refused: {}", error.message())));
             return shown.finish(planner);
         }
         open => open?,
     };
+    shown.target = open.appended_files().map(|it| (it.clone(), written.returning.is_some()));
     let (change, first) = open.plan(planner, request).await?;
     let mut collector = Collector::new(planner, &change, open.table().definition).await?;
     let (explain, executor, mut batches) = (shown.explain, &planner.executor, Vec::new());
@@ -117,7 +128,7 @@ async fn explain_change(
         if !is_last {
             let work = stream::once(collector.run(planner, query.role, Arc::clone(&plan)));
             shown.measure(executor, work).await?;
-            shown.add(&plan, None, label);
+            shown.add(&plan, label);
         } else if !explain.is_drawn_by_datafusion() {
             shown.add_last(executor, plan, label).await?;
         }
@@ -134,16 +145,17 @@ impl Explanation<'_> {
     }
 
     /// `written` describes what becomes of the rows of the plan, if they are not the result.
-    fn add(&mut self, plan: &Plan, remote: Option<StageGraph>, written: Option<String>) {
+    fn add(&mut self, plan: &Plan, written: Option<String>) {
         if self.is_tree() {
             self.tree += &swath_exec::explain::draw(plan, written.as_deref());
             return;
         }
         let earlier = std::mem::take(&mut self.graph);
-        self.graph = match remote {
-            Some(remote) => StageGraph { run: earlier.run, ..remote },
-            None => stages::split_after(earlier, plan, self.explain.options.analyze),
-        };
+        self.graph = stages::split_after(earlier, plan, self.explain.options.analyze);
+        self.set_written(written);
+    }
+
+    fn set_written(&mut self, written: Option<String>) {
         if let (Some(last), Some(into)) = (self.graph.stages.last_mut(), written) {
             last.exchange = Exchange::Write { into };
         }
@@ -156,26 +168,35 @@ impl Explanation<'_> {
         mut plan: Plan,
         written: Option<String>,
     ) -> Result<()> {
-        let config = executor.runtime.context().copied_config();
-        let mut remote = executor.remote.stages(&plan, config.options())?;
         if self.is_tree() {
             plan = executor.remote.as_executed(plan)?;
         } else if self.explain.options.analyze {
             executor.check_scan(&plan)?;
-            let progress = RemoteProgress::default();
-            plan =
-                executor.remote.submit(plan, config.options(), &executor.notes, &progress).await?;
-            let rows = execute_stream(Arc::clone(&plan), executor.task_context(&plan))?;
-            self.measure(executor, rows.map(|batch| batch.map(drop).map_err(Error::from))).await?;
-            let stages = remote.iter_mut().flat_map(|graph| &mut graph.stages);
-            stages.zip(progress.measured()).for_each(|(stage, did)| stage.measured = Some(did));
             if written.is_some() {
                 let message = "nothing was written: EXPLAIN ANALYZE runs only the query";
                 executor.notes.add(NoteKind::NotWritten, message);
             }
         }
-        self.add(&plan, remote, written);
+        #[cfg(feature = "cluster")]
+        if !self.is_tree()
+            && let Some(client) =
+                executor.remote.client(&executor.runtime, &executor.notes, &Default::default())
+        {
+            return Box::pin(self.add_distributed(executor, &client, &plan, written)).await;
+        }
+        self.run(executor, || Arc::clone(&plan)).await?;
+        self.add(&plan, written);
         Ok(())
+    }
+
+    /// With ANALYZE, runs a plan and discards its rows.
+    async fn run(&mut self, executor: &Executor, start: impl FnOnce() -> Plan) -> Result<()> {
+        if !self.explain.options.analyze {
+            return Ok(());
+        }
+        let plan = start();
+        let rows = execute_stream(Arc::clone(&plan), executor.task_context(&plan))?;
+        self.measure(executor, rows.map(|batch| batch.map(drop).map_err(Error::from))).await
     }
 
     /// With ANALYZE, runs a plan and adds its time and its peak memory.
@@ -205,7 +226,12 @@ impl Explanation<'_> {
         Ok(())
     }
 
-    fn finish(self, planner: &Planner<'_>) -> Result<Planned> {
+    fn finish(mut self, planner: &Planner<'_>) -> Result<Planned> {
+        if planner.executor.runtime.remote().is_set() {
+            for stage in &mut self.graph.stages {
+                stage.placement.get_or_insert(Placement::Client);
+            }
+        }
         let text = match self.explain.view {
             _ if self.is_tree() => self.tree,
             ExplainView::Tree | ExplainView::Stages => stages::draw(&self.graph),
