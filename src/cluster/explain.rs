@@ -89,8 +89,7 @@ fn add_job_stages(stages: &Stages, shared_ids: &[usize], graph: &mut StageGraph)
             Some(other) => Exchange::Deal { into: other.partition_count() },
             None => stages
                 .iter()
-                .flat_map(|reader| reader.children())
-                .find_map(|reader| find_exchange(reader, writer.stage_id()))
+                .find_map(|reader| find_exchange(reader.as_ref(), writer.stage_id()))
                 .unwrap_or(Exchange::Answer),
         };
         graph.stages.push(describe_planned_stage(
@@ -103,7 +102,7 @@ fn add_job_stages(stages: &Stages, shared_ids: &[usize], graph: &mut StageGraph)
 }
 
 /// The exchange through which a plan reads the output of a stage, if it reads it.
-fn find_exchange(plan: &Plan, stage_id: usize) -> Option<Exchange> {
+fn find_exchange(plan: &dyn ExecutionPlan, stage_id: usize) -> Option<Exchange> {
     for child in plan.children() {
         let input = child.downcast_ref::<UnresolvedShuffleExec>();
         if let Some(input) = input.filter(|input| input.stage_id == stage_id) {
@@ -114,7 +113,7 @@ fn find_exchange(plan: &Plan, stage_id: usize) -> Option<Exchange> {
                 None => Exchange::Deal { into: child.output_partitioning().partition_count() },
             });
         }
-        if let Some(found) = find_exchange(child, stage_id) {
+        if let Some(found) = find_exchange(child.as_ref(), stage_id) {
             return Some(found);
         }
     }

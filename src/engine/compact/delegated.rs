@@ -12,7 +12,7 @@ use swath_output::merge::MergedGroup;
 
 use super::Job;
 use super::directory::Candidate;
-use crate::write::delegated::{can_use_stage, check_access, is_allowed};
+use crate::runtime::remote_writes::{can_use_stage, check_access, is_allowed};
 
 impl Job {
     fn wait<T>(&self, job: impl Future<Output = Result<T>>) -> Result<T> {

@@ -13,6 +13,8 @@ pub(super) mod handle;
 pub(super) mod planning_timeout;
 pub(super) mod read_set;
 pub(super) mod remote;
+#[cfg(feature = "cluster")]
+pub(super) mod remote_writes;
 pub(super) mod sampling;
 mod scanned_files;
 pub(super) mod session_options;

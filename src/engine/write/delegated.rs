@@ -1,49 +1,22 @@
 //! Writes whose files the executors of a cluster create. The client begins the write, adopts one
 //! attempt of each task, and commits as it does locally.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::ExecutionPlan;
 use swath_cluster::{JobClient, PlacedPlan, WriteAccess, WriteShape};
-use swath_common::error::{Error, Result};
-use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::error::Result;
 use swath_output::PartitionedWriter;
-use swath_output::commit::TaskStage;
 use swath_output::partition::writer::StagedFiles;
 use swath_output::value_shapes::ValueShapes;
-use swath_storage::object_store;
 
 use super::{Target, partition_positions};
 use crate::runtime::executor::Executor;
+use crate::runtime::remote_writes::{can_use_stage, check_access, is_allowed};
 use crate::runtime::shared::blocking;
 
 type Plan = Arc<dyn ExecutionPlan>;
-
-/// Whether the executors may create files in a location.
-pub(crate) async fn check_access(client: &JobClient, location: &Path) -> Result<WriteAccess> {
-    let location = match object_store::is_url(&location.to_string_lossy()) {
-        true => location.to_path_buf(),
-        false => std::path::absolute(location).map_err(|it| Error::cannot_write(location, &it))?,
-    };
-    client.cluster.check_write(&location.to_string_lossy(), false).await
-}
-
-/// Whether the executors see a stage, and may create files in it.
-pub(crate) async fn can_use_stage(client: &JobClient, stage: &TaskStage) -> Result<bool> {
-    let Some(directory) = stage.address().directory() else { return Ok(true) };
-    Ok(is_allowed(client, client.cluster.check_write(directory, true).await?))
-}
-
-/// Adds a note if executors that write elsewhere leave this write to the client.
-pub(crate) fn is_allowed(client: &JobClient, access: WriteAccess) -> bool {
-    if let WriteAccess::Refused(reason) = &access {
-        let message = format!("the client writes instead of the executors: {reason}");
-        client.notes.add_tagged(NoteKind::RanHere, NoteTag::Routine, message);
-    }
-    access == WriteAccess::Allowed
-}
 
 impl Target {
     /// Whether executors write the rows. `is_checked` says that the client must see each of them.

@@ -4,7 +4,7 @@
 
 mod append_check;
 #[cfg(feature = "cluster")]
-pub(super) mod delegated;
+mod delegated;
 #[cfg(feature = "delta")]
 mod delta;
 mod existing_files;
