@@ -21,9 +21,9 @@ KEY, SECRET, REGION = "dummykey", "dummysecret", "us-east-1"
 IDENTITIES = [
     {"name": "anonymous", "actions": ["Admin", "Write"]},
     {
-        "name": "reader",
+        "name": "engine",
         "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
-        "actions": ["Read", "List"],
+        "actions": ["Read", "List", "Write"],
     },
 ]
 
@@ -115,22 +115,29 @@ def upload(connection: http.client.HTTPConnection, path: str, key: str) -> None:
 
 
 @contextlib.contextmanager
-def serve(paths: Iterable[str], port: int, delay_seconds: float) -> Iterator[DelayProxy]:
-    """Serves the files through a proxy on `port`. The objects are kept in memory."""
+def serve_directly(paths: Iterable[str], port: int) -> Iterator[None]:
+    """Serves the files on `port`. The objects are kept in memory."""
     if not shutil.which("weed"):
-        sys.exit("the s3 suite needs SeaweedFS on PATH (`weed`, conda-forge package seaweedfs)")
+        sys.exit("this benchmark needs SeaweedFS on PATH (`weed`, conda-forge package seaweedfs)")
     replace_credentials(port)
     # A new server would wait for other servers to join before it creates more volumes.
     os.environ["WEED_MASTER_VOLUME_GROWTH_COPY_1"] = "1"
-    proxy = DelayProxy(port, port + 1, delay_seconds)
     with (
-        proxy.running(),
         tempfile.TemporaryDirectory(prefix="swath-bucket-", dir="/dev/shm") as root,
-        service(server_command(root, port + 1), "Start Seaweed S3 API Server"),
+        service(server_command(root, port), "Start Seaweed S3 API Server"),
     ):
-        with contextlib.closing(connect(port + 1)) as connection:
+        with contextlib.closing(connect(port)) as connection:
             # The first upload waits for the server to warm up, and fails if it has several chunks.
             upload(connection, __file__, "first")
             for path in sorted(paths):
                 upload(connection, path, object_key(path))
+        yield
+
+
+@contextlib.contextmanager
+def serve(paths: Iterable[str], port: int, delay_seconds: float) -> Iterator[DelayProxy]:
+    """Serves the files through a proxy on `port`, for reading."""
+    proxy = DelayProxy(port, port + 1, delay_seconds)
+    with proxy.running(), serve_directly(paths, port + 1):
+        replace_credentials(port)
         yield proxy

@@ -13,9 +13,10 @@ from typing import Any
 
 import bucket
 import engines
+import local_cluster
 from delay_proxy import DelayProxy
 from question import Question
-from services import HOST, service
+from services import HOST
 
 Tables = dict[str, str]
 
@@ -81,15 +82,8 @@ class Clustered(Deployed):
         self.port, self.cores = port, cores
 
     def measure(self, question: Question, tables: Tables, mode: str, scratch: str) -> engines.Run:
-        program, address = self.engine.program, f"{HOST}:{self.port}"
-        with contextlib.ExitStack() as stack:
-            scheduler = [program, "scheduler", f"--listen={address}"]
-            stack.enter_context(service(scheduler, f"scheduler df://{address}"))
-            for number in range(EXECUTORS):
-                port = self.port + 1 + 2 * number
-                executor = [program, "executor", f"--scheduler={address}", f"--cores={self.cores}"]
-                executor += [f"--port={port}", f"--task-port={port + 1}", f"--work-dir={scratch}"]
-                stack.enter_context(service(executor, f"executor {HOST}:{port}"))
+        flags = [f"--cores={self.cores}", f"--work-dir={scratch}"]
+        with local_cluster.start(self.engine.program, self.port, EXECUTORS, flags):
             run = super().measure(question, tables, mode, scratch)
         if "ran locally" in run.notes:
             raise RuntimeError(f"did not run on the cluster: {run.notes}")

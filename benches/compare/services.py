@@ -12,7 +12,7 @@ START_SECONDS_MAX = 30
 
 
 @contextlib.contextmanager
-def service(command: list[str], ready: str) -> Iterator[None]:
+def service(command: list[str], ready: str) -> Iterator[subprocess.Popen[bytes]]:
     """Runs a server. It has started once it prints `ready`."""
     with tempfile.NamedTemporaryFile() as log:
         child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -22,7 +22,7 @@ def service(command: list[str], ready: str) -> Iterator[None]:
                 if child.poll() is not None or time.monotonic() > deadline:
                     raise RuntimeError(f"cannot start {' '.join(command[:2])}: {output}")
                 time.sleep(0.01)
-            yield
+            yield child
         except Exception as error:
             error.add_note(f"{command[0]} printed: {pathlib.Path(log.name).read_text()[-2000:]}")
             raise
