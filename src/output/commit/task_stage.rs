@@ -140,8 +140,8 @@ impl TaskStage {
         }
     }
 
-    /// Puts a file of a stage on a disk in the place of a new one, whose permissions it takes.
-    /// Returns its path.
+    /// Renames a locally staged file to the path of `new`, and gives it the permissions of `new`.
+    /// Returns that path.
     pub fn move_file(&self, name: &str, new: OutputFile) -> Result<PathBuf> {
         let (from, to) = (PathBuf::from(self.address.locate(name)), new.target().to_path_buf());
         let Place::Disk { disk, .. } = &self.place else {
