@@ -10,6 +10,7 @@ import argparse
 import collections
 import concurrent.futures
 import glob
+import itertools
 import random
 import signal
 import sys
@@ -37,8 +38,8 @@ def disturb(cluster: local_cluster.Cluster, fault: str, chance: random.Random) -
         victim.send_signal(signal.SIGCONT)
 
 
-def run_once(arguments: argparse.Namespace, port: int, source: str, target: str, seed: int) -> str:
-    """Returns the kind of fault."""
+def run_once(arguments: argparse.Namespace, port: int, source: str, target: str, seed: int) -> tuple[str, str]:
+    """Returns the kind of fault, and the table whose write it has hit."""
     chance = random.Random(seed)
     fault = chance.choice(["kill", *PAUSE_SECONDS])
 
@@ -56,16 +57,18 @@ def run_once(arguments: argparse.Namespace, port: int, source: str, target: str,
             started = time.monotonic()
             copy(f"{target}-undisturbed")
             usual_seconds = time.monotonic() - started
-            job = pool.submit(copy, target)
-            time.sleep(chance.uniform(0, 0.5) * usual_seconds)
-            if job.done():
-                fault = "too late"
-            else:
-                disturb(cluster, fault, chance)
+            for attempt in itertools.count():
+                table = f"{target}-{attempt}"
+                job = pool.submit(copy, table)
+                time.sleep(chance.uniform(0, 0.5) * usual_seconds / (attempt + 1))
+                if not job.done():
+                    break
+                job.result()
+            disturb(cluster, fault, chance)
             job.result()
             # An executor that has woken deletes what it has written.
             time.sleep(2)
-    return fault
+    return fault, table
 
 
 def main() -> None:
@@ -85,7 +88,7 @@ def main() -> None:
         seed = arguments.seed + number
         target = f"s3://{bucket.NAME}/tables/{seed}"
         try:
-            fault = run_once(arguments, arguments.port + 8 + number, bucket.url(directory), target, seed)
+            fault, target = run_once(arguments, arguments.port + 8 + number, bucket.url(directory), target, seed)
         except RuntimeError as error:
             print(f"seed {seed}: {error}", flush=True)
             return "any", "failed"

@@ -159,10 +159,7 @@ pub(super) fn distribute(
         return Ok(Err("an exchange inside a stage cannot be distributed".into()));
     }
     let described = Arc::clone(&staged).transform_up(|node| {
-        let scan = node
-            .downcast_ref::<DataSourceExec>()
-            .filter(|scan| !scan.data_source().is::<MemorySourceConfig>());
-        Ok(match scan.map(scan_codec::describe_scan) {
+        Ok(match as_external_scan(&node).map(scan_codec::describe_scan) {
             Some(Ok(described)) => Transformed::yes(described),
             Some(Err(cause)) => {
                 reason = Some(cause);
@@ -395,4 +392,10 @@ pub(super) fn skip_subqueries(mut plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn Exe
         plan = subqueries.input();
     }
     plan
+}
+
+/// A scan of rows that are not in the memory of this process.
+pub(crate) fn as_external_scan(node: &Arc<dyn ExecutionPlan>) -> Option<&DataSourceExec> {
+    let scan = node.downcast_ref::<DataSourceExec>();
+    scan.filter(|scan| !scan.data_source().is::<MemorySourceConfig>())
 }

@@ -12,7 +12,7 @@ use prost::Message;
 use swath_common::error::{Error, Result};
 use swath_common::traverse::Traverse;
 use swath_exec::stage_graph::Measured;
-use swath_output::commit::TaskStage;
+use swath_output::commit::StagingArea;
 use swath_output::partition::tasks::{TaskReport, TaskSpec};
 use tokio::sync::OnceCell;
 
@@ -43,8 +43,8 @@ pub(crate) struct PlacedJob {
     pub(crate) measured: Mutex<Vec<Measured>>,
     /// The jobs of the earlier shared subplans, by position.
     earlier: Vec<Option<Arc<PlacedJob>>>,
-    /// For `--verify-local`, the plan as it would run locally.
-    original: Option<Plan>,
+    /// For `--verify-local`, the plan as it would run locally, and the share of it to compare.
+    original: Option<(Plan, f64)>,
     kept: OnceCell<Result<JobOutput>>,
 }
 
@@ -56,7 +56,7 @@ impl PlacedJob {
         earlier: Vec<Option<Arc<PlacedJob>>>,
         consumer: Consumer,
     ) -> Self {
-        let original = client.cluster.verify_fraction().map(|_| Arc::clone(original));
+        let original = client.cluster.verify_fraction().map(|share| (Arc::clone(original), share));
         PlacedJob {
             client,
             plan,
@@ -79,7 +79,7 @@ impl PlacedJob {
     pub(crate) async fn write(
         &self,
         spec: &TaskSpec,
-        stage: &mut TaskStage,
+        stage: &mut StagingArea,
     ) -> Result<Vec<TaskReport>> {
         let output = self.run(Some(Work::Write(packing::pack(spec)?.into()))).await?;
         // Ballista may have given the last stage other partitions than it was planned with.
@@ -102,8 +102,8 @@ impl PlacedJob {
     }
 
     async fn run(&self, last: Option<Work>) -> Result<JobOutput> {
-        if let Some(original) = &self.original {
-            verify::verify(original, &self.client).await?;
+        if let Some((original, fraction)) = &self.original {
+            verify::verify(original, *fraction, &self.client).await?;
         }
         let mut plan = self.with_locations().await?;
         if let Some(work) = last {

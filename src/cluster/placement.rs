@@ -5,18 +5,17 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
-use datafusion::datasource::memory::MemorySourceConfig;
-use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_common::traverse::Traverse;
 use swath_exec::shared_subplan::SharedSubplanExec;
 use swath_optimizer::physical::row_order::{self, Scope};
-use swath_output::commit::TaskStage;
+use swath_output::commit::StagingArea;
 use swath_output::partition::tasks::{TaskReport, TaskSpec};
 
 use crate::client::JobClient;
+use crate::distribute::as_external_scan;
 use crate::distribute::distribute;
 use crate::operator::ClusterExec;
 use crate::placed_job::{Consumer, PlacedJob};
@@ -50,7 +49,11 @@ impl JobClient {
     pub fn place(&self, plan: &Plan, write: Option<&WriteShape>) -> Result<PlacedPlan> {
         let mut subplans = Vec::new();
         find_shared(plan, &mut HashSet::new(), &mut subplans)?;
-        let reads_files = subplans.iter().map(|it| it.inner()).chain([plan]).any(scans_files);
+        let reads_files = subplans
+            .iter()
+            .map(|it| it.inner())
+            .chain([plan])
+            .any(|it| it.exists(|node| Ok(as_external_scan(node).is_some())).unwrap_or(true));
         let mut placer = Placer {
             client: self,
             reads_files,
@@ -89,7 +92,7 @@ impl PlacedPlan {
     ///
     /// # Errors
     /// When a job fails.
-    pub async fn write(&self, spec: &TaskSpec, stage: &mut TaskStage) -> Result<Vec<TaskReport>> {
+    pub async fn write(&self, spec: &TaskSpec, stage: &mut StagingArea) -> Result<Vec<TaskReport>> {
         let job = self.main.job.as_ref().ok_or_else(|| Error::internal("the write has no job"))?;
         job.write(spec, stage).await
     }
@@ -141,14 +144,6 @@ impl Placer<'_> {
         let task_count = self.client.context.session_config().target_partitions();
         Ok(Part { job: None, local: row_order::enforce(&plan, Scope::Result, task_count)? })
     }
-}
-
-fn scans_files(plan: &Plan) -> bool {
-    let is_file_scan = |node: &Plan| {
-        let scan = node.downcast_ref::<DataSourceExec>();
-        Ok(scan.is_some_and(|scan| !scan.data_source().is::<MemorySourceConfig>()))
-    };
-    plan.exists(is_file_scan).unwrap_or(true)
 }
 
 /// Collects the shared subplans of a plan, each after those that it reads.

@@ -23,6 +23,7 @@ use datafusion::physical_plan::{
 };
 use swath_common::traverse::Traverse;
 use swath_dataset::provider::distribute_files;
+use swath_exec::aggregate_cache::as_file_scan;
 
 use crate::broadcast::estimate_bytes;
 
@@ -82,10 +83,6 @@ pub(crate) fn resize(plan: &Plan, write: Option<&WriteShape>, divisor: u32) -> R
 
 fn partition_count(plan: &Plan) -> usize {
     plan.output_partitioning().partition_count()
-}
-
-fn as_file_scan(plan: &Plan) -> Option<&FileScanConfig> {
-    plan.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
 }
 
 fn entries(config: &FileScanConfig) -> impl Iterator<Item = &PartitionedFile> {

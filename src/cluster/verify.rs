@@ -25,9 +25,8 @@ type Plan = Arc<dyn ExecutionPlan>;
 ///
 /// # Errors
 /// When the rows differ, or either run fails.
-pub(super) async fn verify(plan: &Plan, client: &JobClient) -> Result<()> {
-    let JobClient { cluster, context, notes, .. } = client;
-    let fraction = cluster.verify_fraction().unwrap_or(1.0);
+pub(super) async fn verify(plan: &Plan, fraction: f64, client: &JobClient) -> Result<()> {
+    let JobClient { context, notes, .. } = client;
     let (sample, sampled_count, total_count) = sample_splits(plan, fraction)?;
     if total_count == 0 {
         return Ok(());

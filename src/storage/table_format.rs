@@ -21,6 +21,11 @@ use super::catalog::check_outside_catalog;
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
 
+/// The prefix of the object in a log directory that exists while tasks write to a table in a store.
+pub const LEASE_PREFIX: &str = "_writing-";
+/// A store has no locks, so only their age shows that the files of a killed writer are abandoned.
+pub const ABANDONED_AGE: std::time::Duration = std::time::Duration::from_secs(7 * 24 * 3600);
+
 /// How many prefixes above an object are checked. Each costs one request per format.
 const PREFIXES_MAX: usize = 8;
 /// The same for a read, which is more frequent and less harmful. Partitions do not count.

@@ -10,7 +10,7 @@ use swath_common::error::{Error, Result};
 use swath_common::interruption::check_interruption;
 use swath_dataset::remote_inspection::{Finding, Inspection, Question, RemoteInspector};
 use swath_formats::source_file::SourceFile;
-use swath_output::commit::StageAddress;
+use swath_output::commit::StagingAddress;
 use swath_output::merge::MergedGroup;
 use tokio::runtime::Handle;
 
@@ -65,7 +65,7 @@ impl JobClient {
     pub async fn merge(
         &self,
         groups: &[(Vec<Arc<SourceFile>>, &str)],
-        stage: &StageAddress,
+        stage: &StagingAddress,
         target_len_bytes: u64,
     ) -> Result<Vec<MergedGroup>> {
         let requests = groups.iter().map(|(files, extension)| {

@@ -9,7 +9,7 @@ use swath_dataset::remote_inspection::{Finding, Question};
 use swath_dataset::{REQUESTS_MAX, in_parallel};
 use swath_formats::csv::Depth;
 use swath_formats::parquet::SharedLayouts;
-use swath_output::commit::{StageAddress, TaskFiles};
+use swath_output::commit::{StagingAddress, TaskFiles};
 use swath_output::merge::{Input, MergedGroup, Merger};
 
 use crate::executor_state::ExecutorState;
@@ -24,7 +24,12 @@ pub(crate) enum Request {
     /// Gives an optional summary of the quotes in the first split.
     Summarize(Box<FileSplits>),
     /// Gives a [`MergedGroup`].
-    Merge { stage: StageAddress, target_len_bytes: u64, extension: String, files: Vec<FileVersion> },
+    Merge {
+        stage: StagingAddress,
+        target_len_bytes: u64,
+        extension: String,
+        files: Vec<FileVersion>,
+    },
 }
 
 impl Request {

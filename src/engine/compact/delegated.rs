@@ -7,7 +7,7 @@ use swath_cluster::JobClient;
 use swath_common::error::Result;
 use swath_common::interruption::run_interruptibly;
 use swath_common::notes::Notes;
-use swath_output::commit::TaskStage;
+use swath_output::commit::StagingArea;
 use swath_output::merge::MergedGroup;
 
 use super::Job;
@@ -27,10 +27,10 @@ impl Job {
         Ok(is_allowed(&client, access).then_some(client))
     }
 
-    /// Merges groups of plain files into a stage. `None` if that is left to the client.
+    /// Merges groups of plain files into a staging area. `None` if that is left to the client.
     pub(super) fn merge_on_executors(
         &self,
-        (root, stage): (&Path, &TaskStage),
+        (root, stage): (&Path, &StagingArea),
         groups: &[Vec<Candidate>],
         notes: &Notes,
     ) -> Result<Option<Vec<MergedGroup>>> {

@@ -20,7 +20,7 @@ use swath_dataset::listing;
 use swath_formats::compression::Compression;
 use swath_formats::part_names::is_generated_name;
 use swath_formats::source_file::{Identity, SourceFile};
-use swath_output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX, TaskFiles, TaskStage};
+use swath_output::commit::{Replacement, RowChangeLock, STAGED_SUFFIX, StagingArea, TaskFiles};
 use swath_output::key_and_value;
 use swath_output::merge::{
     ContentKey, Input, MergedGroup, Merger, Reason, count_fitting, group_by_key,
@@ -327,7 +327,7 @@ fn merge_and_commit(
     report: &mut CompactReport,
 ) -> Result<()> {
     let mut commit = Replacement::begin(root, &job.storage().sandbox, &job.commit_point)?;
-    let stage = commit.open_task_stage()?;
+    let stage = commit.open_staging_area()?;
     #[cfg(feature = "cluster")]
     let delegated = job.merge_on_executors((root, &stage), groups, notes)?;
     #[cfg(not(feature = "cluster"))]
@@ -366,7 +366,11 @@ fn relative<'a>(path: &'a Path, root: &Path) -> &'a Path {
     path.strip_prefix(root).unwrap_or(path)
 }
 
-fn merge_here(groups: &[Vec<Candidate>], stage: &TaskStage, job: &Job) -> Result<Vec<MergedGroup>> {
+fn merge_here(
+    groups: &[Vec<Candidate>],
+    stage: &StagingArea,
+    job: &Job,
+) -> Result<Vec<MergedGroup>> {
     let (runtime, storage) = (&job.runtime, job.storage());
     let task_count = runtime.thread_count().clamp(1, groups.len());
     let merger = Merger {
@@ -388,7 +392,7 @@ fn merge_here(groups: &[Vec<Candidate>], stage: &TaskStage, job: &Job) -> Result
 
 /// Makes a file of a stage the replacement for its origins.
 fn adopt<'a>(
-    (stage, name): (&TaskStage, &str),
+    (stage, name): (&StagingArea, &str),
     origins: Vec<&'a Candidate>,
     root: &Path,
     commit: &mut Replacement,
@@ -399,10 +403,7 @@ fn adopt<'a>(
     fs::set_permissions(file.target(), first.metadata.permissions())
         .map_err(|error| Error::cannot_write(file.target(), &error))?;
     commit.set_origins(&file, origins.iter().map(|it| (it.path.as_path(), &it.metadata)));
-    let path = stage.move_file(name, file)?;
-    // The stage is gone if another writer has replaced the directory.
-    let metadata =
-        fs::metadata(&path).map_err(|it| Error::io("write", &path.to_string_lossy(), &it))?;
+    let (path, metadata) = stage.move_file(name, file)?;
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let name = name.strip_suffix(STAGED_SUFFIX).unwrap_or(&name).to_string();
     Ok(Merged { name, identity: Identity::from_path(&path, &metadata), origins })

@@ -5,7 +5,7 @@ use std::path::Path;
 use swath_cluster::{JobClient, WriteAccess};
 use swath_common::error::{Error, Result};
 use swath_common::notes::{NoteKind, NoteTag};
-use swath_output::commit::TaskStage;
+use swath_output::commit::StagingArea;
 use swath_storage::object_store;
 
 /// Whether the executors may create files in a location.
@@ -17,8 +17,8 @@ pub(crate) async fn check_access(client: &JobClient, location: &Path) -> Result<
     client.cluster.check_write(&location.to_string_lossy(), false).await
 }
 
-/// Whether the executors see a stage, and may create files in it.
-pub(crate) async fn can_use_stage(client: &JobClient, stage: &TaskStage) -> Result<bool> {
+/// Whether the executors see a staging area, and may create files in it.
+pub(crate) async fn can_use_stage(client: &JobClient, stage: &StagingArea) -> Result<bool> {
     let Some(directory) = stage.address().directory() else { return Ok(true) };
     Ok(is_allowed(client, client.cluster.check_write(directory, true).await?))
 }

@@ -29,7 +29,7 @@ pub fn is_row_by_row(join_type: JoinType, is_left_input: bool) -> bool {
     }
 }
 
-pub(super) fn as_file_scan(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
+pub fn as_file_scan(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
     node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
 }
 

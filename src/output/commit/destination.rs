@@ -8,7 +8,7 @@ use swath_common::error::{Error, Result};
 use swath_common::platform::paths::path_text;
 
 use super::atomic_file::OutputFile;
-use super::{Commit, TaskStage};
+use super::{Commit, StagingArea};
 #[cfg(feature = "delta")]
 use crate::delta::TableEncoder;
 use crate::partition::tasks::TaskFile;
@@ -35,7 +35,7 @@ pub(crate) trait Destination: Send + Sync {
     }
 
     /// Opens a stage in which tasks create files for it.
-    fn open_task_stage(&self) -> Result<TaskStage> {
+    fn open_staging_area(&self) -> Result<StagingArea> {
         Err(Error::internal("tasks cannot write to this destination"))
     }
 
@@ -46,7 +46,7 @@ pub(crate) trait Destination: Send + Sync {
     }
 
     /// Takes the files of a stage, as if it had created them in this order.
-    fn adopt(&self, stage: TaskStage, files: &[TaskFile], extension: &str) -> Result<()> {
+    fn adopt(&self, stage: StagingArea, files: &[TaskFile], extension: &str) -> Result<()> {
         files.iter().try_for_each(|file| {
             stage.move_file(&file.name, self.create(&file.partition, extension)?).map(drop)
         })
@@ -62,8 +62,8 @@ impl Destination for Mutex<Commit> {
         self.lock().create(partition, extension)
     }
 
-    fn open_task_stage(&self) -> Result<TaskStage> {
-        self.lock().open_task_stage()
+    fn open_staging_area(&self) -> Result<StagingArea> {
+        self.lock().open_staging_area()
     }
 
     fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {

@@ -40,8 +40,8 @@ mod publish;
 mod replace;
 mod row_change_lock;
 pub(super) mod stage;
+mod staging_area;
 pub(super) mod store_directory;
-mod task_stage;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -84,7 +84,7 @@ pub use self::replace::Replacement;
 pub use self::row_change_lock::RowChangeLock;
 pub use self::stage::STAGED_SUFFIX;
 use self::stage::Stage;
-pub use self::task_stage::{StageAddress, TaskFiles, TaskStage};
+pub use self::staging_area::{StagingAddress, StagingArea, TaskFiles};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use super::transaction::PendingWrites;
 
@@ -292,8 +292,8 @@ impl Commit {
     }
 
     /// A stage for the files that tasks write for this commit.
-    fn open_task_stage(&self) -> Result<TaskStage> {
-        TaskStage::on_disk(&self.target, &self.disk)
+    fn open_staging_area(&self) -> Result<StagingArea> {
+        StagingArea::on_disk(&self.target, &self.disk)
     }
 
     fn stage_file(&mut self, directory: String, name: String) -> Result<OutputFile> {

@@ -22,7 +22,7 @@ use super::fs_ops::Disk;
 use super::journal::{Journal, JournalStep, check_journal};
 use super::origins::{COMPACTED, compaction_markers, origin_key_from_metadata};
 use super::publish::bump_versions;
-use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX, TaskStage};
+use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX, StagingArea};
 use crate::{OutputFile, PartitionedWriteOptions};
 
 /// Leaves room for the marker, the ID, an origin and the extension in a file name of 255 bytes.
@@ -90,8 +90,8 @@ impl Replacement {
     }
 
     /// A stage for the files that take the place of those from [`Replacement::create`].
-    pub fn open_task_stage(&self) -> Result<TaskStage> {
-        self.commit.open_task_stage()
+    pub fn open_staging_area(&self) -> Result<StagingArea> {
+        self.commit.open_staging_area()
     }
 
     /// Adds the staged files and removes the `replaced` ones: paths below the target, each with

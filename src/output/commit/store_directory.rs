@@ -25,8 +25,8 @@ use tempfile::TempDir;
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
 use super::own_files::OwnFiles;
-use super::task_stage::{is_abandoned, is_staged};
-use super::{FilePattern, IfExists, TaskStage};
+use super::staging_area::{is_abandoned, is_staged};
+use super::{FilePattern, IfExists, StagingArea};
 use crate::format::{FileOptions, OutputFormat};
 use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::partition_id;
@@ -164,7 +164,7 @@ struct Upload {
     /// The destination of each file.
     urls: Mutex<Vec<String>>,
     /// If tasks have written the files: their stage, and the name of each file in it.
-    adopted: OnceLock<(TaskStage, Vec<String>)>,
+    adopted: OnceLock<(StagingArea, Vec<String>)>,
 }
 
 impl Destination for Upload {
@@ -173,11 +173,11 @@ impl Destination for Upload {
         OutputFile::staged(&self.staged_path(number), &name, &Sandbox::default())
     }
 
-    fn open_task_stage(&self) -> Result<TaskStage> {
-        TaskStage::in_store(&self.directory.url, &self.directory.objects)
+    fn open_staging_area(&self) -> Result<StagingArea> {
+        StagingArea::in_store(&self.directory.url, &self.directory.objects)
     }
 
-    fn adopt(&self, stage: TaskStage, files: &[TaskFile], extension: &str) -> Result<()> {
+    fn adopt(&self, stage: StagingArea, files: &[TaskFile], extension: &str) -> Result<()> {
         files.iter().for_each(|file| drop(self.add_file(&file.partition, extension)));
         self.adopted.get_or_init(|| (stage, files.iter().map(|it| it.name.clone()).collect()));
         Ok(())

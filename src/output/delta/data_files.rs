@@ -23,7 +23,9 @@ use crate::commit::atomic_file::OutputFile;
 use crate::commit::destination::join;
 use crate::commit::fs_ops::{Disk, sync_each};
 use crate::commit::stage::Stage;
-use crate::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, TaskStage, check_journal, check_within};
+use crate::commit::{
+    JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, StagingArea, check_journal, check_within,
+};
 
 #[derive(Debug)]
 pub(super) struct DataFiles {
@@ -139,10 +141,10 @@ impl DataFiles {
         Ok(file)
     }
 
-    pub(super) fn open_task_stage(&self) -> Result<TaskStage> {
+    pub(super) fn open_staging_area(&self) -> Result<StagingArea> {
         match &self.objects {
-            Some(it) => TaskStage::in_table(&self.root, TableFormat::Delta.log_directory(), it),
-            None => TaskStage::on_disk(Path::new(&self.root), &self.disk),
+            Some(it) => StagingArea::in_table(&self.root, TableFormat::Delta.log_directory(), it),
+            None => StagingArea::on_disk(Path::new(&self.root), &self.disk),
         }
     }
 

@@ -34,7 +34,7 @@ pub use self::stored_rows::StoredRows;
 pub use self::types::storable_schema;
 use super::commit::atomic_file::OutputFile;
 use super::commit::destination::{Destination, join};
-use super::commit::{IfExists, TaskStage};
+use super::commit::{IfExists, StagingArea};
 use super::encode::json::with_unique_names;
 use super::format::{FileOptions, OutputFormat};
 use super::partition::names::key_and_value;
@@ -214,8 +214,8 @@ impl Destination for TableDestination {
         self.encoder.observe(number, rows)
     }
 
-    fn open_task_stage(&self) -> Result<TaskStage> {
-        self.files.open_task_stage()
+    fn open_staging_area(&self) -> Result<StagingArea> {
+        self.files.open_staging_area()
     }
 
     fn table_encoder(&self) -> Option<TableEncoder> {
@@ -225,7 +225,7 @@ impl Destination for TableDestination {
         ))
     }
 
-    fn adopt(&self, mut stage: TaskStage, files: &[TaskFile], extension: &str) -> Result<()> {
+    fn adopt(&self, mut stage: StagingArea, files: &[TaskFile], extension: &str) -> Result<()> {
         for TaskFile { name, partition, statistics, .. } in files {
             if self.table.is_remote() {
                 self.files.add_object(name);

@@ -22,7 +22,7 @@ use swath_storage::object_store::Objects;
 use super::names::key_and_value;
 use super::writer::{PartitionedWriteOptions, PartitionedWriter, StagedFiles, WrittenFile};
 use crate::commit::destination::Destination;
-use crate::commit::{StageAddress, TaskFiles, TaskStage};
+use crate::commit::{StagingAddress, StagingArea, TaskFiles};
 #[cfg(feature = "delta")]
 use crate::delta::TableEncoder;
 use crate::value_shapes::ValueShapes;
@@ -34,7 +34,7 @@ const COPIED_LEN_MAX_BYTES: u64 = 4 << 30;
 /// How each task of a write encodes its rows, and where it puts the files.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TaskSpec {
-    stage: StageAddress,
+    stage: StagingAddress,
     format: OutputFormat,
     file: FileOptions,
     /// The columns of the query.
@@ -61,7 +61,7 @@ pub struct TaskReport {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct TaskFile {
-    /// Its name in the stage.
+    /// Its name in the staging area.
     pub(crate) name: String,
     pub(crate) partition: String,
     row_count: u64,
@@ -75,13 +75,13 @@ impl PartitionedWriter {
     /// values to a copy of `shapes`.
     ///
     /// # Errors
-    /// When the stage cannot be created.
+    /// When the staging area cannot be created.
     pub fn delegate(
         &self,
         given: SchemaRef,
         shapes: Option<ValueShapes>,
-    ) -> Result<(TaskStage, TaskSpec)> {
-        let (files, stage) = (&self.files, self.files.destination.open_task_stage()?);
+    ) -> Result<(StagingArea, TaskSpec)> {
+        let (files, stage) = (&self.files, self.files.destination.open_staging_area()?);
         let len_max = stage.address().directory().is_none().then_some(COPIED_LEN_MAX_BYTES);
         let spec = TaskSpec {
             stage: stage.address().clone(),
@@ -104,7 +104,7 @@ impl PartitionedWriter {
     ///
     /// # Errors
     /// When a file cannot be moved.
-    pub fn adopt(mut self, stage: TaskStage, reports: Vec<TaskReport>) -> Result<StagedFiles> {
+    pub fn adopt(mut self, stage: StagingArea, reports: Vec<TaskReport>) -> Result<StagedFiles> {
         let mut files = Vec::from_iter(reports.into_iter().flat_map(|report| report.files));
         for file in &mut files {
             // A task does not know how the existing directories spell a value.
@@ -175,7 +175,7 @@ impl TaskWriter {
     }
 
     /// # Errors
-    /// When the disk or the store fails, or the stage is gone.
+    /// When the disk or the store fails, or the staging area is gone.
     pub fn finish(self) -> Result<TaskReport> {
         let (staged, destination) = (self.writer.stage()?, self.destination);
         let names = std::mem::take(&mut *destination.names.lock());

@@ -16,7 +16,7 @@ use crate::delta::commit_version;
 use crate::delta::paths::has_needless_escape;
 use crate::delta::write::actions::now_ms;
 use crate::delta::write::{DeltaTable, LiveFile};
-use crate::table_format::TableFormat;
+use crate::table_format::{ABANDONED_AGE, LEASE_PREFIX, TableFormat};
 
 pub(super) const LOG_CLEANUP: &str = "delta.enableExpiredLogCleanup";
 
@@ -54,11 +54,7 @@ impl DeltaTable {
                 _ => kind.ends_with(".compacted.json") && version <= first_kept,
             })
         });
-        let expired = Vec::from_iter(expired.map(|file| StoredFile {
-            name: format!("{}/{}", TableFormat::Delta.log_directory(), file_name(file)),
-            size: file.size,
-            modified_ms: file.last_modified,
-        }));
+        let expired = Vec::from_iter(expired.map(to_stored_file));
         if !expired.is_empty() {
             let snapshot = self.log.snapshot(Some(first_kept))?;
             // The kernel ignores a checkpoint that lacks a part.
@@ -68,6 +64,14 @@ impl DeltaTable {
             DeltaTable { snapshot: Some(snapshot), ..self.clone() }.files()?;
         }
         Ok(expired)
+    }
+
+    /// The leases that killed clients of a cluster have left.
+    pub(super) fn find_abandoned_leases(&self) -> Result<Vec<StoredFile>> {
+        let cutoff_ms = now_ms().saturating_sub(ABANDONED_AGE.as_millis() as i64);
+        let mut files = self.log.list_files(self.snapshot.as_ref().map_or(0, |it| it.version()))?;
+        files.retain(|it| file_name(it).starts_with(LEASE_PREFIX) && it.last_modified < cutoff_ms);
+        Ok(files.iter().map(to_stored_file).collect())
     }
 
     /// The last checkpoint up to the version that was current at `cutoff_ms`.
@@ -88,6 +92,14 @@ impl DeltaTable {
         let checkpoints =
             files.iter().filter_map(split_name).filter(|(_, kind)| kind.starts_with("checkpoint."));
         Ok(checkpoints.map(|(version, _)| version).filter(|version| Some(*version) <= last).max())
+    }
+}
+
+fn to_stored_file(file: &FileMeta) -> StoredFile {
+    StoredFile {
+        name: format!("{}/{}", TableFormat::Delta.log_directory(), file_name(file)),
+        size: file.size,
+        modified_ms: file.last_modified,
     }
 }
 

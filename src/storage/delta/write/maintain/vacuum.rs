@@ -61,7 +61,8 @@ impl DeltaTable {
                 }
             }
         }
-        let old_log = self.find_expired_log(retention, &live, notes)?;
+        let mut old_log = self.find_expired_log(retention, &live, notes)?;
+        old_log.extend(self.find_abandoned_leases()?);
         let mut deleted: Vec<(String, u64)> = match is_dry_run || expired.is_empty() {
             true => expired.into_values().map(|file| (file.name, file.size)).collect(),
             false => self.delete_expired(expired, &uses, retention, commit_point, notes)?,

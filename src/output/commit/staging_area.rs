@@ -1,14 +1,14 @@
-//! Task stages: where the tasks of a write, which may run on other machines, put their files.
+//! Staging areas: where the tasks of a write, which may run on other machines, put their files.
 //!
 //! Each attempt at a task gives its files new names. The writer takes those that the successful
-//! attempts report, and the others are deleted with the stage.
+//! attempts report, and the others are deleted with the staging area.
 //!
-//! Invariant: a task that outlives the stage leaves no file. On a disk, it cannot create one, since
+//! Invariant: a task that outlives the staging area leaves no file. On a disk, it cannot create one, since
 //! the directory is gone. In a store, it finds that the lease is gone, and deletes its own.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fs, io};
 
 use parking_lot::Mutex;
@@ -16,6 +16,9 @@ use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, Result};
 use swath_storage::object_store::{Object, Objects};
 use swath_storage::sandbox::Sandbox;
+use swath_storage::table_format::ABANDONED_AGE;
+#[cfg(feature = "delta")]
+use swath_storage::table_format::LEASE_PREFIX;
 use uuid::Uuid;
 
 use super::atomic_file::OutputFile;
@@ -24,23 +27,21 @@ use super::fs_ops::Disk;
 use super::stage::Stage;
 use super::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal, parent_and_name, write_error};
 
-/// The prefix of a stage in a directory of a store.
+/// The prefix of a staging area in a directory of a store.
 const STORE_PREFIX: &str = ".swath-stage-";
-/// A store has no locks, so only its age shows that the stage of a killed writer is abandoned.
-const ABANDONED_AGE: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// What a task needs to know of a stage.
+/// What a task needs to know of a staging area.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct StageAddress {
+pub struct StagingAddress {
     /// An absolute path or a URL.
     root: String,
-    /// In a store, the URL of an object that exists for as long as the stage does.
+    /// In a store, the URL of an object that exists for as long as the staging area does.
     lease: Option<String>,
     /// Set if files get their final names, which contain this ID. `root` is then the table.
     write_id: Option<String>,
 }
 
-impl StageAddress {
+impl StagingAddress {
     /// Its directory, unless it is in a store.
     pub fn directory(&self) -> Option<&str> {
         self.lease.is_none().then_some(&self.root)
@@ -52,10 +53,10 @@ impl StageAddress {
     }
 }
 
-/// The writer's side of a stage. Dropping it deletes the files that were not taken.
+/// The writer's side of a staging area. Dropping it deletes the files that were not taken.
 #[derive(Debug)]
-pub struct TaskStage {
-    address: StageAddress,
+pub struct StagingArea {
+    address: StagingAddress,
     place: Place,
 }
 
@@ -64,7 +65,7 @@ enum Place {
     Disk {
         disk: Disk,
         stage: Option<Stage>,
-        /// The journal directory, if it exists only for this stage.
+        /// The journal directory, if it exists only for this staging area.
         journal: Option<PathBuf>,
     },
     Store {
@@ -76,8 +77,8 @@ enum Place {
     },
 }
 
-impl TaskStage {
-    /// A stage inside a local directory, or next to it if it does not exist.
+impl StagingArea {
+    /// A staging area inside a local directory, or next to it if it does not exist.
     pub(crate) fn on_disk(target: &Path, disk: &Disk) -> Result<Self> {
         let journal = target.join(JOURNAL);
         let has_journal = journal.is_dir();
@@ -94,27 +95,27 @@ impl TaskStage {
         let root = stage.path.to_str().ok_or_else(|| {
             Error::cannot_write(target, &io::Error::other("the path is not valid UTF-8"))
         })?;
-        let address = StageAddress { root: root.to_string(), lease: None, write_id: None };
+        let address = StagingAddress { root: root.to_string(), lease: None, write_id: None };
         let journal = (!has_journal).then_some(journal);
-        Ok(TaskStage {
+        Ok(StagingArea {
             address,
             place: Place::Disk { disk: disk.clone(), stage: Some(stage), journal },
         })
     }
 
-    /// A hidden stage in a directory of a store.
+    /// A hidden staging area in a directory of a store.
     pub(super) fn in_store(url: &str, objects: &Objects) -> Result<Self> {
         let root = join(url, &format!("{STORE_PREFIX}{}", Uuid::new_v4().simple()));
         let lease = join(&root, "lease");
-        TaskStage::with_lease(root, lease, None, objects)
+        StagingArea::with_lease(root, lease, None, objects)
     }
 
-    /// A stage whose files have their final names, in a table of a store that only its log defines.
+    /// A staging area whose files have their final names, in a table of a store that only its log defines.
     #[cfg(feature = "delta")]
     pub(crate) fn in_table(url: &str, log_directory: &str, objects: &Objects) -> Result<Self> {
         let id = Uuid::new_v4().simple().to_string();
-        let lease = join(url, &format!("{log_directory}/_writing-{id}"));
-        TaskStage::with_lease(url.to_string(), lease, Some(id), objects)
+        let lease = join(url, &format!("{log_directory}/{LEASE_PREFIX}{id}"));
+        StagingArea::with_lease(url.to_string(), lease, Some(id), objects)
     }
 
     fn with_lease(
@@ -126,10 +127,10 @@ impl TaskStage {
         OutputFile::upload(Path::new(&lease), Path::new(""), objects)?.publish()?;
         let place =
             Place::Store { objects: objects.clone(), taken: HashSet::new(), may_have_strays: true };
-        Ok(TaskStage { address: StageAddress { root, lease: Some(lease), write_id }, place })
+        Ok(StagingArea { address: StagingAddress { root, lease: Some(lease), write_id }, place })
     }
 
-    pub fn address(&self) -> &StageAddress {
+    pub fn address(&self) -> &StagingAddress {
         &self.address
     }
 
@@ -141,8 +142,8 @@ impl TaskStage {
     }
 
     /// Renames a locally staged file to the path of `new`, and gives it the permissions of `new`.
-    /// Returns that path.
-    pub fn move_file(&self, name: &str, new: OutputFile) -> Result<PathBuf> {
+    /// Returns that path, and the metadata of the file.
+    pub fn move_file(&self, name: &str, new: OutputFile) -> Result<(PathBuf, fs::Metadata)> {
         let (from, to) = (PathBuf::from(self.address.locate(name)), new.target().to_path_buf());
         let Place::Disk { disk, .. } = &self.place else {
             return Err(Error::internal("a staged object cannot be renamed"));
@@ -155,9 +156,9 @@ impl TaskStage {
                 // Only its owner may change a file, and executors can run as another user.
                 fs::set_permissions(&to, permissions)?;
             }
-            Ok(())
+            fs::metadata(&to)
         };
-        replace().map_err(|error| write_error(&to, &error)).map(|()| to)
+        replace().map_err(|error| write_error(&to, &error)).map(|metadata| (to, metadata))
     }
 
     /// Leaves it to the caller to delete an object.
@@ -169,10 +170,10 @@ impl TaskStage {
     }
 }
 
-impl Drop for TaskStage {
+impl Drop for StagingArea {
     /// Files that cannot be deleted only take space.
     fn drop(&mut self) {
-        let StageAddress { root, lease, write_id } = &self.address;
+        let StagingAddress { root, lease, write_id } = &self.address;
         match &mut self.place {
             Place::Disk { disk, stage, journal } => {
                 *stage = None;
@@ -193,12 +194,12 @@ impl Drop for TaskStage {
     }
 }
 
-/// Whether a name below a directory of a store is in a stage.
+/// Whether a name below a directory of a store is in a staging area.
 pub(super) fn is_staged(name: &str) -> bool {
     name.split('/').any(|part| part.starts_with(STORE_PREFIX))
 }
 
-/// Whether an object of a stage is too old to belong to a running write.
+/// Whether an object of a staging area is too old to belong to a running write.
 pub(super) fn is_abandoned(object: &Object) -> bool {
     let limit = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     object.modified_ns() < limit.saturating_sub(ABANDONED_AGE).as_nanos().cast_signed()
@@ -207,7 +208,7 @@ pub(super) fn is_abandoned(object: &Object) -> bool {
 /// The files of one attempt at a task. Dropping it deletes them, unless they are kept.
 #[derive(Debug)]
 pub struct TaskFiles {
-    address: StageAddress,
+    address: StagingAddress,
     attempt: Uuid,
     disk: Disk,
     objects: Objects,
@@ -216,7 +217,7 @@ pub struct TaskFiles {
 
 impl TaskFiles {
     /// Files are created only where the sandbox and the stores allow it, and none is replaced.
-    pub fn new(address: StageAddress, sandbox: &Sandbox, objects: &Objects) -> Self {
+    pub fn new(address: StagingAddress, sandbox: &Sandbox, objects: &Objects) -> Self {
         let (disk, objects) = (Disk(sandbox.clone()), objects.clone());
         TaskFiles { address, attempt: Uuid::new_v4(), disk, objects, locations: Mutex::default() }
     }
@@ -225,7 +226,7 @@ impl TaskFiles {
         &self.disk.0
     }
 
-    /// Starts a file. Returns its name in the stage too.
+    /// Starts a file. Returns its name in the staging area too.
     pub(crate) fn create(&self, partition: &str, extension: &str) -> Result<(String, OutputFile)> {
         let mut locations = self.locations.lock();
         let (attempt, number) = (self.attempt.simple(), locations.len());
@@ -246,7 +247,7 @@ impl TaskFiles {
         Ok((name, file))
     }
 
-    /// Leaves the complete files to the stage.
+    /// Leaves the complete files to the staging area.
     pub fn keep(&self) -> Result<()> {
         let mut locations = self.locations.lock();
         if let Some(lease) = self.address.lease.as_ref().filter(|_| !locations.is_empty())
