@@ -54,5 +54,48 @@ fn groups(criterion: &mut Criterion) {
     }
 }
 
-criterion_group!(kernels, csv, groups);
+/// Inserting the structs of a program into each kind of table.
+fn insert(criterion: &mut Criterion) {
+    #[derive(serde::Serialize)]
+    struct Order {
+        id: u64,
+        item: &'static str,
+        amount: f64,
+        day: &'static str,
+    }
+    const COLUMNS: &str = "(id BIGINT, item VARCHAR, amount DOUBLE, day DATE)";
+    let order = |id| Order { id, item: "a desk lamp", amount: id as f64 / 4.0, day: "2024-01-05" };
+    let mut group = criterion.benchmark_group("insert");
+    group.throughput(Throughput::Elements(TABLE_ROWS)).sample_size(10);
+    for kind in ["memory", "catalog", "parquet", "delta"] {
+        let create = || {
+            let dir = tempfile::tempdir().expect("a folder");
+            let engine =
+                Engine::builder().catalog(dir.path().join("catalog")).build().expect("opens");
+            let files = format!("{}/t/", dir.path().display());
+            let (table, sql) = match kind {
+                "memory" => ("t".into(), format!("CREATE TEMP TABLE t {COLUMNS}")),
+                "catalog" => ("t".into(), format!("CREATE TABLE t {COLUMNS}")),
+                format => {
+                    let row = "INSERT INTO t (id) VALUES (0)";
+                    let copy = format!("COPY t TO '{files}' (FORMAT {format})");
+                    (files, format!("CREATE TEMP TABLE t {COLUMNS}; {row}; {copy}"))
+                }
+            };
+            engine.query(&sql).expect("makes a table");
+            (engine, table, dir)
+        };
+        group.bench_function(kind, |bencher| {
+            bencher.iter_batched_ref(
+                create,
+                |(engine, table, _)| {
+                    engine.insert(table, (0..TABLE_ROWS).map(order)).expect("inserts")
+                },
+                BatchSize::PerIteration,
+            );
+        });
+    }
+}
+
+criterion_group!(kernels, csv, groups, insert);
 criterion_main!(kernels);

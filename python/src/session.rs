@@ -89,6 +89,18 @@ impl Session {
         Ok(())
     }
 
+    /// Makes the stored tables read-only, and not temporary objects or other files.
+    fn protect_catalog(&self) -> PyResult<()> {
+        self.0.get()?.protect_catalog();
+        Ok(())
+    }
+
+    /// A new session with the catalog and the settings of this one.
+    fn sibling(&self, py: Python<'_>) -> PyResult<Self> {
+        let session = self.0.get()?;
+        Ok(Session(ProcessLocal::new(py.detach(|| session.sibling()))))
+    }
+
     fn transaction_status(&self, py: Python<'_>) -> PyResult<&'static str> {
         let session = self.0.get()?;
         Ok(match py.detach(|| session.transaction_status()) {

@@ -37,6 +37,8 @@ class Connection(Exports):
     """A DB-API 2.0 connection with its own engine, tables and settings. Use `connect` to open one."""
 
     __module__ = "swath"
+    # Whether a statement without a result has no rows to fetch, instead of an error.
+    _fetches_after_any_statement = False
 
     def __init__(
         self, session: Session, shows_progress: bool | None, reads_variables: bool, spill_dir: Path | None
@@ -89,11 +91,8 @@ class Connection(Exports):
             return self.query("SELECT true AS success WHERE false")
         if len(statements) != 1 or not session.only_reads(statements[0]):
             raise ProgrammingError("a relation must be a single query", ["run other statements with sql()"])
-        statement, registered = statements[0], self._registered.copy()
-        values = _params.bind(params, statement.parameters())
-        named = {name: registered[name.lower()] for name in statement.table_names() if name.lower() in registered}
-        inputs = {name: each[1] for name, each in named.items() if self._is_registered(session, each[0], each[2])}
-        return Relation(self, query, statement, values, inputs | self._find_variables(session, statement))
+        values = _params.bind(params, statements[0].parameters())
+        return Relation(self, query, statements[0], values, self._find_inputs(statements[0]))
 
     def table(self, name: str) -> Relation:
         """A lazy relation for a table, a view or a location, named as in SQL: `t`, `s."T"` or `'data/'`."""
@@ -269,7 +268,8 @@ class Connection(Exports):
         return str(_values.column(definition, 0)[0]).endswith(_view_marker(name))
 
     def _new_last_cursor(self) -> Cursor:
-        cursor = self.cursor()
+        self._open_session()
+        cursor = Cursor(self)
         self._last.state = cursor._state
         return cursor
 
@@ -356,6 +356,13 @@ class Connection(Exports):
 
     def _to_input(self, name: str, frame: object) -> Input:
         return frame if isinstance(frame, Relation) else _frames.to_source(name, frame, self._spill_dir)
+
+    def _find_inputs(self, statement: Statement) -> dict[str, Input]:
+        """The registered frames and the variables that a relation keeps."""
+        session, registered = self._open_session(), self._registered.copy()
+        named = {name: registered[name.lower()] for name in statement.table_names() if name.lower() in registered}
+        inputs = {name: each[1] for name, each in named.items() if self._is_registered(session, each[0], each[2])}
+        return inputs | self._find_variables(session, statement)
 
     def _find_variables(self, session: Session, statement: Statement) -> dict[str, Input]:
         """The caller's frames that the statement names and that no table or view hides."""

@@ -124,8 +124,8 @@ class Cursor(Exports):
 
     def _set_result(self, outcome: Outcome) -> None:
         execution, table, self.rowcount = outcome
+        self._state.execution, self._state.pending = execution, table
         if execution.kind != "done":
-            self._state.execution, self._state.pending = execution, table
             self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]
 
     def _execute_all(self, statements: Iterable[tuple[str, Params]]) -> None:
@@ -156,7 +156,8 @@ class Cursor(Exports):
         """The rows that were not fetched yet, which are at least `count` unless fewer are left."""
         self._check_open()
         state = self._state
-        if state.execution is None or state.pending is None:
+        has_rows = state.execution and (state.execution.kind != "done" or self._native._fetches_after_any_statement)
+        if not has_rows or state.execution is None or state.pending is None:
             raise ProgrammingError("there are no rows to fetch", ["execute a query first"])
         state.pending = state.pending.slice(state.converted_count - len(state.rows), sys.maxsize)
         state.converted_count = 0

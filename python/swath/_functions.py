@@ -51,6 +51,10 @@ class Function:
         self._nested_type: Any = None
         self._rounds = False
 
+    def copy_for(self, running: Callable[[], list[Handle]]) -> Function:
+        """The same function for the statements of another connection."""
+        return Function(self._function, self._pyarrow is not None, self._takes_nulls, running)
+
     def declare(self, header: Table) -> None:
         """Takes the type of the result from the first column."""
         arrow_type = header.fields()[0][1]

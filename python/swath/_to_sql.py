@@ -12,8 +12,11 @@ _TYPES = {"INTEGER": "BIGINT", "REAL": "DOUBLE"}
 
 
 def is_caller() -> bool:
-    """Whether pandas has called the function that calls this one."""
-    return sys._getframe(2).f_globals.get("__name__") == "pandas.io.sql"
+    """Whether pandas has called the function that calls this one, directly or through `swath.duckdb`."""
+    frame = sys._getframe(2)
+    if frame.f_back and frame.f_globals.get("__package__") == f"{__package__}.duckdb":
+        frame = frame.f_back
+    return frame.f_globals.get("__name__") == "pandas.io.sql"
 
 
 def translate(statement: str) -> str:

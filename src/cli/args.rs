@@ -23,7 +23,7 @@ use crate::console::parse_format;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "swath", version = crate::console::VERSION, max_term_width = 100)]
 pub(super) struct Args {
-    /// SQL statements to run in order, or a subcommand and its arguments
+    /// SQL statements to run in order, after any locations to open as tables; or a subcommand and its arguments
     #[arg(value_name = "SQL")]
     pub(super) sql: Vec<String>,
 
@@ -95,6 +95,10 @@ pub(super) struct Args {
     #[arg(long)]
     pub(super) no_header: bool,
 
+    /// Character between the values of CSV, TSV and list output; without a format, it selects CSV
+    #[arg(long, value_name = "CHARACTER")]
+    pub(super) separator: Option<String>,
+
     /// In CSV and TSV output, put ' before strings that spreadsheets would take for formulas; does not affect COPY
     #[arg(long)]
     pub(super) escape_formulas: bool,
@@ -110,6 +114,10 @@ pub(super) struct Args {
     /// Keep views, macros and tables in this directory between runs [default: $SWATH_CATALOG]
     #[arg(long, value_name = "DIR")]
     pub(super) catalog: Option<PathBuf>,
+
+    /// Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata
+    #[arg(long)]
+    pub(super) duckdb_names: bool,
 
     /// Limit memory use, e.g. 2GB [default: 70% of system memory]
     #[arg(long, value_name = "SIZE")]
@@ -166,6 +174,26 @@ pub(super) struct Args {
     #[arg(long, value_name = "TIME", default_value = "2s")]
     pub(super) every: String,
 
+    /// Number of rows that `swath head` shows [default: 10]
+    #[arg(short = 'n', long, value_name = "COUNT")]
+    pub(super) lines: Option<u64>,
+
+    /// Columns by which `swath diff` matches rows, such as id or day,region
+    #[arg(long, value_name = "COLUMNS", value_delimiter = ',')]
+    pub(super) key: Vec<String>,
+
+    /// Version of the Delta or Iceberg table OLD for `swath diff` [default: the latest]
+    #[arg(long, value_name = "VERSION")]
+    pub(super) old_version: Option<u64>,
+
+    /// Version of the table NEW for `swath diff` [default: the latest]
+    #[arg(long, value_name = "VERSION")]
+    pub(super) new_version: Option<u64>,
+
+    /// Make `swath diff` exit with code 3 if there is a difference
+    #[arg(long)]
+    pub(super) exit_code: bool,
+
     /// Size limit of the files that `swath compact` writes [default: 128MB]
     #[arg(long, value_name = "SIZE")]
     pub(super) target_size: Option<String>,
@@ -209,6 +237,7 @@ const HELP_TEMPLATE: &str =
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
+  swath ./sales
   swath \"SELECT region, sum(amount) FROM 'sales/**/*.csv' GROUP BY ALL\"
   swath -o totals.parquet \"SELECT * FROM read_csv('a.csv', delim => ';')\"
   swath -o sales.svg \"SELECT day, sum(amount) FROM 'sales' GROUP BY day\"
@@ -281,6 +310,8 @@ fn csv_options() -> impl Iterator<Item = &'static OptionDoc> {
     OPTIONS
         .iter()
         .filter(|option| option.csv || ["types", "columns", "schema"].contains(&option.name))
+        // It has a flag of its own.
+        .filter(|option| option.name != "duckdb_names")
 }
 
 impl Args {
@@ -325,9 +356,9 @@ impl Args {
         Ok(args)
     }
 
-    /// Whether there is something to run without reading a terminal or a pipe.
-    pub(super) fn has_statement(&self) -> bool {
-        !(self.sql.is_empty() && self.commands.is_empty() && self.files.is_empty())
+    /// Whether `-c` or `-f` is given.
+    pub(super) fn has_script_flags(&self) -> bool {
+        !(self.commands.is_empty() && self.files.is_empty())
     }
 
     /// The bound parameters.
@@ -362,7 +393,7 @@ impl Args {
             // An image gets a chart instead of rows.
             (None, Some(path)) if ImageFormat::from_path(path).is_some() => Ok(None),
             (None, Some(path)) => OutputFormat::from_path(path).map(Some),
-            (None, None) => Ok(None),
+            (None, None) => Ok(self.separator.is_some().then_some(OutputFormat::Csv)),
         }
     }
 }

@@ -11,7 +11,7 @@ use swath_engine::{CompactOptions, Engine};
 use swath_output::OutputFormat;
 
 use super::args::Args;
-use crate::console::{Interrupt, Settings, show_rows};
+use crate::console::{Bar, Interrupt, Settings, show_rows};
 
 /// What `swath compact --help` says after the usage line.
 pub(super) const HELP: &str = "\
@@ -21,23 +21,17 @@ Options:
 
 The options --format, --threads, --memory, --timeout and --allow-dir also apply.";
 
-/// Rejects flags that would be ignored. A statement must not write in spite of `--dry-run`.
-pub(super) fn check_flags(args: &Args, is_compact: bool) -> Result<()> {
-    let flags = match is_compact {
-        true => vec![
-            ("-o", args.output.is_some()),
-            ("-c", !args.commands.is_empty()),
-            ("-f", !args.files.is_empty()),
-            ("--csv-* options", !args.csv_options.is_empty()),
-        ],
-        false => vec![("--dry-run", args.dry_run), ("--target-size", args.target_size.is_some())],
-    };
+/// Rejects flags that would be ignored.
+fn check_flags(args: &Args) -> Result<()> {
+    let flags = [
+        ("-o", args.output.is_some()),
+        ("-c", !args.commands.is_empty()),
+        ("-f", !args.files.is_empty()),
+        ("--csv-* options", !args.csv_options.is_empty()),
+    ];
     let Some((flag, _)) = flags.into_iter().find(|(_, is_given)| *is_given) else { return Ok(()) };
-    let message = match is_compact {
-        true => format!("`swath compact` does not support {flag}"),
-        false => format!("{flag} applies only to `swath compact`"),
-    };
-    Err(Error::usage(message).hint("usage: swath compact PATH [--target-size SIZE] [--dry-run]"))
+    Err(Error::usage(format!("`swath compact` does not support {flag}"))
+        .hint("usage: swath compact PATH [--target-size SIZE] [--dry-run]"))
 }
 
 pub(super) fn run(
@@ -47,12 +41,16 @@ pub(super) fn run(
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<()> {
+    check_flags(args)?;
     let started = Instant::now();
     let mut options = CompactOptions::default().dry_run(args.dry_run);
     if let Some(size) = &args.target_size {
         options = options.target_size(parse_bytes(size)? as u64);
     }
-    let report = engine.default_session().compact(location, &options, &interrupt.start());
+    let handle = interrupt.start();
+    let bar = Bar::start(settings.report.progress, &handle);
+    let report = engine.default_session().compact(location, &options, &handle);
+    drop(bar);
     interrupt.end();
     let report = report?;
     let columns = [

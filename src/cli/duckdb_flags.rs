@@ -38,11 +38,12 @@ fn meaning(name: &str) -> Option<Meaning> {
         "no-init" => Meaning::Flag("--no-rc"),
         "nullvalue" => Meaning::Flag("--null"),
         "s" => Meaning::Flag("--command"),
+        "separator" => Meaning::Flag("--separator"),
         "version" => Meaning::Flag("--version"),
         "bail" | "batch" => Meaning::Default,
-        "ascii" | "newline" | "quote" | "separator" => Meaning::Unsupported(
-            "use -csv or --format tsv; for another delimiter: COPY (...) TO 'out.csv' (DELIMITER '|')",
-        ),
+        "ascii" | "newline" | "quote" => {
+            Meaning::Unsupported("use -csv, --format tsv or -separator '|'")
+        }
         "cmd" => Meaning::Unsupported("use -c, which can be repeated"),
         "init" => Meaning::Unsupported(
             "to run a file before other statements: -f FILE; the shell runs ~/.config/swath/rc.sql",

@@ -11,6 +11,7 @@ mod cluster;
 mod compact;
 mod console;
 mod duckdb_flags;
+mod locations;
 #[cfg(any(feature = "cluster", feature = "server"))]
 mod network;
 mod one_shot;
@@ -38,7 +39,8 @@ use swath_storage::disk_cache::DiskCacheStats;
 use self::args::{Args, Color, NotesForm, ProgressArg};
 use crate::console::platform::process::{home, run_main};
 use crate::console::{
-    Interrupt, OpenTransaction, ProgressForm, Report, Settings, is_dumb, terminal_width, watch,
+    Interrupt, OpenTransaction, ProgressForm, Report, Settings, is_dumb, parse_separator,
+    terminal_width, watch,
 };
 use crate::shell::Files;
 
@@ -130,18 +132,18 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     {
         settings.report.warn(caveat);
     }
-    let task = subcommands::parse_task(&args.sql, args.format.as_deref(), &settings.table)
-        .map_err(report_error)?;
-    compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(report_error)?;
+    let task = subcommands::parse_task(args, &settings.table).map_err(report_error)?;
+    let locations = if task.is_none() { locations::find_leading(&args.sql) } else { &[] };
     if args.single_transaction && matches!(task, Some(Task::Compact(_) | Task::Watch(_))) {
         let message = "--single-transaction does not apply to `swath compact` and `swath watch`";
         return Err(report_error(Error::usage(message)));
     }
-    let sql_from_stdin = !args.has_statement() && !std::io::stdin().is_terminal();
+    let has_statement = args.sql.len() > locations.len() || args.has_script_flags();
+    let sql_from_stdin = !has_statement && !std::io::stdin().is_terminal();
     let runs_statements = match task {
-        Some(Task::Statements { .. } | Task::Check { .. }) => true,
+        Some(Task::Statements { .. } | Task::Check { .. } | Task::Diff { .. }) => true,
         Some(_) => false,
-        None => args.has_statement() || sql_from_stdin,
+        None => has_statement || sql_from_stdin,
     };
     if args.agent && !runs_statements {
         let error = Error::usage("--agent requires statements, or a subcommand that runs one");
@@ -166,21 +168,26 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     let engine = engine(args, sql_from_stdin).map_err(report_error)?;
     let _cleanup = SpillCleanup(&engine);
-    let result = run_task(task, args, &engine, settings, &interrupt, sql_from_stdin);
+    let result = match task {
+        None if !runs_statements => {
+            run_shell(locations, args, &engine, settings, &interrupt).map_err(report_error)
+        }
+        task => run_task(task, locations, args, &engine, settings, &interrupt),
+    };
     if matches!(result, Err(ErrorKind::Interrupted | ErrorKind::Limit)) {
         engine.wait_for_stopped();
     }
     result
 }
 
-/// Runs a subcommand, the statements or the shell.
+/// Runs a subcommand or the statements.
 fn run_task(
     task: Option<Task>,
+    locations: &[String],
     args: &Args,
     engine: &Engine,
     settings: &Settings,
     interrupt: &Interrupt,
-    sql_from_stdin: bool,
 ) -> Result<(), ErrorKind> {
     let report_error = |error| report_error(settings, &error);
     if let Some(Task::Compact(location)) = &task {
@@ -196,21 +203,30 @@ fn run_task(
         }
         let session = engine.default_session();
         let _end = OpenTransaction { session, report: &settings.report };
-        one_shot::run_before_watch(args, session, settings, interrupt)?;
-        return watch(session, sql, every, settings, interrupt).map_err(|error| {
+        let settings = one_shot::run_before_watch(args, session, settings, interrupt)?;
+        return watch(session, sql, every, &settings, interrupt).map_err(|error| {
             settings.report.error(&error, Some(sql));
             error.kind()
         });
     }
-    if args.has_statement() || sql_from_stdin {
-        return one_shot::run(args, task, engine, settings, interrupt);
-    }
+    one_shot::run(args, task, locations, engine.default_session(), settings, interrupt)
+}
+
+fn run_shell(
+    locations: &[String],
+    args: &Args,
+    engine: &Engine,
+    settings: &Settings,
+    interrupt: &Interrupt,
+) -> Result<()> {
     if args.single_transaction {
         let error = Error::usage("--single-transaction requires statements to run");
-        return Err(report_error(error.hint("in the shell, use BEGIN and COMMIT")));
+        return Err(error.hint("in the shell, use BEGIN and COMMIT"));
     }
+    let session = engine.session();
+    let tables = locations::open(locations, &session, settings, interrupt)?;
     let files = Files { history: history_path(), rc: rc_path().filter(|_| !args.no_rc) };
-    crate::shell::run(engine, settings.clone(), interrupt, &files).map_err(report_error)
+    crate::shell::run(session, &tables, settings.clone(), interrupt, &files)
 }
 
 /// Deletes the spill files at exit, which the engine does not while a statement still holds it.
@@ -260,6 +276,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     let mut builder = Engine::builder().credentials_from_env().whole_process();
     builder.has_fatal_notes = args.fatal_notes;
     builder.allowed_notes.clone_from(&args.allow_notes);
+    builder.has_duckdb_names = args.duckdb_names;
     builder.embeds_json = args.embed_json || args.agent;
     builder.open_output = Some(crate::console::open_output);
     if args.trace_requests {
@@ -347,6 +364,7 @@ fn settings(args: &Args) -> Result<Settings> {
             },
             header: !args.no_header,
             null: args.null.clone(),
+            separator: args.separator.as_deref().map(parse_separator).transpose()?,
             escapes_formulas: args.escape_formulas,
             ..defaults
         },

@@ -56,7 +56,7 @@ pub(super) struct Args {
     /// Commit each statement when it ends, even between BEGIN and COMMIT
     #[arg(long)]
     autocommit: bool,
-    /// Run the statements of one message, or those before a Sync, in one transaction
+    /// Run the statements of one message in one transaction, and infer parameter types as PostgreSQL does
     #[arg(long, conflicts_with = "autocommit")]
     strict_postgres: bool,
     /// Offer the transaction calls of Flight SQL; ADBC clients must then commit their changes

@@ -18,13 +18,14 @@ use super::args::{Args, EXAMPLES};
 use crate::console::inspect_queries;
 
 /// The name, arguments and description of each subcommand.
-const SUBCOMMANDS: [(&str, &str, &str); 12] = [
+const SUBCOMMANDS: [(&str, &str, &str); 13] = [
     ("schema", "PATH...", "Show column names and types"),
-    ("head", "PATH...", "Show the first 10 rows"),
+    ("head", "PATH...", "Show the first 10 rows, or as many as -n says"),
     ("summarize", "PATH...", "Show the range, quantiles and NULL percentage of each column"),
     ("files", "PATH...", "List the files with their sizes and formats"),
     ("sniff", "PATH...", "Show the detected format and, for CSV, a call that reads it explicitly"),
     ("check", "PATH...", "Validate the files; exit with code 3 if there are problems"),
+    ("diff", "OLD NEW", "Show the columns, rows and values in which two tables differ"),
     ("convert", "PATH FILE", "Write all rows to FILE, in the format given by its extension"),
     ("compact", "PATH", "Merge the small files of a directory or a Delta table"),
     ("watch", "SQL", "Rerun a query whenever its files change"),
@@ -40,6 +41,8 @@ pub(super) enum Task {
     Statements { sql: Vec<String>, format: Option<OutputFormat> },
     /// Statements that return one row for each problem.
     Check { sql: Vec<String> },
+    /// A statement that returns one row for each difference.
+    Diff { sql: String },
     /// The location of a dataset to compact.
     Compact(String),
     /// A statement to watch.
@@ -56,12 +59,9 @@ pub(super) enum Task {
 ///
 /// # Errors
 /// When the arguments of the subcommand are invalid.
-pub(super) fn parse_task(
-    words: &[String],
-    format: Option<&str>,
-    table: &TableOptions,
-) -> Result<Option<Task>> {
-    let Some((subcommand, rest)) = words.split_first() else { return Ok(None) };
+pub(super) fn parse_task(args: &Args, table: &TableOptions) -> Result<Option<Task>> {
+    check_own_flags(args)?;
+    let Some((subcommand, rest)) = args.sql.split_first() else { return Ok(None) };
     let Some((name, arguments, _)) = SUBCOMMANDS.iter().find(|(name, ..)| name == subcommand)
     else {
         return Ok(None);
@@ -72,7 +72,9 @@ pub(super) fn parse_task(
     let statements = |sql: &str| Task::Statements { sql: for_each(sql), format: None };
     Ok(Some(match (*name, rest) {
         ("schema", [_, ..]) => statements(inspect_queries::SCHEMA),
-        ("head", [_, ..]) => statements("SELECT * FROM {} LIMIT 10"),
+        ("head", [_, ..]) => {
+            statements(&format!("SELECT * FROM {{}} LIMIT {}", args.lines.unwrap_or(10)))
+        }
         ("summarize", [_, ..]) => statements("SUMMARIZE SELECT * FROM {}"),
         ("files", [_, ..]) => statements(inspect_queries::FILES),
         ("sniff", [_, ..]) => Task::Statements {
@@ -80,12 +82,13 @@ pub(super) fn parse_task(
             format: Some(OutputFormat::Line),
         },
         ("check", [_, ..]) => Task::Check { sql: for_each(inspect_queries::CHECK) },
+        ("diff", [old, new]) => Task::Diff { sql: diff_query(old, new, args) },
         ("convert", [from, to]) if to == "-" || to == "/dev/stdout" => Task::Statements {
             sql: vec![format!("SELECT * FROM {}", quote_literal(from))],
             format: Some(OutputFormat::Csv),
         },
         ("convert", [from, to]) => {
-            let options = copy_options(to, format, table);
+            let options = copy_options(to, args.format.as_deref(), table);
             let (from, to) = (quote_literal(from), quote_literal(to));
             Task::Statements {
                 sql: vec![format!("COPY (SELECT * FROM {from}) TO {to}{options}")],
@@ -114,6 +117,47 @@ pub(super) fn parse_task(
     }))
 }
 
+/// Rejects the flags of another subcommand. A statement must not write in spite of `--dry-run`.
+fn check_own_flags(args: &Args) -> Result<()> {
+    let flags = [
+        ("compact", "--dry-run", args.dry_run),
+        ("compact", "--target-size", args.target_size.is_some()),
+        ("diff", "--exit-code", args.exit_code),
+        ("diff", "--key", !args.key.is_empty()),
+        ("diff", "--new-version", args.new_version.is_some()),
+        ("diff", "--old-version", args.old_version.is_some()),
+        ("head", "-n", args.lines.is_some()),
+    ];
+    let is_running = |name: &str| args.sql.first().is_some_and(|first| first == name);
+    match flags.into_iter().find(|(name, _, is_given)| *is_given && !is_running(name)) {
+        Some((name, flag, _)) => {
+            Err(Error::usage(format!("{flag} applies only to `swath {name}`"))
+                .hint(format!("for its usage: swath {name} --help")))
+        }
+        None => Ok(()),
+    }
+}
+
+const DIFF_HELP: &str = "\
+Options:
+  --key COLUMNS          Match rows by these columns, and show each changed value [default: compare whole rows]
+  --old-version VERSION  Read this version of the Delta or Iceberg table OLD
+  --new-version VERSION  Read this version of NEW
+  --exit-code            Exit with code 3 if there is a difference
+
+The options listed by `swath --help` also apply, such as --format csv and -o FILE.";
+
+fn diff_query(old: &str, new: &str, args: &Args) -> String {
+    let [old, new] =
+        [(old, args.old_version), (new, args.new_version)].map(|(location, version)| {
+            let at = version.map(|it| format!(" AT (VERSION => {it})")).unwrap_or_default();
+            format!("(FROM {}{at})", quote_literal(location))
+        });
+    let key = Vec::from_iter(args.key.iter().map(|name| quote_literal(name.trim())));
+    let key = if key.is_empty() { String::new() } else { format!(", key => [{}]", key.join(", ")) };
+    format!("FROM diff({old}, {new}{key})")
+}
+
 /// The options of COPY for the output flags of `swath convert`. It omits those that do not apply to
 /// the format of the target, because COPY rejects them.
 fn copy_options(target: &str, format_name: Option<&str>, table: &TableOptions) -> String {
@@ -126,10 +170,12 @@ fn copy_options(target: &str, format_name: Option<&str>, table: &TableOptions) -
     let is_csv = matches!(format, Some(OutputFormat::Csv | OutputFormat::Tsv));
     let has_header_option = format.is_some_and(OutputFormat::has_optional_header);
     let null = table.null.as_deref().filter(|_| format.is_some_and(OutputFormat::has_null_text));
+    let separator = table.separator.filter(|_| is_csv).map(|it| char::from(it).to_string());
     let options = [
         format_name.map(|name| format!("FORMAT {name}")),
         (has_header_option && !table.header).then(|| "HEADER false".to_string()),
         null.map(|text| format!("NULLSTR {}", quote_literal(text))),
+        separator.map(|text| format!("DELIMITER {}", quote_literal(&text))),
         (is_csv && table.escapes_formulas).then(|| "ESCAPE_FORMULAS".to_string()),
     ];
     let options: Vec<String> = options.into_iter().flatten().collect();
@@ -145,6 +191,7 @@ pub(super) fn find_help(words: &[String]) -> Option<String> {
     let call = format!("swath {name} {arguments}");
     let options = match *name {
         "compact" => super::compact::HELP,
+        "diff" => DIFF_HELP,
         _ => "The options listed by `swath --help` also apply, such as --format csv and -o FILE.",
     };
     Some(format!("{help}\n\nUsage: {}\n\n{options}\n", call.trim_end()))
@@ -155,7 +202,9 @@ pub(super) fn suggest(text: &str) -> Option<String> {
     if Path::new(text).exists() {
         return Some(match text.to_lowercase().ends_with(".sql") {
             true => format!("to run it: swath -f {text}"),
-            false => format!("to preview it: swath head {text}"),
+            false => {
+                format!("to open it as a table, put it before the statements: swath {text} SQL")
+            }
         });
     }
     let word = text.split_whitespace().next()?;
@@ -240,8 +289,8 @@ mod tests {
     #[test]
     fn a_subcommand_precedes_its_arguments() {
         let task = |words: &[&str]| {
-            let words: Vec<String> = words.iter().map(ToString::to_string).collect();
-            parse_task(&words, None, &TableOptions::default())
+            let args = <Args as clap::Parser>::parse_from(["swath"].iter().chain(words));
+            parse_task(&args, &TableOptions::default())
         };
         assert_eq!(task(&["SELECT 1"]).expect("fine"), None);
         assert_eq!(

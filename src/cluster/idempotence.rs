@@ -94,6 +94,7 @@ fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
         | Statement::NoEffect(_)
         | Statement::Query(_)
         | Statement::ResetVariable(_)
+        | Statement::Secret(_)
         | Statement::Set(..)
         | Statement::SetVariable(..)
         | Statement::Summarize(_)

@@ -1,15 +1,22 @@
-//! Hides the secrets of ATTACH and of URLs wherever a statement or a part of it is shown or logged.
+//! Hides the secrets of ATTACH, CREATE SECRET, SET and URLs wherever a statement or a part of it is
+//! shown or logged.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
-static ATTACH: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r#"(?i)\battach(?:[\s'"$]|/\*|--)"#).expect("a valid pattern"));
+/// The start of what has secret options.
+static START: LazyLock<Regex> = LazyLock::new(|| {
+    let statement = r#"\battach(?:[\s'"$]|/\*|--)|\b(?:create|replace|temp\w*|persistent)\b(?:\s|--.*\n|/\*(?s:.*?)\*/)*secret\b"#;
+    Regex::new(&format!("(?i){statement}|{SETTING}")).expect("a valid pattern")
+});
+const SETTING: &str = r"\bs3_(?:access_key_id|secret_access_key|session_token)\b";
 /// An option and its value, which may be misquoted: such a statement is shown with its error.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let name = r#"(?:[(,]|\*/)(?:\s|--.*\n)*"?(?:token|client_secret)\b"?"#;
+    let options = "token|client_secret|key_id|secret|session_token|connection_string";
+    let option = format!(r#"(?:[(,]|\*/)(?:\s|--.*\n)*"?(?:{options})\b"?"#);
+    let name = format!(r#"(?:{option}|{SETTING}"?(?:\s+to\b)?)"#);
     let gap = r"(?:[\s=>:]|--.*\n|/\*(?:[^*/]|\*+[^*/]|/+[^*/])*\*+/)*";
     // A pattern cannot find the end of a nested comment, so all text after its start is masked.
     let value = r#"e?'(?:[^']|'')*'?|"[^"]*"?|\$\w*\$(?s:.*?)(?:\$\w*\$|\z)|/\*(?s:.*)|[^\s,);]+"#;
@@ -27,7 +34,7 @@ static URL_SECRET: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Replaces all secrets by asterisks, preserving lines and columns.
 pub fn mask_secrets(sql: &str) -> Cow<'_, str> {
-    let masked = mask_attach_secrets(sql);
+    let masked = mask_option_secrets(sql);
     if masked.contains("://") { mask_url_secrets(masked.into_owned()).into() } else { masked }
 }
 
@@ -45,9 +52,9 @@ pub fn mask_url_secrets(text: String) -> String {
     masked + &text[end..]
 }
 
-/// Masks the values of TOKEN and CLIENT_SECRET.
-pub fn mask_attach_secrets(sql: &str) -> Cow<'_, str> {
-    let Some((before, rest)) = ATTACH.find(sql).map(|found| sql.split_at(found.start())) else {
+/// Masks the values of the options and settings that hold credentials.
+pub fn mask_option_secrets(sql: &str) -> Cow<'_, str> {
+    let Some((before, rest)) = START.find(sql).map(|found| sql.split_at(found.start())) else {
         return sql.into();
     };
     let masked = SECRET.replace_all(rest, |found: &Captures<'_>| {
@@ -83,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_secrets_of_attach_are_masked() {
+    fn only_the_secrets_among_options_are_masked() {
         for (sql, expected) in [
             ("ATTACH 'w' AS a (TOKEN 'a, b', X 'c')", "ATTACH 'w' AS a (TOKEN '****', X 'c')"),
             ("attach '' (a 1,\n client_secret = abc)", "attach '' (a 1,\n client_secret = ***)"),
@@ -95,6 +102,20 @@ mod tests {
             ("ATTACH 'w' (/* 2*3 */ token 'a')", "ATTACH 'w' (/* 2*3 */ token '*')"),
             ("ATTACH 'w' (token /*/*c*/d*/ 'a')", "ATTACH 'w' (token ***********'*'*"),
             ("ATTACH 'w' (x /* token */ 'a')", "ATTACH 'w' (x /* token */ 'a')"),
+            (
+                "CREATE SECRET s (KEY_ID 'a', SECRET 'b', X 'c')",
+                "CREATE SECRET s (KEY_ID '*', SECRET '*', X 'c')",
+            ),
+            (
+                "create temp secret(connection_string'a;b')",
+                "create temp secret(connection_string'***')",
+            ),
+            (
+                "SET s3_region='a'; SET s3_session_token TO 'b'",
+                "SET s3_region='a'; SET s3_session_token TO '*'",
+            ),
+            (".set s3_secret_access_key a/b+c", ".set s3_secret_access_key *****"),
+            ("SELECT a, secret 'b' FROM t", "SELECT a, secret 'b' FROM t"),
             ("SELECT attach, token 'b'", "SELECT attach, token 'b'"),
             ("SELECT a, token 'b' FROM attached", "SELECT a, token 'b' FROM attached"),
         ] {

@@ -27,6 +27,9 @@ use super::subset::FileSubset;
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
 
+/// Reads a location of any format, with `duckdb_names`. Stored definitions contain this name.
+pub const READ_WITH_DUCKDB_NAMES: &str = "__swath_read_with_duckdb_names";
+
 /// Parses the name of a SQL type.
 pub type ParseType<'a> = &'a dyn Fn(&str) -> Result<(DataType, Option<LogicalType>)>;
 
@@ -254,7 +257,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 56] = [
+pub const OPTIONS: [OptionDoc; 58] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -272,6 +275,11 @@ pub const OPTIONS: [OptionDoc; 56] = [
         "normalize_names",
         "BOOL",
         "Turn the names in the header into lower-case identifiers, such as net_total [false]",
+    ),
+    csv(
+        "duckdb_names",
+        "BOOL",
+        "Number the columns that have no name from 0, as DuckDB does [false]",
     ),
     csv(
         "nullstr",
@@ -326,8 +334,9 @@ pub const OPTIONS: [OptionDoc; 56] = [
     some(
         "sheet",
         "TEXT",
-        "Name of the sheet, its position from 1, or a list of names [the first with values]",
+        "Name of the sheet, its position from 1, a list of names, or * for all, with a column sheet [the first with values]",
     ),
+    some("sheet_column", "NAME", "Add a column of this name for the name of the sheet"),
     some("range", "TEXT", "Cells to read, such as B3:F100, B:F or B3 [all]"),
     some(
         "fill_merged",
@@ -432,6 +441,11 @@ pub const OPTIONS: [OptionDoc; 56] = [
 impl ReadOptions {
     /// The initial options of a table function such as `read_csv`, if a format has that function.
     pub fn for_function(name: &str) -> Option<Self> {
+        if name == READ_WITH_DUCKDB_NAMES {
+            let mut options = ReadOptions::default();
+            options.format.csv.has_duckdb_names = true;
+            return Some(options);
+        }
         let table_format = match name {
             "delta_scan" => Some(TableFormat::Delta),
             "iceberg_scan" => Some(TableFormat::Iceberg),
@@ -533,6 +547,7 @@ impl ReadOptions {
                 }
             }
             "normalize_names" => csv.normalizes_names = flag(name, value)?,
+            "duckdb_names" => csv.has_duckdb_names = flag(name, value)?,
             "skip" => match value {
                 OptionValue::Number(count @ 0..) => csv.skip_lines = usize::try_from(*count).ok(),
                 _ => return Err(wrong(name, "a number of lines", value)),
@@ -704,6 +719,8 @@ impl ReadOptions {
             "hive_types_autocast" => self.string_partitions = !flag(name, value)?,
             "sheet" => {
                 self.format.excel.sheet = Some(match value {
+                    // No sheet can have this character in its name.
+                    OptionValue::Text(name) if name == "*" => SheetChoice::All,
                     OptionValue::Text(name) => SheetChoice::Name(name.clone()),
                     OptionValue::List(names) => {
                         let distinct: std::collections::HashSet<String> =
@@ -722,6 +739,7 @@ impl ReadOptions {
                     _ => return Err(wrong(name, "a name or a position from 1", value)),
                 });
             }
+            "sheet_column" => self.format.excel.sheet_column = Some(text(name, value)?.to_string()),
             "range" => {
                 let invalid = || wrong(name, "a range of cells such as 'B3:F100'", value);
                 self.format.excel.range =

@@ -150,6 +150,18 @@ impl Engine {
         self.session.query_stream(sql, &Params::new(), &Handle::default())
     }
 
+    /// Inserts rows of the program; see [`Session::insert`].
+    ///
+    /// # Errors
+    /// As [`Session::insert`].
+    pub fn insert<T: serde::Serialize>(
+        &self,
+        table: &str,
+        rows: impl IntoIterator<Item = T>,
+    ) -> Result<Answer> {
+        self.session.insert(table, rows)
+    }
+
     /// [`Engine::query`] for async code, on any runtime.
     ///
     /// # Errors

@@ -21,6 +21,7 @@ mod catalog;
 mod client_input;
 mod compact;
 mod description;
+mod insert_rows;
 mod instance;
 mod param_macros;
 mod planner;

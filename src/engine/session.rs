@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::ThreadId;
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ use super::catalog::transaction::TransactionStatus;
 use super::planner::opener::DatasetOpener;
 use super::planner::resolve::Resolver;
 use super::planner::scope::{Scope, apply_scope};
-use super::planner::statement::Statement;
+use super::planner::statement::{Statement, note_unused_parameters};
 use super::results::answer::{Answer, AnswerStream};
 use super::runner::{Runner, SessionParts};
 use super::runtime::batches::catch_panic;
@@ -83,9 +84,11 @@ impl Session {
         }
     }
 
-    /// Replaces the names that [`Session::with_table`] and [`Session::with_query`] have given.
+    /// Replaces the names that [`Session::with_table`] and [`Session::with_query`] have given, and
+    /// applies the setting for names.
     fn scoped(&self, mut statement: Statement) -> Statement {
         apply_scope(&self.scope, &self.catalog, &mut statement.parsed);
+        self.resolver().apply_name_setting(&mut statement.parsed);
         statement
     }
 
@@ -125,7 +128,7 @@ impl Session {
         self.query_with(sql, &Params::new())
     }
 
-    /// [`Session::query`] with parameters.
+    /// [`Session::query`] with parameters. One that no statement uses gets a note.
     ///
     /// # Errors
     /// As [`Session::query`], and when a parameter has no value.
@@ -175,10 +178,10 @@ impl Session {
         thread: Option<ThreadId>,
     ) -> Result<AnswerStream> {
         let mut statements = self.parse(sql)?;
+        let mut notes = Vec::from_iter(note_unused_parameters(&statements, params));
         let Some(last) = statements.pop() else {
             return Err(Error::sql("no statement given").hint("try: SELECT 42"));
         };
-        let mut notes = Vec::new();
         for statement in statements {
             let stream = self.start_on(thread, statement, params.clone(), cancel.clone()).await?;
             let answer = stream.collect_async().await?;
@@ -416,6 +419,21 @@ impl Session {
     /// Sets the level of later transactions, as `SET default_transaction_isolation` does.
     pub fn set_default_isolation_level(&self, level: IsolationLevel) {
         *self.catalog.default_level.lock() = level;
+    }
+
+    /// Rejects changes to the catalog. Temporary tables and files can still be written.
+    #[doc(hidden)]
+    pub fn protect_catalog(&self) {
+        self.runtime.protects_catalog.store(true, Ordering::Relaxed);
+    }
+
+    /// A new session with the catalog, the settings and secrets of this one.
+    #[doc(hidden)]
+    pub fn sibling(&self) -> Session {
+        let (options, catalog) = (self.runtime.options().clone(), self.catalog.committed_catalog());
+        let sibling = Session::new(Arc::clone(self.runtime.engine()), catalog.as_ref(), options);
+        sibling.runtime.copy_settings(&self.runtime);
+        Session { opener: Arc::clone(&self.opener), ..sibling }
     }
 
     /// A read-only session with the settings and objects of this one, but without the changes of

@@ -58,7 +58,7 @@ pub enum OutputFormat {
     Html,
     /// One INSERT statement per row.
     Insert,
-    /// An Excel workbook with one sheet. Writing it requires the `excel` feature.
+    /// An Excel workbook. Writing it requires the `excel` feature.
     Xlsx,
     /// Values separated by `|`, without quotes.
     List,
@@ -104,6 +104,10 @@ pub struct FileOptions {
     pub escapes_formulas: bool,
     /// Whether CSV starts with a byte order mark, without which Excel does not read it as UTF-8.
     pub has_byte_order_mark: bool,
+    /// The columns whose values CSV always quotes. An empty list stands for all.
+    pub quoted_columns: Option<Vec<String>>,
+    /// The sheets of a workbook.
+    pub sheets: Sheets,
     /// Whether COPY embeds JSON values in JSON output, if the statement specifies it.
     pub embeds_json: Option<bool>,
     /// Whether JSON is one array, if the statement specifies it.
@@ -114,6 +118,18 @@ pub struct FileOptions {
     pub timestamp_format: Option<String>,
     /// The threads that may encode rows; 0 means only the calling thread.
     pub thread_count: usize,
+}
+
+/// The sheets of a workbook.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Sheets {
+    /// One with Excel's default name.
+    #[default]
+    Default,
+    /// One with this name.
+    Named(String),
+    /// Each column is a struct that has the name and the rows of a sheet, and is otherwise NULL.
+    OnePerColumn,
 }
 
 /// A compression codec.
@@ -429,6 +445,16 @@ impl OutputFormat {
                 let properties = parquet_properties(options, &schema)?;
                 parquet_lookahead::writer(out, schema, properties, options)
             }
+            #[cfg(feature = "excel")]
+            OutputFormat::Xlsx => {
+                let (out, has_header) = (BufWriter::new(out), !options.no_header);
+                Ok(Box::new(super::encode::xlsx::XlsxWriter::new(
+                    out,
+                    schema,
+                    has_header,
+                    &options.sheets,
+                )?))
+            }
             _ => {
                 let header = !options.no_header;
                 let table = TableOptions {
@@ -465,6 +491,7 @@ impl OutputFormat {
             OutputFormat::Csv | OutputFormat::Tsv => {
                 let delimiter = if self == OutputFormat::Tsv { b'\t' } else { b',' };
                 let options = FileOptions {
+                    delimiter: table.separator,
                     no_header: !table.header,
                     null_text: table.null.clone(),
                     escapes_formulas: table.escapes_formulas,
@@ -483,9 +510,12 @@ impl OutputFormat {
             OutputFormat::List => Box::new(ListWriter::new(out, schema, table)?),
             OutputFormat::Insert => Box::new(InsertWriter::new(out, schema)),
             #[cfg(feature = "excel")]
-            OutputFormat::Xlsx => {
-                Box::new(super::encode::xlsx::XlsxWriter::new(out, schema, table.header)?)
-            }
+            OutputFormat::Xlsx => Box::new(super::encode::xlsx::XlsxWriter::new(
+                out,
+                schema,
+                table.header,
+                &Sheets::Default,
+            )?),
             #[cfg(not(feature = "excel"))]
             OutputFormat::Xlsx => {
                 return Err(Error::unsupported("writing xlsx without the `excel` feature").into());

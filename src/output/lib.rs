@@ -22,14 +22,14 @@ mod workers;
 
 pub use self::commit::atomic_file::OutputFile;
 pub use self::commit::store_directory::StoreDirectory;
-pub use self::encode::csv::is_formula;
+pub use self::encode::csv::{is_formula, parse_delimiter};
 pub use self::encode::embedded_json::{EMBEDDED_JSON, is_embedded_json};
 pub use self::encode::html::escape;
 pub use self::encode::json::with_unique_names;
 pub use self::encode::parquet_logical::mark_logical_types;
 pub use self::encode::parquet_template::ParquetTemplate;
 pub use self::encode::parquet_types::has_nanoseconds;
-pub use self::format::{Compression, FileOptions, OutputFormat, RowWriter};
+pub use self::format::{Compression, FileOptions, OutputFormat, RowWriter, Sheets};
 pub use self::partition::names::{is_code, is_null_partition_word, key_and_value, null_word_key};
 pub use self::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile,

@@ -105,6 +105,7 @@ impl Shared {
         let share = self.engine.memory_limit() / self.limits.running_statements.max(1);
         let options = SessionOptions::default()
             .restricted(true)
+            .infer_common_types(self.is_strict_postgres)
             .read_only(is_read_only)
             .memory_bytes(self.limits.statement_memory_bytes.unwrap_or(share));
         self.engine.session_with(options)

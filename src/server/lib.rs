@@ -110,8 +110,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Runs the statements of one message, or those before a Sync, in one transaction, as
-    /// PostgreSQL does. [`Self::autocommit`] takes precedence.
+    /// Runs the statements of one message, or those before a Sync, in one transaction, and infers
+    /// the types of more parameters, as PostgreSQL does. [`Self::autocommit`] takes precedence.
     #[must_use]
     pub fn strict_postgres(mut self, is_on: bool) -> Self {
         self.is_strict_postgres = is_on;

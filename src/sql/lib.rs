@@ -14,6 +14,7 @@ pub mod binder;
 pub mod complexity_limits;
 pub mod desugar;
 pub mod differences;
+pub mod duckdb_names;
 pub mod error_span;
 pub mod locations;
 pub mod macros;

@@ -92,7 +92,7 @@ fn files_get_every_row() {
 
 #[test]
 fn what_prints_other_output_is_rejected() {
-    for args in [&["man"][..], &["cache", "stats"], &["watch", "SELECT 1"], &[".tables"]] {
+    for args in [&["man"][..], &["cache", "stats"], &["watch", "SELECT 1"], &[".watch SELECT 1"]] {
         let (code, objects) = run(args);
         assert!(code == 2 && objects[0].get("error").is_some(), "{args:?}");
     }

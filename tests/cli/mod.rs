@@ -8,6 +8,7 @@ mod duckdb_habits;
 mod first_steps;
 mod job_log;
 pub(crate) mod one_shot;
+mod runner;
 mod scripts;
 #[cfg(unix)]
 mod shell;

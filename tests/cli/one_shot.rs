@@ -726,7 +726,9 @@ fn watch_runs_commands_first_and_discards_their_results() {
     child.wait().expect("ends");
     assert!(line.starts_with(r#"{"rows":[{"x":5}]"#), "{line}");
     // The query is invalid, so that the command ends in any case.
-    for (setup, code) in [("SELECT 'x'::INTEGER", 3), (".timer on", 2), ("-- nothing\n", 1)] {
+    for (setup, code) in
+        [("SELECT 'x'::INTEGER", 3), (".timer x", 2), (".timer on", 1), ("-- nothing\n", 1)]
+    {
         assert_eq!(swath(&["-c", setup, "watch", "SELECT nothing"]).code, code, "{setup}");
     }
 }
@@ -744,7 +746,7 @@ fn explain_html_writes_a_file_or_gives_a_note() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("plan.html");
     let (target, sql) = (path.display().to_string(), "FROM 'testdata/sales' LIMIT 1");
-    for (args, is_written) in [(&[".timer off", sql][..], false), (&["man"], false), (&[sql], true)]
+    for (args, is_written) in [(&["man"][..], false), (&[".timer off", sql], true), (&[sql], true)]
     {
         let run = swath(&[&["--explain-html", target.as_str()][..], args].concat());
         let has_note = run.stderr.contains("--explain-html");

@@ -928,3 +928,24 @@ fn limits_stop_the_statement_and_not_the_shell() {
         in_terminals(ALL_MODES, limited, |terminal| terminal.check(&[(sql, rejection)]));
     }
 }
+
+#[test]
+fn a_location_opens_as_a_table_and_secrets_stay_out_of_the_history() {
+    let state = tempfile::tempdir().expect("a directory");
+    let mut command = command(state.path(), "dumb");
+    command.arg("testdata/sales");
+    let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
+    for expected in ["amount", "The table sales is", "year: 2 values, from 2023 to 2024", "swath> "]
+    {
+        shell.exp_string(expected).expect(expected);
+    }
+    send_and_wait(&mut shell, "SELECT 'has ' || 'rows' FROM sales LIMIT 1;", "has rows");
+    send_and_wait(
+        &mut shell,
+        "CREATE SECRET (TYPE s3, KEY_ID 'k', SECRET 'hush'); SELECT 6 * 7;",
+        "42",
+    );
+    send_and_wait(&mut shell, "SET s3_secret_access_key = 'hush'; SELECT 6 * 7;", "42");
+    let history = std::fs::read_to_string(state.path().join("swath/history")).expect("a history");
+    assert!(history.contains("CREATE SECRET") && !history.contains("hush"), "{history}");
+}

@@ -4,11 +4,17 @@
 #[path = "../../examples/convert.rs"]
 mod convert;
 #[expect(dead_code, reason = "`main` is not called")]
+#[path = "../../examples/import.rs"]
+mod import;
+#[expect(dead_code, reason = "`main` is not called")]
 #[path = "../../examples/profile.rs"]
 mod profile;
 #[expect(dead_code, reason = "`main` is not called")]
 #[path = "../../examples/report.rs"]
 mod report;
+#[expect(dead_code, reason = "`main` is not called")]
+#[path = "../../examples/service.rs"]
+mod service;
 
 fn printed(run: impl FnOnce(&mut Vec<u8>) -> Result<(), Box<dyn std::error::Error>>) -> String {
     let mut out = Vec::new();
@@ -41,4 +47,30 @@ fn report_compares_years() {
     assert!(text.starts_with(first), "{text}");
     let text = printed(|out| report::report("testdata/sales", "2023", out));
     assert_eq!(text.matches("(new)").count(), 4, "{text}");
+}
+
+#[test]
+fn import_adds_a_run() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let catalog = dir.path().join("inventory").display().to_string();
+    printed(|out| import::import("testdata/sales", &catalog, out));
+    let text = printed(|out| import::import("testdata/sales", &catalog, out));
+    assert_eq!(text.matches("+00").count(), 2, "{text}");
+}
+
+#[tokio::test]
+async fn service_answers_each_line() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("binds");
+    let address = listener.local_addr().expect("an address");
+    let engine = swath::Engine::open().expect("opens");
+    let total = engine.query("SELECT sum(amount) FROM 'testdata/sales' WHERE region = 'north'");
+    let total: String = total.and_then(|it| it.scalar()).expect("a sum");
+    tokio::spawn(service::serve(listener, engine, std::time::Duration::from_secs(600)));
+    let (mut client, mut reply) =
+        (tokio::net::TcpStream::connect(address).await.expect("connects"), String::new());
+    client.write_all(b"north\nnowhere\n").await.expect("sends");
+    client.shutdown().await.expect("ends");
+    client.read_to_string(&mut reply).await.expect("reads");
+    assert!(reply.starts_with(&format!("{total}\n0")), "{reply}");
 }

@@ -3,6 +3,7 @@
 mod cancellation;
 mod embedding;
 mod examples;
+mod insert;
 mod parameters;
 mod results;
 mod session_options;

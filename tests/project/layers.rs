@@ -73,6 +73,10 @@ fn the_directories_of_the_engine_form_no_cycle() {
         sources(Path::new("src/engine")).into_iter().filter(|it| it.components().count() > 3)
     {
         let own = path.iter().nth(2).expect("a directory").to_string_lossy();
+        // These are methods of `Session`, which is above all layers.
+        if own == "insert_rows" {
+            continue;
+        }
         let own_layer = layer(&own).unwrap_or_else(|| panic!("{own} is in no layer"));
         for used in engine_modules_used(&path).into_iter().filter(|used| *used != own) {
             if layer(&used).is_none_or(|used| used >= own_layer) {

@@ -6,6 +6,7 @@
 mod agent;
 pub(crate) mod chart;
 mod debug_build;
+mod diff_counts;
 mod explain_html;
 pub(crate) mod inspect_queries;
 mod interrupt;
@@ -24,11 +25,12 @@ mod watch;
 use std::io::Write;
 
 pub(crate) use last_result::LastResult;
-pub(crate) use progress::ProgressForm;
+pub(crate) use progress::{Bar, ProgressForm};
 pub(crate) use run_statement::{
-    Destination, Failure, StatementRunner, open_output, show_rows, show_text,
+    Destination, Failure, RunSummary, StatementRunner, open_output, query_with_progress, show_rows,
+    show_text,
 };
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
 use swath_engine::Params;
 use swath_output::{OutputFormat, TableOptions};
 
@@ -82,4 +84,15 @@ pub(crate) fn parse_format(name: &str) -> Result<OutputFormat> {
         "tabs" => Ok(OutputFormat::Tsv),
         _ => OutputFormat::parse(name),
     }
+}
+
+/// Parses the character between the values of a row.
+///
+/// # Errors
+/// When it cannot separate values.
+pub(crate) fn parse_separator(text: &str) -> Result<u8> {
+    swath_output::parse_delimiter(text).ok_or_else(|| {
+        Error::usage(format!("invalid separator '{text}'"))
+            .hint("use one ASCII character, such as ';', or \\t for a tab")
+    })
 }

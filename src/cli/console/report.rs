@@ -95,6 +95,13 @@ impl Report {
         }
     }
 
+    /// Prints the output of a dot-command. With `--agent` it is a JSON object like all other output.
+    pub(crate) fn print(&self, text: &str) {
+        let Some(limit_bytes) = self.agent_limit_bytes else { return super::print_line(text) };
+        let shown = &text[..text.floor_char_boundary(limit_bytes)];
+        self.print_json(&serde_json::json!({"text": shown, "truncated": shown != text}));
+    }
+
     /// Shows a warning of the program itself.
     pub(crate) fn warn(&self, message: &str) {
         if self.json {

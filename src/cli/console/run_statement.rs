@@ -17,6 +17,7 @@ use swath_storage::sandbox::Sandbox;
 
 use super::agent::{self, Preview};
 use super::chart::{self, Chart, Request};
+use super::diff_counts::DiffCounts;
 use super::explain_html::render_stage_page;
 use super::interrupt::Interrupt;
 use super::last_result::LastResult;
@@ -38,6 +39,8 @@ pub(crate) struct StatementRunner<'a> {
     pub stage_page: Option<&'a Path>,
     /// Where the shell retains the rows for later commands.
     pub last_result: Option<&'a RefCell<LastResult>>,
+    /// Whether the rows are those of `diff`, and get a note that counts them.
+    pub is_diff: bool,
 }
 
 /// Where a result is written.
@@ -166,14 +169,17 @@ impl StatementRunner<'_> {
             | Destination::Append(_) => false,
             Destination::Command(_) | Destination::Pipe(_) => false,
         };
-        // Stop the progress bar now if rows go to the terminal, where the two would interleave.
-        let _bar = (!is_shown).then_some(bar);
         let notes = answer.notes().clone();
         let timed = |row_count| (row_count, started.elapsed());
         let has_result = answer.kind() != AnswerKind::Done;
         let is_previewed = has_result && matches!(self.destination, Destination::Stdout);
         let preview_limit = report.agent_limit_bytes.filter(|_| is_previewed);
         let mut preview = preview_limit.map(|limit_bytes| Preview::new(&answer, limit_bytes));
+        if let Some(last_result) = self.last_result
+            && !matches!(answer.kind(), AnswerKind::Done | AnswerKind::Text)
+        {
+            last_result.borrow_mut().start(&answer);
+        }
         let (row_count, elapsed) = match answer.kind() {
             _ if let Some(preview) = &mut preview => {
                 timed(self.write_rows(Box::new(preview), answer, OutputFormat::Jsonl)?)
@@ -193,6 +199,7 @@ impl StatementRunner<'_> {
                     self.text_to_file(&answer, path)?;
                     timed(row_count)
                 } else {
+                    bar.hide();
                     let text = answer.to_string();
                     let text = escape_control(&text, LINE_BREAK_AND_TAB);
                     self.with_output(|mut out| {
@@ -201,21 +208,22 @@ impl StatementRunner<'_> {
                     })?
                 }
             }
-            _ => {
-                if let Some(last_result) = self.last_result {
-                    last_result.borrow_mut().start(&answer);
+            _ => match self.destination {
+                Destination::File(path) | Destination::JobResult(path) => {
+                    timed(self.to_file(answer, path)?)
                 }
-                match self.destination {
-                    Destination::File(path) | Destination::JobResult(path) => {
-                        timed(self.to_file(answer, path)?)
-                    }
-                    Destination::Append(path) => timed(self.append_to_file(answer, path)?),
-                    Destination::Screen(screen) if self.format.is_none() => {
-                        self.to_screen(answer, screen, timed)?
-                    }
-                    _ => self.with_output(|out| self.to_output(answer, out).map(timed))?,
+                Destination::Append(path) => timed(self.append_to_file(answer, path)?),
+                Destination::Screen(screen) if self.format.is_none() => {
+                    self.to_screen(answer, screen, &bar, timed)?
                 }
-            }
+                _ => self.with_output(|out| {
+                    let resumes = matches!(self.destination, Destination::Stdout);
+                    let out = if is_shown { Box::new(bar.beside(out, resumes)) } else { out };
+                    let done = self.to_output(answer, out).map(timed);
+                    bar.hide();
+                    done
+                })?,
+            },
         };
         notes.check_fatal()?;
         Ok(RunSummary { has_result, row_count, notes, elapsed, preview })
@@ -382,6 +390,7 @@ impl StatementRunner<'_> {
         &self,
         answer: AnswerStream,
         screen: Screen,
+        bar: &Bar,
         timed: impl Fn(u64) -> (u64, Duration),
     ) -> Result<(u64, Duration), Failure> {
         let schema = std::sync::Arc::clone(answer.schema());
@@ -389,6 +398,7 @@ impl StatementRunner<'_> {
         let writer = OutputFormat::Table.writer(Box::new(&mut text), &schema, &self.table, false);
         let writer = writer.map_err(write_failure)?;
         let done = timed(self.write_rows(writer, answer, OutputFormat::Table)?);
+        bar.hide();
         let last_result = self.last_result.map(|last_result| last_result.borrow());
         let rows = last_result.as_ref().and_then(|last_result| last_result.rows().ok());
         match rows.filter(|_| !screen.fits(&text)) {
@@ -452,8 +462,10 @@ impl StatementRunner<'_> {
     ) -> Result<u64, Failure> {
         let notes = answer.notes().clone();
         let mut row_count = 0;
+        let mut counts = self.is_diff.then(DiffCounts::default);
         for batch in answer {
             let batch = batch?;
+            counts.iter_mut().try_for_each(|counts| counts.add(&batch))?;
             row_count += batch.num_rows() as u64;
             if let Some(loss) = format.describe_loss(&batch) {
                 notes.add(NoteKind::Lost, loss);
@@ -463,10 +475,32 @@ impl StatementRunner<'_> {
             }
             writer.write(&batch).map_err(write_failure)?;
         }
+        if let Some(counts) = counts {
+            notes.add(NoteKind::Compared, counts.to_string());
+        }
         notes.check_fatal()?;
         writer.finish().map_err(write_failure)?;
         Ok(row_count)
     }
+}
+
+/// Runs one statement of our own, and returns its rows. It shows progress and can be cancelled.
+///
+/// # Errors
+/// When the statement fails.
+pub(crate) fn query_with_progress(
+    session: &Session,
+    sql: &str,
+    report: &Report,
+    interrupt: &Interrupt,
+) -> Result<Answer> {
+    let statement = session.parse(sql)?.remove(0);
+    let handle = interrupt.start();
+    let _bar = Bar::start(report.progress, &handle);
+    let answer =
+        session.run(&statement, &Params::new(), &handle).and_then(AnswerStream::collect_all);
+    interrupt.end();
+    answer
 }
 
 /// Data formats write strings unchanged. The others escape control characters themselves.

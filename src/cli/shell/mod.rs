@@ -3,12 +3,14 @@
 //! Ctrl-C cancels the running statement or clears the line; Ctrl-D exits. The history is in the XDG
 //! state directory and the startup script in the XDG config directory.
 
+mod batch;
 mod command;
 mod complete;
 mod highlight;
 mod history;
 mod input;
 mod lexer;
+mod overview;
 mod script;
 
 use std::cell::RefCell;
@@ -25,18 +27,21 @@ use rustyline::{CompletionType, Config, EditMode, Editor};
 use swath_common::error::{Error, ErrorKind, Place, Result};
 use swath_common::notes::Note;
 use swath_common::terminal::is_control;
-use swath_engine::{Engine, Session, Statement};
+use swath_engine::{Session, Statement};
 use swath_output::{OutputFormat, TableOptions};
 
-use self::command::{CONTINUE, Outcome};
+pub(crate) use self::batch::{Batch, Findings, ResultFile, run_scripts};
+use self::command::Outcome;
+pub(crate) use self::command::is_known_command;
 use self::complete::Completion;
 pub use self::complete::{KEYWORDS, completions};
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::EditorHelper;
+pub(crate) use self::overview::OpenedTable;
 use crate::console::{
-    Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, Screen, Script, Settings,
-    StatementRunner, is_dumb, print_line, terminal_width,
+    Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, RunSummary, Screen,
+    Settings, StatementRunner, is_dumb, print_line, terminal_width,
 };
 
 const HISTORY_LEN_MAX: usize = 10_000;
@@ -59,12 +64,13 @@ pub(crate) struct Files {
 /// # Errors
 /// When the terminal cannot be used.
 pub(crate) fn run(
-    engine: &Engine,
+    session: Session,
+    tables: &[OpenedTable],
     settings: Settings,
     interrupt: &Interrupt,
     files: &Files,
 ) -> Result<()> {
-    let mut shell = Shell::new(engine.session(), settings, interrupt);
+    let mut shell = Shell::new(session, settings, interrupt);
     let (session, report) = (shell.session.clone(), shell.settings.report.clone());
     let _end = OpenTransaction { session: &session, report: &report };
     interrupt.set_interactive();
@@ -104,6 +110,7 @@ pub(crate) fn run(
         }
         _ => Outcome::Continue,
     };
+    let _ = tables.iter().try_for_each(|table| shell.show_overview(table));
     let from_rc = shell.session.temporary_names();
     // Set to `None` after the first failure to save.
     let mut history = files.history.as_ref();
@@ -153,51 +160,6 @@ fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
     }
 }
 
-/// Whether a script contains dot-commands between its statements, or a terminator that runs a
-/// statement, such as `\G`. A stray `\e` must not open an editor, so it stays a syntax error.
-pub(crate) fn has_commands(text: &str) -> bool {
-    let needs_shell = |item: &str| {
-        command::is_command(item)
-            || lexer::split_terminator(item).is_some_and(|(_, action)| action != Terminator::Edit)
-    };
-    // The first check saves tokenizing most scripts.
-    text.lines()
-        .map(str::trim)
-        .any(|line| command::is_command(line) || lexer::ends_with_terminator(line))
-        && script::items(text).iter().any(|(_, item)| needs_shell(item))
-}
-
-/// Runs scripts of statements and dot-commands non-interactively. Shows the first error and stops.
-///
-/// # Errors
-/// The kind of that error.
-pub(crate) fn run_scripts(
-    engine: &Engine,
-    settings: Settings,
-    interrupt: &Interrupt,
-    scripts: &[Script],
-) -> Result<(), ErrorKind> {
-    let mut shell = Shell::new(engine.session(), settings, interrupt);
-    let (session, report) = (shell.session.clone(), shell.settings.report.clone());
-    let _end = OpenTransaction { session: &session, report: &report };
-    shell.has_pager = false;
-    let items = scripts.iter().flat_map(|one| std::iter::repeat(one).zip(script::items(&one.text)));
-    for (source, (line, item)) in items {
-        shell.settings.report.script.clone_from(&source.file);
-        shell.lines_before = line - 1;
-        match shell.run_item(item) {
-            Some(Outcome::Exit) => break,
-            Some(_) => {}
-            None => return Err(shell.failure.unwrap_or(ErrorKind::Sql)),
-        }
-    }
-    let ended = shell.end_output().and(CONTINUE);
-    match shell.report_outcome(ended) {
-        Some(_) => Ok(()),
-        None => Err(shell.failure.unwrap_or(ErrorKind::Sql)),
-    }
-}
-
 /// The prompt shows the working directory, and the cluster if one is connected.
 fn prompt(session: &Session) -> String {
     let directory = std::env::current_dir().ok();
@@ -220,6 +182,12 @@ struct Shell<'a> {
     has_results: bool,
     /// The destination of the next result only, set by `.once`.
     once: Option<Output>,
+    /// The file of `-o`, while it is passed to the script that has the last result.
+    result_file: Option<ResultFile>,
+    /// Whether dot-commands can run. Only then is the last result kept.
+    has_commands: bool,
+    /// Whether `swath check` or `swath diff` has found a reason to fail.
+    has_findings: bool,
     has_pager: bool,
     /// The maximum table width, if it is not that of the terminal.
     width_max: Option<usize>,
@@ -244,12 +212,23 @@ struct Shell<'a> {
 #[derive(Debug, Clone)]
 enum Output {
     Terminal,
+    Nowhere,
+    Result(ResultFile),
     File(PathBuf),
     /// A file to which successive results are appended.
     Append(PathBuf),
     Command(String),
     /// A running command that receives successive results.
     Pipe(Rc<Pipe>),
+}
+
+/// What a script asks of one statement.
+#[derive(Clone, Copy, Default)]
+struct StatementRole<'a> {
+    stage_page: Option<&'a Path>,
+    /// Whether its rows are discarded instead of going to stdout.
+    is_hidden: bool,
+    is_diff: bool,
 }
 
 impl Output {
@@ -288,6 +267,9 @@ impl<'a> Shell<'a> {
             output: Output::Terminal,
             has_results: false,
             once: None,
+            result_file: None,
+            has_commands: true,
+            has_findings: false,
             has_pager: !is_dumb() || std::env::var_os("PAGER").is_some(),
             width_max: None,
             palette: None,
@@ -336,10 +318,7 @@ impl<'a> Shell<'a> {
                 let done = self.pipe_last("");
                 return self.report_outcome(done);
             }
-            Some((sql, to)) => {
-                let to = Output::Command(to.to_string());
-                (sql, self.run_sql_to(sql, &mut None, &to))
-            }
+            Some((sql, to)) => (sql, self.run_sql_to(sql, to)),
             None => (line, self.run_sql(line)),
         };
         self.last_sql = sql.trim_end().to_string();
@@ -355,14 +334,37 @@ impl<'a> Shell<'a> {
         })
     }
 
+    /// Shows an error that has no position.
+    fn fail<T>(&mut self, error: Error) -> Option<T> {
+        self.report_outcome(Err(error));
+        None
+    }
+
     /// Runs statements, and returns whether all succeeded.
     fn run_sql(&mut self, text: &str) -> bool {
-        let (mut once, output) = (self.once.take(), self.output.clone());
-        let is_done = self.run_sql_to(text, &mut once, &output);
-        self.once = once;
-        // If the command has closed its input, this is the last reference to the pipe, and its exit
-        // status is checked now.
-        is_done & self.report_outcome(output.end().and(CONTINUE)).is_some()
+        self.run_each(text, |shell, it| shell.run_next(it, StatementRole::default()).map(drop))
+    }
+
+    /// Runs statements, and sends each result to a command.
+    fn run_sql_to(&mut self, text: &str, command: &str) -> bool {
+        let output = Output::Command(command.to_string());
+        self.run_each(text, |shell, it| {
+            shell.execute(it, &output, StatementRole::default()).map(drop)
+        })
+    }
+
+    fn run_each(
+        &mut self,
+        text: &str,
+        run: impl Fn(&mut Self, &Statement) -> Result<(), Failure>,
+    ) -> bool {
+        let done = self.session.parse(text).and_then(|statements| {
+            statements.iter().try_for_each(|statement| match run(self, statement) {
+                Err(Failure::Error(error)) => Err(error),
+                Ok(()) | Err(Failure::ClosedPipe) => Ok(()),
+            })
+        });
+        done.map_err(|error| self.report_sql_error(error, text)).is_ok()
     }
 
     /// Sends results to the terminal again, and waits for the command that was receiving them.
@@ -371,82 +373,84 @@ impl<'a> Shell<'a> {
         std::mem::replace(&mut self.output, Output::Terminal).end()
     }
 
-    /// Runs statements. The first result goes to `once` if that is set, which clears it, and all
-    /// others go to `rest`.
-    fn run_sql_to(&mut self, text: &str, once: &mut Option<Output>, rest: &Output) -> bool {
-        let mut rest = rest.clone();
-        let statements = match self.session.parse(text) {
-            Ok(statements) => statements,
-            Err(error) => {
-                self.report_sql_error(error, text);
-                return false;
+    /// Runs a statement and returns its row count. Its result goes to `once` if that is set, which
+    /// clears it, and otherwise to `output`.
+    fn run_next(&mut self, statement: &Statement, role: StatementRole<'_>) -> Result<u64, Failure> {
+        let output = self.once.clone().unwrap_or_else(|| self.output.clone());
+        if let Some(full) =
+            output.single_result_name(self.settings.format).filter(|_| self.has_results)
+        {
+            let error = Error::usage(format!("{full} can hold only one result"));
+            return Err(error.hint("to send results to the terminal again: .output").into());
+        }
+        match self.execute(statement, &output, role) {
+            Ok(ran) => {
+                if ran.has_result {
+                    self.once = None;
+                    self.has_results |= matches!(output, Output::Append(_) | Output::Pipe(_));
+                }
+                Ok(ran.row_count)
             }
-        };
-        for statement in statements {
-            let output = &once.clone().unwrap_or_else(|| rest.clone());
-            let full = output.single_result_name(self.settings.format).filter(|_| self.has_results);
-            if let Some(full) = full {
-                let error = Error::usage(format!("{full} can hold only one result"));
-                self.failure = Some(error.kind());
+            // The reader has closed the pipe, as `head` does.
+            Err(Failure::ClosedPipe) if matches!(output, Output::Pipe(_)) => {
                 self.settings
                     .report
-                    .error(&error.hint("to send results to the terminal again: .output"), None);
-                return false;
+                    .warn("the command closed its input; results go to the terminal again");
+                drop(output);
+                self.end_output()?;
+                Ok(0)
             }
-            self.free_last_name(&statement);
-            // The terminal may have been resized.
-            let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
-            let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
-            let vertical_lines_max =
-                self.settings.table.vertical_lines_max.min(height.saturating_sub(RESERVED_LINES));
-            let destination = match output {
-                Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
-                Output::File(path) => Destination::File(path),
-                Output::Append(path) if self.has_results => Destination::Append(path),
-                Output::Append(path) => Destination::File(path),
-                Output::Command(line) => Destination::Command(line),
-                Output::Pipe(pipe) => Destination::Pipe(pipe),
-            };
-            let job = StatementRunner {
-                session: &self.session,
-                params: &self.settings.params,
-                destination,
-                format: match output {
-                    Output::File(path) | Output::Append(path) => {
-                        self.settings.format.filter(|_| !command::implies_format(path))
-                    }
-                    _ => self.settings.format,
-                },
-                table: TableOptions { width, vertical_lines_max, ..self.settings.table.clone() },
-                stage_page: None,
-                last_result: Some(&self.last_result),
-            };
-            let result = job.run(&statement, &self.settings.report, self.interrupt);
+            Err(failure) => Err(failure),
+        }
+    }
+
+    fn execute(
+        &mut self,
+        statement: &Statement,
+        output: &Output,
+        role: StatementRole<'_>,
+    ) -> Result<RunSummary, Failure> {
+        self.free_last_name(statement);
+        // The terminal may have been resized.
+        let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
+        let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
+        let vertical_lines_max =
+            self.settings.table.vertical_lines_max.min(height.saturating_sub(RESERVED_LINES));
+        let destination = match output {
+            Output::Terminal if role.is_hidden => Destination::Nowhere,
+            Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
+            Output::Nowhere => Destination::Nowhere,
+            Output::Result(file) if file.is_for_job => Destination::JobResult(&file.path),
+            Output::Result(file) => Destination::File(&file.path),
+            Output::File(path) => Destination::File(path),
+            Output::Append(path) if self.has_results => Destination::Append(path),
+            Output::Append(path) => Destination::File(path),
+            Output::Command(line) => Destination::Command(line),
+            Output::Pipe(pipe) => Destination::Pipe(pipe),
+        };
+        let job = StatementRunner {
+            session: &self.session,
+            params: &self.settings.params,
+            destination,
+            format: match output {
+                Output::Nowhere => None,
+                Output::Result(file) => file.format,
+                Output::File(path) | Output::Append(path) => {
+                    self.settings.format.filter(|_| !command::implies_format(path))
+                }
+                _ => self.settings.format,
+            },
+            table: TableOptions { width, vertical_lines_max, ..self.settings.table.clone() },
+            stage_page: role.stage_page,
+            last_result: self.has_commands.then_some(&self.last_result),
+            is_diff: role.is_diff,
+        };
+        let result = job.run(statement, &self.settings.report, self.interrupt);
+        if self.has_commands {
             // Also after an error, so that `_` never refers to an outdated result.
             self.register_last_result(statement.changes_table());
-            match result {
-                Ok(ran) => {
-                    self.notes = ran.notes.list();
-                    if ran.has_result {
-                        *once = None;
-                        self.has_results |= matches!(output, Output::Append(_) | Output::Pipe(_));
-                    }
-                }
-                // The reader has closed the pipe, as `head` does.
-                Err(Failure::ClosedPipe) if matches!(output, Output::Pipe(_)) => {
-                    let message = "the command closed its input; results go to the terminal again";
-                    self.settings.report.warn(message);
-                    (self.output, self.has_results) = (Output::Terminal, false);
-                    rest = Output::Terminal;
-                }
-                Err(Failure::ClosedPipe) => {}
-                Err(Failure::Error(error)) => {
-                    self.report_sql_error(error, text);
-                    return false;
-                }
-            }
         }
-        true
+        result.inspect(|ran| self.notes = ran.notes.list())
     }
 
     /// Shows an error in `text`, with its line number in the whole script.

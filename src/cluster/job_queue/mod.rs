@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::platform::files::{sync_directory, sync_file};
 use swath_common::platform::rename::persist;
-use swath_common::secrets::mask_attach_secrets;
+use swath_common::secrets::mask_option_secrets;
 use tokio::sync::Notify;
 
 pub use self::record::{JobRecord, JobState, Submission};
@@ -97,9 +97,9 @@ impl JobQueue {
     }
 
     pub(super) fn submit(&self, submission: Submission) -> Result<u64> {
-        if mask_attach_secrets(&submission.sql) != submission.sql {
-            return Err(Error::usage("the queue would store the secret in this job's ATTACH")
-                .hint("set ICEBERG_ENDPOINT with ICEBERG_TOKEN or ICEBERG_CLIENT_SECRET for the scheduler"));
+        if mask_option_secrets(&submission.sql) != submission.sql {
+            return Err(Error::usage("the queue would store the secret in this job")
+                .hint("set a variable such as AWS_PROFILE or ICEBERG_TOKEN for the scheduler"));
         }
         let _guard = self.update_lock.lock();
         let id = self.records.lock().last_key_value().map_or(1, |(last, _)| last + 1);

@@ -83,6 +83,8 @@ pub enum NoteKind {
     SharedTransaction,
     /// The statement has SQL that means something else in DuckDB or another system.
     Difference,
+    /// How many rows and columns `swath diff` found to differ.
+    Compared,
 }
 
 impl NoteKind {
@@ -114,6 +116,7 @@ impl NoteKind {
             NoteKind::Committed => "committed",
             NoteKind::SharedTransaction => "shared_transaction",
             NoteKind::Difference => "difference",
+            NoteKind::Compared => "compared",
         }
     }
 

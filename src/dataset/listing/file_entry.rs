@@ -29,6 +29,7 @@ impl<'a> EntryBuilder<'a> {
         let sheet = match &options.sheet {
             None => String::new(),
             Some(SheetChoice::Name(name)) => format!("'{name}"),
+            Some(SheetChoice::All) => "*".to_string(),
             Some(SheetChoice::Position(position)) => position.to_string(),
         };
         let range = options.range.as_ref().map(ToString::to_string).unwrap_or_default();

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_common::platform::paths::{FOLDS_NAMES, canonicalize};
+use swath_formats::excel::SheetChoice;
 use swath_formats::source_file::SourceFile;
 use swath_storage::load_record::FileEntry;
 use swath_storage::object_store::is_url;
@@ -46,7 +47,8 @@ pub fn list_loadable(
     storage: &StorageContext,
     notes: &Notes,
 ) -> Result<Vec<LoadableFile>> {
-    if !options.format.excel.more_sheets.is_empty() {
+    let excel = &options.format.excel;
+    if !excel.more_sheets.is_empty() || excel.sheet == Some(SheetChoice::All) {
         // The load record has one entry for each sheet of a file.
         return Err(Error::unsupported("COPY INTO with a list of sheets")
             .hint("use one COPY INTO statement for each sheet"));

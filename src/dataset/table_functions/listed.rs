@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{BooleanArray, Int64Array, RecordBatch};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::error::DataFusionError;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_formats::csv::reject::OnError;
+use swath_formats::excel::{SheetEntry, list_sheets};
 use swath_formats::source_file::SourceFile;
 use swath_storage::object_store::shown;
 
@@ -21,6 +22,8 @@ use crate::listing::{self, Listing, SkipReason, Skipped};
 use crate::options::OptionValue;
 use crate::provider::{FILE_ROW_NUMBER, FILENAME};
 
+pub const SHEETS: &str = "sheets";
+
 /// One of these functions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ListedFunction(Kind);
@@ -28,6 +31,7 @@ pub struct ListedFunction(Kind);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Glob,
+    Sheets,
     Content(Content),
     Footer(FooterPart),
 }
@@ -37,6 +41,7 @@ impl ListedFunction {
     pub fn named(name: &str) -> Option<Self> {
         Some(ListedFunction(match name {
             "glob" => Kind::Glob,
+            SHEETS => Kind::Sheets,
             "read_text" => Kind::Content(Content::Text),
             "read_blob" => Kind::Content(Content::Blob),
             "read_json_objects" | "read_json_objects_auto" => {
@@ -89,6 +94,7 @@ impl ListedFunction {
                 let columns = [("file", names, false)];
                 Arc::new(in_memory(RecordBatch::try_from_iter_with_nullable(columns)?)?)
             }
+            Kind::Sheets => Arc::new(in_memory(sheets_table(&files)?)?),
             Kind::Footer(part) => Arc::new(in_memory(footer_table(part, &files)?)?),
             Kind::Content(content) => Arc::new(ContentTable {
                 content,
@@ -111,7 +117,8 @@ impl ListedFunction {
     /// # Errors
     /// When a location cannot be listed.
     pub fn list(self, request: &OpenRequest<'_>) -> Result<Vec<Arc<SourceFile>>> {
-        let only_data = matches!(self.0, Kind::Content(Content::Json(_)) | Kind::Footer(_));
+        let only_data =
+            matches!(self.0, Kind::Content(Content::Json(_)) | Kind::Footer(_) | Kind::Sheets);
         let list = if only_data { listing::list } else { listing::list_all };
         let Listing { files, mut skipped, notes, .. } = list(request.locations, request.storage)?;
         skipped.retain(|it| !matches!(it.reason, SkipReason::NotData | SkipReason::OtherCase));
@@ -126,4 +133,23 @@ impl ListedFunction {
         }
         Ok(files)
     }
+}
+
+fn sheets_table(files: &[Arc<SourceFile>]) -> Result<RecordBatch> {
+    let mut rows = Vec::new();
+    for file in files {
+        rows.extend(
+            (1_i64..).zip(list_sheets(file)?).map(|(position, sheet)| (file, position, sheet)),
+        );
+    }
+    let flags = |flag: fn(&SheetEntry) -> bool| {
+        Arc::new(BooleanArray::from(Vec::from_iter(rows.iter().map(|row| flag(&row.2))))) as _
+    };
+    Ok(RecordBatch::try_from_iter([
+        ("file", strings(&rows, |row| Some(row.0.name.clone()))),
+        ("position", Arc::new(Int64Array::from_iter_values(rows.iter().map(|row| row.1)))),
+        ("name", strings(&rows, |row| Some(row.2.name.clone()))),
+        ("visible", flags(|sheet| sheet.is_visible)),
+        ("has_values", flags(|sheet| sheet.has_values)),
+    ])?)
 }

@@ -64,9 +64,7 @@ impl SessionCatalog {
                 .values()
                 .for_each(|it| context.register_udaf(it.as_ref().clone()));
         }
-        if let Some(now) = from.snapshot() {
-            self.use_catalog(now.catalog.pending.as_ref().map_or(&now.catalog, |it| &it.committed));
-        }
+        from.committed_catalog().iter().for_each(|catalog| self.use_catalog(catalog));
         Ok(())
     }
 }

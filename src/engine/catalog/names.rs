@@ -42,6 +42,12 @@ impl RelationName {
         TableReference::partial(self.schema.as_str(), self.name.as_str())
     }
 
+    /// `_` is the shell's last result, and `__swath_` begins the datasets of statements.
+    pub(crate) fn is_internal(&self) -> bool {
+        let key = self.key();
+        key == "_" || key.starts_with("__swath_")
+    }
+
     pub(crate) fn key(&self) -> String {
         relation_key(&self.reference())
     }

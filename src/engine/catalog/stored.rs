@@ -124,6 +124,7 @@ impl Catalog {
     ) -> Result<()> {
         let staged = staged.into_iter().map(Arc::new).collect();
         executor.files.check_confirmed()?;
+        executor.runtime.check_catalog_access()?;
         if let Some(pending) = &self.pending {
             return pending
                 .apply(staged, |now| decide(now).and_then(|it| executor.commit().map(|()| it)));
@@ -195,6 +196,12 @@ impl SessionCatalog {
 
     pub(crate) fn snapshot(&self) -> Option<Arc<Snapshot>> {
         self.default_schema().snapshot()
+    }
+
+    /// The open catalog, without the changes of a transaction.
+    pub(crate) fn committed_catalog(&self) -> Option<Arc<Catalog>> {
+        let catalog = &self.snapshot()?.catalog;
+        Some(Arc::clone(catalog.pending.as_ref().map_or(catalog, |it| &it.committed)))
     }
 
     pub(crate) fn has_catalog(&self) -> bool {

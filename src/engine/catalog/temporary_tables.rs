@@ -52,12 +52,15 @@ impl SessionCatalog {
     /// The schema of the table or view of this name that was created with TEMP.
     pub(super) fn find_temporary_schema(&self, table: &Ident) -> Option<String> {
         let first = [HIDING_SCHEMA.to_string(), self.current_schema()];
-        first.into_iter().chain(self.schema_names()).find(|schema| {
-            let key = view_key(&qualified_name(schema, table.clone()));
-            let table = self.find_provider(&key);
-            table.is_some_and(|(.., it)| self.default_schema().details.get(&it).is_temporary)
-                || self.temporary_view(&key).is_some_and(|view| view.is_temporary)
-        })
+        let mut schemas = first.into_iter().chain(self.schema_names());
+        schemas.find(|schema| self.is_temporary(&view_key(&qualified_name(schema, table.clone()))))
+    }
+
+    /// Whether the table or view with this key was created with TEMP.
+    pub(crate) fn is_temporary(&self, key: &str) -> bool {
+        let table = self.find_provider(key);
+        table.is_some_and(|(.., it)| self.default_schema().details.get(&it).is_temporary)
+            || self.temporary_view(key).is_some_and(|view| view.is_temporary)
     }
 
     /// Keeps a new temporary table from replacing a permanent one, and from being in the way of a

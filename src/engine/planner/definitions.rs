@@ -61,6 +61,7 @@ pub(crate) fn standard_setting(
         StandardSetting::TransactionIsolation => {
             catalog.isolation_level().unwrap_or_else(|| *catalog.default_level.lock()).to_string()
         }
+        StandardSetting::FileSearchPath => runtime.file_search_path.lock().clone(),
         StandardSetting::MemoryLimit => format_bytes(runtime.memory_limit_bytes() as u64),
         StandardSetting::PreserveInsertionOrder => runtime.preserves_insertion_order().to_string(),
         StandardSetting::Schema => catalog.current_schema(),

@@ -18,6 +18,7 @@ use datafusion::logical_expr::Expr;
 use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, Result};
 use swath_common::forward_scan;
+use swath_common::logical_type::LogicalTypes;
 use swath_common::notes::NoteKind;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::{has, visit_relations};
@@ -30,6 +31,7 @@ use swath_sql::statement::table_names::{
 };
 
 use super::definitions::create_statement;
+use super::duckdb_metadata::bind_standard_tables;
 use super::metadata_functions::bind_metadata_functions;
 use super::statement::Statement;
 use super::{Planner, Request};
@@ -44,6 +46,7 @@ pub(super) async fn bind_information_schema(
     statement: &mut SqlStatement,
 ) -> Result<()> {
     bind_metadata_functions(planner, statement).await?;
+    Box::pin(bind_standard_tables(planner, statement)).await?;
     let mut used = Vec::new();
     let _ = visit_relations(&*statement, |name| {
         used.extend(replaced_table(name).filter(|table| !used.contains(table)));
@@ -136,8 +139,16 @@ pub(super) async fn columns_of(
     schema: &str,
     name: &str,
 ) -> Result<SchemaRef> {
+    Ok(typed_columns_of(planner, schema, name).await?.0)
+}
+
+pub(super) async fn typed_columns_of(
+    planner: &Planner<'_>,
+    schema: &str,
+    name: &str,
+) -> Result<(SchemaRef, LogicalTypes)> {
     if let Some(table) = planner.catalog.stored_table(&TableReference::partial(schema, name))? {
-        return table.schema();
+        return Ok((table.schema()?, table.logical_types()));
     }
     let name = qualified_name(schema, build::name(name));
     let query = build::select_all(build::table(name, None, None));
@@ -150,7 +161,8 @@ pub(super) async fn columns_of(
     let _paused = planner.executor.timer.pause();
     detached
         .plan_with(&statement.parsed, request, async |planner, bound| {
-            Ok(Arc::clone(planner.logical(&bound.statement).await?.schema().inner()))
+            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+            Ok((Arc::clone(plan.schema().inner()), types))
         })
         .await
 }

@@ -38,7 +38,7 @@ use crate::runtime::session_runtime::SessionRuntime;
 const COLUMNS: &str = "duckdb_columns";
 const VIEWS: &str = "duckdb_views";
 
-type Columns = Vec<(&'static str, ArrayRef)>;
+pub(super) type Columns = Vec<(&'static str, ArrayRef)>;
 
 /// What the functions show of a table or view.
 struct Relation {
@@ -146,9 +146,7 @@ async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relati
     }
     for name in planner.catalog.relation_names() {
         let key = name.key();
-        // `_` is the shell's last result, and `__swath_` begins the datasets of statements.
-        let is_internal = key == "_" || key.starts_with("__swath_");
-        if is_internal
+        if name.is_internal()
             || function != COLUMNS && planner.catalog.is_view(&key) != (function == VIEWS)
         {
             continue;
@@ -317,15 +315,15 @@ fn list_time_zones() -> Columns {
     ]
 }
 
-fn strings(values: impl Iterator<Item = impl AsRef<str>>) -> ArrayRef {
+pub(super) fn strings(values: impl Iterator<Item = impl AsRef<str>>) -> ArrayRef {
     Arc::new(values.map(Some).collect::<StringArray>())
 }
 
-fn optional_strings<'a>(values: impl Iterator<Item = Option<&'a str>>) -> ArrayRef {
+pub(super) fn optional_strings<'a>(values: impl Iterator<Item = Option<&'a str>>) -> ArrayRef {
     Arc::new(values.collect::<StringArray>())
 }
 
-fn booleans(values: impl Iterator<Item = bool>) -> ArrayRef {
+pub(super) fn booleans(values: impl Iterator<Item = bool>) -> ArrayRef {
     Arc::new(BooleanArray::from(values.collect::<Vec<bool>>()))
 }
 
@@ -333,7 +331,7 @@ fn no_comments(row_count: usize) -> ArrayRef {
     Arc::new(StringArray::new_null(row_count))
 }
 
-fn memory_table(columns: Columns) -> Result<MemTable> {
+pub(super) fn memory_table(columns: Columns) -> Result<MemTable> {
     let columns = columns.into_iter().map(|(name, values)| (name, values, true));
     let batch = RecordBatch::try_from_iter_with_nullable(columns)
         .map_err(|error| Error::internal(error.to_string()))?;

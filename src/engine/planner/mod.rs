@@ -16,6 +16,7 @@ mod change;
 pub(super) mod column_use;
 mod constants;
 pub(super) mod definitions;
+pub(super) mod duckdb_metadata;
 mod dynamic_pruning;
 pub(super) mod expected_schema;
 mod information_schema;

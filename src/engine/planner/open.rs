@@ -207,6 +207,9 @@ impl<'a> Planner<'a> {
         // The parameters of a statement do not reach into the views that it reads.
         let is_written = has(&request.statement.parsed, |part| text_in(part) == Some(sql.as_str()));
         let params = if is_written { request.params } else { &Params::new() };
+        if is_written {
+            self.resolver().apply_name_setting(&mut statement.parsed);
+        }
         let result = self.run_nested(statement, params).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;

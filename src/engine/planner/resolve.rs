@@ -7,19 +7,21 @@ use std::sync::atomic::Ordering;
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, Notes};
+use swath_dataset::listing;
 use swath_functions::bounds::Bounds;
 use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use swath_sql::desugar::derived_tables::expand_table_names;
 use swath_sql::error_span::StatementCasts;
-use swath_sql::locations::relative::anchor_locations;
+use swath_sql::locations::relative::{anchor_locations, is_relative};
 use swath_sql::locations::sources;
 use swath_sql::locations::sources::Source;
 use swath_sql::macros::{self, Macros};
 use swath_sql::params::{self, Params};
+use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::types::logical::LogicalType;
 use swath_sql::types::type_names;
-use swath_sql::{complexity_limits, desugar};
+use swath_sql::{complexity_limits, desugar, duckdb_names};
 
 use super::information_schema::bind_information_schema;
 use super::opener::DatasetOpener;
@@ -79,6 +81,15 @@ impl Resolver<'_> {
         swath_sql::differences::remark_on_syntax(statement, notes);
         let macros = self.catalog.macros_in(&self.catalog.search_path());
         self.expand_macros(statement, &macros).map(drop)
+    }
+
+    /// Applies `swath.duckdb_names` to a statement as the user wrote it.
+    pub(crate) fn apply_name_setting(&self, statement: &mut SqlStatement) {
+        if self.runtime.settings().duckdb_names {
+            let exists =
+                |name: &ObjectName| self.catalog.is_relation(&self.catalog.resolve_key(name));
+            with_stack(|| duckdb_names::rewrite(statement, &exists));
+        }
     }
 
     /// The locations that a statement reads.
@@ -160,10 +171,11 @@ impl Resolver<'_> {
         reads_materialized: bool,
     ) -> Result<Vec<Source>> {
         let engine = self.runtime.engine();
-        sources::bind(
+        let mut sources = sources::bind(
             parsed,
             sources::Context {
                 table_exists: &|name| self.catalog.is_relation(name),
+                is_registered: &|name| self.catalog.context().table_function(name).is_ok(),
                 view: &|name| {
                     let Some(view) = self.catalog.find_view(name) else { return Ok(None) };
                     let (query, _) = self.expand_view(&view).map_err(Error::without_place)?;
@@ -180,7 +192,27 @@ impl Resolver<'_> {
                 parse_type: &|text| self.parse_type(text, &self.catalog.macros()),
                 next_id: &mut || engine.next_id.fetch_add(1, Ordering::Relaxed),
             },
-        )
+        )?;
+        sources
+            .iter_mut()
+            .filter(|it| it.purpose.has_locations())
+            .for_each(|it| self.search_files(it));
+        Ok(sources)
+    }
+
+    /// Looks in the directories of `file_search_path` for the relative locations that have no files.
+    fn search_files(&self, source: &mut Source) {
+        let directories = self.runtime.file_search_path.lock().clone();
+        let has_files = |location: &String| {
+            listing::list(std::slice::from_ref(location), self.runtime.storage()).is_ok()
+        };
+        for location in source.locations.iter_mut().filter(|_| !directories.is_empty()) {
+            if is_relative(location) && !has_files(location) {
+                let mut found =
+                    directories.split(',').map(|it| format!("{}/{location}", it.trim()));
+                *location = found.find(has_files).unwrap_or_else(|| location.clone());
+            }
+        }
     }
 
     /// The location of a table in an attached database.

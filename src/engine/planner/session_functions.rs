@@ -45,7 +45,9 @@ impl Resolver<'_> {
         {
             text_in(name).and_then(|name| self.catalog.variable(name)).unwrap_or_else(build::null)
         } else {
-            return self.catalog.bind_sequence_call(expr, self.runtime.is_read_only());
+            let is_read_only =
+                self.runtime.is_read_only() || self.runtime.check_catalog_access().is_err();
+            return self.catalog.bind_sequence_call(expr, is_read_only);
         };
         *expr = value;
         Ok(())

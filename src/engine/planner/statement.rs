@@ -1,15 +1,18 @@
 //! A parsed statement.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use parking_lot::Mutex;
 use swath_common::error::Result;
-use swath_common::notes::NoteCheck;
+use swath_common::notes::{Note, NoteCheck, NoteKind};
+use swath_common::secrets::mask_option_secrets;
+use swath_common::units::format_first;
 use swath_sql::ast::Query;
 use swath_sql::binder::references;
+use swath_sql::params::Params;
 use swath_sql::parser::location_parameters::unmark;
 use swath_sql::parser::{self, with_stack};
 use swath_sql::statement::Statement as SqlStatement;
@@ -168,7 +171,24 @@ impl Statement {
     }
 }
 
-/// A query prints in its normal form, and any other statement as it was written.
+/// A note about the parameters that no statement of a script uses.
+pub(crate) fn note_unused_parameters(script: &[Statement], params: &Params) -> Option<Note> {
+    // EXECUTE passes them on to its prepared statement.
+    if params.is_empty() || script.iter().any(|it| matches!(it.parsed, SqlStatement::Prepared(_))) {
+        return None;
+    }
+    let used = BTreeSet::from_iter(script.iter().flat_map(Statement::parameters));
+    let unused = Vec::from_iter(params.keys().filter(|key| !used.contains(*key)));
+    let is_positional = unused.first()?.parse::<usize>().is_ok();
+    let names = format_first(unused.iter().map(|key| format!("${key}")), 5);
+    let mut message = format!("no statement uses the value of {names}");
+    if is_positional && script.len() > 1 {
+        message += "; each statement numbers its ? from 1, so write $1, $2 and so on";
+    }
+    Some(Note { kind: NoteKind::NoEffect, message })
+}
+
+/// A query prints in its normal form, and any other statement as it was written, without its secrets.
 impl std::fmt::Display for Statement {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if let Some(query) = self.parsed.as_query() {
@@ -176,6 +196,6 @@ impl std::fmt::Display for Statement {
         }
         let written =
             self.index.and_then(|idx| parser::split_statements(&self.text).get(idx).copied());
-        f.write_str(written.unwrap_or(&self.text))
+        f.write_str(&mask_option_secrets(written.unwrap_or(&self.text)))
     }
 }

@@ -207,7 +207,11 @@ impl AnswerStream {
         })
     }
 
-    pub(crate) async fn collect_async(mut self) -> Result<Answer> {
+    /// [`AnswerStream::collect_all`] for async code.
+    ///
+    /// # Errors
+    /// The first error of the stream.
+    pub async fn collect_async(mut self) -> Result<Answer> {
         let mut batches = Vec::new();
         while let Some(batch) = self.next_batch().await? {
             batches.push(batch);

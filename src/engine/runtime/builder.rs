@@ -53,6 +53,9 @@ pub struct EngineBuilder {
     /// The default of `swath.embed_json`.
     #[doc(hidden)]
     pub embeds_json: bool,
+    /// The default of `swath.duckdb_names`.
+    #[doc(hidden)]
+    pub has_duckdb_names: bool,
     /// Lets the command line escape what COPY writes to a terminal, which the engine never detects.
     #[doc(hidden)]
     pub open_output: Option<OpenOutput>,

@@ -12,6 +12,7 @@ use super::shared::Inner;
 pub struct SessionOptions {
     pub(crate) is_read_only: bool,
     pub(crate) is_restricted: bool,
+    pub(crate) infers_common_types: bool,
     memory_bytes: Option<usize>,
 }
 
@@ -29,6 +30,14 @@ impl SessionOptions {
     #[must_use]
     pub fn restricted(mut self, is_on: bool) -> Self {
         self.is_restricted = is_on;
+        self
+    }
+
+    /// Also gives a parameter the type of the values beside it, as in `coalesce($1, price)`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn infer_common_types(mut self, is_on: bool) -> Self {
+        self.infers_common_types = is_on;
         self
     }
 

@@ -33,7 +33,7 @@ pub(crate) struct SessionRuntime {
     spare_state: SpareState,
     engine: Arc<Inner>,
     options: SessionOptions,
-    /// Those of the engine, with the attached databases of this session.
+    /// Those of the engine, with the secrets and attached databases of this session.
     storage: StorageContext,
     /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces
     /// it.
@@ -44,6 +44,10 @@ pub(crate) struct SessionRuntime {
     preserves_insertion_order: AtomicBool,
     /// See `Session::set_read_only`.
     refuses_writes: AtomicBool,
+    /// See `Session::protect_catalog`.
+    pub(crate) protects_catalog: AtomicBool,
+    /// Directories, separated by commas.
+    pub(crate) file_search_path: Mutex<String>,
     pub(crate) lock_timeout: Mutex<Option<std::time::Duration>>,
     pub(crate) order: Mutex<StatementOrder>,
     remote: Mutex<Remote>,
@@ -59,6 +63,7 @@ impl SessionRuntime {
         let storage = StorageContext {
             #[cfg(feature = "iceberg")]
             attachments: Default::default(),
+            objects: engine.options.storage.objects.for_session(),
             ..engine.options.storage.clone()
         };
         SessionRuntime {
@@ -69,6 +74,8 @@ impl SessionRuntime {
             options,
             lowered_memory: Mutex::default(),
             spill_directories: Mutex::default(),
+            protects_catalog: AtomicBool::new(false),
+            file_search_path: Mutex::default(),
             lock_timeout: Mutex::default(),
             order: Mutex::default(),
             refuses_writes: AtomicBool::new(false),
@@ -84,6 +91,10 @@ impl SessionRuntime {
         self.lowered_memory.lock().clone_from(&other.lowered_memory.lock());
         self.spill_directories.lock().clone_from(&other.spill_directories.lock());
         *self.remote.lock() = other.remote();
+        self.file_search_path.lock().clone_from(&other.file_search_path.lock());
+        let protects_catalog = other.protects_catalog.load(Ordering::Relaxed);
+        self.protects_catalog.store(protects_catalog, Ordering::Relaxed);
+        self.storage.objects.share_secrets(&other.storage.objects);
         #[cfg(feature = "iceberg")]
         self.storage.attachments.copy_from(&other.storage.attachments);
         self.set_preserves_insertion_order(other.preserves_insertion_order());
@@ -111,6 +122,15 @@ impl SessionRuntime {
 
     pub(crate) fn set_read_only(&self, is_on: bool) {
         self.refuses_writes.store(is_on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn check_catalog_access(&self) -> Result<()> {
+        match self.protects_catalog.load(Ordering::Relaxed) {
+            true => Err(Error::sql("cannot change a database that was opened read-only")
+                .with_code(ErrorCode::ReadOnlySession)
+                .hint("use CREATE TEMP TABLE, or open the database for writing")),
+            false => Ok(()),
+        }
     }
 
     /// Where statements run.

@@ -40,6 +40,8 @@ pub(crate) struct Settings {
     pub(crate) trace: bool,
     /// Whether JSON output embeds JSON values instead of quoting them.
     pub(crate) embed_json: bool,
+    /// See `swath_sql::duckdb_names`.
+    pub(crate) duckdb_names: bool,
     /// Whether a transaction may change directories and Delta tables, which it cannot roll back.
     pub(crate) immediate_file_writes: bool,
     /// The size below which one task runs a statement whose row order is visible.
@@ -61,6 +63,7 @@ impl Default for Settings {
             default_order: DefaultOrder::default(),
             trace: false,
             embed_json: false,
+            duckdb_names: false,
             immediate_file_writes: false,
             single_task_bytes: 32 << 20,
             threshold_divisor: 1,
@@ -75,6 +78,7 @@ impl Settings {
         Settings {
             reuse,
             embed_json: engine.options.embeds_json,
+            duckdb_names: engine.options.has_duckdb_names,
             max_scan_bytes: limit,
             engine_scan_bytes: limit,
             ..Settings::default()
@@ -126,6 +130,7 @@ impl ExtensionOptions for Settings {
             ("repeatable", _) => self.repeatable = switch()?,
             ("trace", _) => self.trace = switch()?,
             ("embed_json", _) => self.embed_json = switch()?,
+            ("duckdb_names", _) => self.duckdb_names = switch()?,
             ("immediate_file_writes", _) => self.immediate_file_writes = switch()?,
             ("planning_limit", "off" | "none") => self.planning_limit = None,
             ("planning_limit", text) => self.planning_limit = Some(parse_duration(text)?),
@@ -178,6 +183,7 @@ impl ExtensionOptions for Settings {
             ("default_null_order", self.default_order.nulls.name().to_string()),
             ("trace", switch(self.trace)),
             ("embed_json", switch(self.embed_json)),
+            ("duckdb_names", switch(self.duckdb_names)),
             ("immediate_file_writes", switch(self.immediate_file_writes)),
             ("single_task_bytes", self.single_task_bytes.to_string()),
             ("threshold_divisor", self.threshold_divisor.to_string()),
@@ -193,6 +199,7 @@ impl ExtensionOptions for Settings {
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
             "Add notes that name the optimizer rules that changed a plan, and its operators",
             "In JSON output and exports, write values of type JSON as they are, not as strings",
+            "Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",
             "Input size below which a statement whose row order is visible runs as one task",
             "For tests: divide the input sizes at which optimizer rules choose another plan",

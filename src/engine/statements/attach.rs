@@ -4,7 +4,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::{Ident, ObjectName};
 use swath_sql::binder::identifiers::{name_parts, normalize};
 use swath_sql::statement::Statement;
-use swath_sql::statement::attach::{AttachOptions, Attachment};
+use swath_sql::statement::attach::{Attachment, SecretOptions};
 use swath_sql::statement::maintain::MaintainedTable;
 use swath_sql::statement::table_names::is_database_name;
 
@@ -22,7 +22,7 @@ pub(super) async fn run_attachment(
         Attachment::Detach { name, .. } => storage.attachments.detach(&name)?,
         Attachment::Attach { name, if_not_exists: true, .. }
             if storage.attachments.contains(&name) => {}
-        Attachment::Attach { name, warehouse, options: AttachOptions(options), .. } => {
+        Attachment::Attach { name, warehouse, options: SecretOptions(options), .. } => {
             let ident = Ident::new(&name);
             if name.is_empty() {
                 return Err(Error::sql("the attached database needs a name").hint("add AS name"));

@@ -18,7 +18,7 @@ use crate::runtime::session_runtime::SessionRuntime;
 pub enum Effect {
     /// Nothing, apart from caches.
     Read,
-    /// A setting, a variable, a prepared statement, an attached database or the transaction of the
+    /// A setting, a secret, a variable, a prepared statement, an attached database or the transaction of the
     /// session.
     Setting,
     /// A temporary view or macro.
@@ -47,6 +47,7 @@ pub(crate) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> E
         SqlStatement::Attachment(_)
         | SqlStatement::Prepared(_)
         | SqlStatement::ResetVariable(_)
+        | SqlStatement::Secret(_)
         | SqlStatement::Set(..)
         | SqlStatement::SetVariable(..)
         | SqlStatement::Transaction(_) => Effect::Setting,

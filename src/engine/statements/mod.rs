@@ -24,6 +24,7 @@ mod open_change;
 mod outcome;
 mod query;
 mod schemas;
+mod secrets;
 mod sequences;
 pub(super) mod set;
 mod show;
@@ -164,6 +165,7 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
             Box::pin(set::change_setting(catalog, &planner.executor, *setting, value.as_deref()))
                 .await
         }
+        SqlStatement::Secret(action) => secrets::change_secrets(&planner.executor, action),
         SqlStatement::SetVariable(name, value) => {
             Box::pin(macros::set_variable(planner, name, value, request)).await
         }

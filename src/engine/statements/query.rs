@@ -9,6 +9,7 @@ use swath_common::units::format_bytes;
 use swath_common::zone::canonical_name;
 use swath_optimizer::logical::tie_break;
 use swath_optimizer::passes::with_partitions;
+use swath_sql::duckdb_names::find_description;
 use swath_sql::statement::Statement as SqlStatement;
 
 use crate::catalog::schema::SessionSchema;
@@ -16,7 +17,7 @@ use crate::catalog::session_catalog::SessionCatalog;
 use crate::planner::expected_schema::conform_result;
 use crate::planner::logical::is_query;
 use crate::planner::statement::Mode;
-use crate::planner::{Planned, Planner, Request};
+use crate::planner::{Planned, Planner, Request, duckdb_metadata};
 use crate::results::answer::AnswerKind;
 use crate::runtime::executor::Executor;
 use crate::runtime::settings;
@@ -33,12 +34,22 @@ pub(super) async fn plan_query(
     statement: &SqlStatement,
     request: Request<'_>,
 ) -> Result<Planned> {
+    let duckdb_form = match statement {
+        SqlStatement::Describe(query) => find_description(query),
+        _ => None,
+    };
     let action = planner
         .plan_with(statement, request, async |planner, bound| {
             let (plan, types) = planner.logical_with_types(&bound.statement).await?;
             let query = match plan {
                 LogicalPlan::DescribeTable(describe) => {
-                    return Ok(Action::Return(describe_columns(&describe.schema)?));
+                    let schema = &describe.schema;
+                    return Ok(Action::Return(match duckdb_form {
+                        Some(form) => {
+                            duckdb_metadata::describe_columns(planner, form, schema, &types).await?
+                        }
+                        None => describe_columns(schema)?,
+                    }));
                 }
                 command if !is_query(&command) => return Ok(Action::Execute(Box::new(command))),
                 query => tie_break::break_ties(query, planner.ties)?,

@@ -42,6 +42,10 @@ pub(super) async fn change_setting(
             executor.commit()?;
             catalog.set_modes(Modes { level, ..catalog.modes()? })?;
         }
+        StandardSetting::FileSearchPath => {
+            executor.commit()?;
+            *executor.runtime.file_search_path.lock() = value.unwrap_or_default().to_string();
+        }
         StandardSetting::MemoryLimit => {
             executor
                 .runtime

@@ -3,11 +3,11 @@
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::options::is_time_format;
 use swath_output::commit::{FilePattern, IfExists};
-use swath_output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
-use swath_sql::statement::copy::{CopyValue, WrittenOptions};
+use swath_output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions, Sheets};
+use swath_sql::statement::copy::{CopyValue, SHEET_PER_COLUMN, WrittenOptions};
 
 /// The name, value and description of each option.
-pub const OPTION_DOCS: [(&str, &str, &str); 27] = [
+pub const OPTION_DOCS: [(&str, &str, &str); 29] = [
     (
         "FORMAT",
         "name",
@@ -39,6 +39,12 @@ pub const OPTION_DOCS: [(&str, &str, &str); 27] = [
     ("BLOOM_FILTER", "(column, ...)", "Parquet: write Bloom filters for these columns"),
     ("STATISTICS", "boolean", "Parquet: write min/max statistics (default true)"),
     ("DELIMITER", "'character'", "CSV: the field delimiter"),
+    (
+        "FORCE_QUOTE",
+        "(column, ...)",
+        "CSV: put quotes around all values of these columns, or with `*` of all",
+    ),
+    ("SHEET", "'name'", "xlsx: the name of the sheet"),
     ("HEADER", "boolean", "CSV, xlsx, table, box, list: write a header row (default true)"),
     ("NULLSTR", "'string'", "Text formats except JSON and insert: the string written for NULL"),
     (
@@ -94,7 +100,7 @@ impl CopyOptions {
                     modes.extend(value.flag()?.then_some(mode));
                 }
                 "overwrite" => modes.extend(value.flag()?.then_some(IfExists::Overwrite)),
-                "batch" | "bloom_filter" | "filename_pattern"
+                "batch" | "bloom_filter" | "filename_pattern" | "force_quote" | "sheet"
                     if *value.value == CopyValue::Omitted =>
                 {
                     return Err(Error::sql(format!("{} requires a name", name.to_uppercase()))
@@ -129,13 +135,22 @@ impl CopyOptions {
                     file.bloom_filters =
                         value.text().split(',').map(|name| name.trim().to_string()).collect();
                 }
-                "delim" | "delimiter" | "sep" => match value.text().as_bytes() {
-                    [byte] if byte.is_ascii() && !b"\"\r\n".contains(byte) => {
-                        file.delimiter = Some(*byte);
-                    }
-                    br"\t" => file.delimiter = Some(b'\t'),
-                    _ => return Err(value.wrong("one ASCII character")),
-                },
+                "delim" | "delimiter" | "sep" => {
+                    let delimiter = swath_output::parse_delimiter(&value.text());
+                    file.delimiter =
+                        Some(delimiter.ok_or_else(|| value.wrong("one ASCII character"))?);
+                }
+                "force_quote" => {
+                    let text = value.text();
+                    let names = text.split(',').filter(|_| text != "*");
+                    file.quoted_columns = Some(names.map(String::from).collect());
+                }
+                "sheet" if copy.has(SHEET_PER_COLUMN) => {
+                    return Err(Error::sql("SHEET does not apply to several queries")
+                        .hint("name each sheet after its query: COPY (...) AS a, (...) AS b TO 'book.xlsx'"));
+                }
+                "sheet" => file.sheets = Sheets::Named(value.text()),
+                SHEET_PER_COLUMN => file.sheets = Sheets::OnePerColumn,
                 "header" | "has_header" => file.no_header = !value.flag()?,
                 "escape_formulas" => file.escapes_formulas = value.flag()?,
                 "bom" => file.has_byte_order_mark = value.flag()?,
@@ -255,6 +270,12 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
     };
     if of_csv && !is_csv {
         return wrong("DELIMITER, BOM or ESCAPE_FORMULAS");
+    }
+    if file.quoted_columns.is_some() && !is_csv {
+        return wrong("FORCE_QUOTE");
+    }
+    if file.sheets != Sheets::Default && format != OutputFormat::Xlsx {
+        return wrong("the name of a sheet");
     }
     if file.no_header && !format.has_optional_header() {
         return wrong("HEADER");

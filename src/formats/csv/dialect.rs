@@ -179,6 +179,8 @@ pub struct CsvOptions {
     pub compared_columns: Vec<String>,
     /// `normalize_names`: the names in the header become plain lower-case identifiers.
     pub normalizes_names: bool,
+    /// `duckdb_names`: columns without a name are numbered from 0.
+    pub has_duckdb_names: bool,
     /// `all_varchar`: no types are guessed.
     pub all_varchar: bool,
     /// `decimal`, `thousands`, `dateformat`, `timestampformat`.

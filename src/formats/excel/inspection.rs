@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use swath_common::error::{Place, Result};
+use swath_common::error::{Error, Place, Result};
 use swath_common::notes::{FileNote, NoteKind, NoteTag};
 use swath_common::units::quote_literal;
 use swath_common::values::parse::Notation;
@@ -39,6 +39,7 @@ fn inspect_sheets(
     options: &FormatOptions,
     notes: &mut Vec<FileNote>,
 ) -> Result<(Vec<FileColumn>, SheetLayout)> {
+    let options = &name_all_sheets(file, compression, options, notes)?;
     let (mut columns, mut layout) = inspect_sheet(file, compression, options, notes)?;
     let mut sheets = Vec::new();
     for name in &options.excel.more_sheets {
@@ -74,8 +75,44 @@ fn inspect_sheets(
             notes.push(FileNote::new(NoteKind::MissingColumn, message).about([name.as_str()]));
         }
     }
+    if let Some(name) = &options.excel.sheet_column {
+        if columns.iter().any(|(known, _)| known.to_lowercase() == name.to_lowercase()) {
+            return Err(Error::data(format!("the workbook already has a column `{name}`"))
+                .hint("give the column for the sheet another name: sheet_column => 'source'"));
+        }
+        let mut evidence = Evidence::default();
+        evidence.force_text();
+        layout.sheet_position = Some(columns.len());
+        columns.push((name.clone(), evidence));
+    }
     let to_column = |(name, evidence)| FileColumn { name, found: Found::Sniffed(evidence) };
     Ok((columns.into_iter().map(to_column).collect(), layout))
+}
+
+/// The options with `sheet => '*'` replaced by a list of names.
+fn name_all_sheets(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    options: &FormatOptions,
+    notes: &mut Vec<FileNote>,
+) -> Result<FormatOptions> {
+    let mut options = options.clone();
+    if options.excel.sheet == Some(SheetChoice::All) {
+        let sheets = Workbook::open(file, compression, true)?.list_sheets().into_iter();
+        let (visible, hidden): (Vec<_>, Vec<_>) =
+            sheets.filter(|it| it.has_values).partition(|it| it.is_visible);
+        notes.extend(hidden.iter().map(|sheet| {
+            let (file, sheet) = (&file.name, quote_literal(&sheet.name));
+            let message =
+                format!("{file}: skipped the hidden sheet {sheet}; to read it: sheet => {sheet}");
+            FileNote::tagged(NoteKind::Skipped, NoteTag::OtherSheets, message)
+        }));
+        let mut names = visible.into_iter().map(|sheet| sheet.name);
+        options.excel.sheet = names.next().map(SheetChoice::Name);
+        options.excel.more_sheets = names.collect();
+        options.excel.sheet_column.get_or_insert_with(|| "sheet".to_string());
+    }
+    Ok(options)
 }
 
 fn inspect_sheet(
@@ -100,6 +137,7 @@ fn inspect_sheet(
         decimal: options.csv.notation.given_decimal(),
         on_error: options.csv.on_error,
         more: Vec::new(),
+        sheet_position: None,
     };
     if let Some(first) = layout.rows.first().filter(|_| options.csv.skip_lines.is_none()) {
         notes.extend(other_tables::report_skipped(&sheet, first.start));
@@ -125,7 +163,7 @@ fn inspect_sheet(
 fn report_other_sheets(sheet: &Sheet, others: &[String]) -> Option<FileNote> {
     let names: Vec<String> = others.iter().map(|name| quote_literal(name)).collect();
     let message = format!(
-        "was read, but not {}; to choose one: read_xlsx(.., sheet => {})",
+        "was read, but not {}; to choose one: read_xlsx(.., sheet => {}), or '*' for all",
         names.join(", "),
         names.first()?
     );

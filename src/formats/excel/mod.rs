@@ -50,8 +50,12 @@ use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
 
 #[cfg(not(feature = "excel"))]
+pub use self::disabled::list_sheets;
+#[cfg(not(feature = "excel"))]
 use self::disabled::{inspect, open};
 pub use self::range::CellRange;
+#[cfg(feature = "excel")]
+pub use self::workbook::list_sheets;
 #[cfg(feature = "excel")]
 use self::{inspection::inspect, reader::open};
 use super::compression::Compression;
@@ -73,6 +77,8 @@ pub struct ExcelOptions {
     pub sheet: Option<SheetChoice>,
     /// The names of further sheets, whose rows follow.
     pub more_sheets: Vec<String>,
+    /// The name of a column that is added for the name of the sheet.
+    pub sheet_column: Option<String>,
     pub range: Option<CellRange>,
     /// Every cell of a merged range gets its value, not only the first.
     pub fills_merged: bool,
@@ -84,6 +90,16 @@ pub enum SheetChoice {
     Name(String),
     /// Counted from 1.
     Position(usize),
+    /// All visible sheets that have values.
+    All,
+}
+
+/// A row of `sheets()`.
+#[derive(Debug)]
+pub struct SheetEntry {
+    pub name: String,
+    pub is_visible: bool,
+    pub has_values: bool,
 }
 
 /// Where the data of a workbook is, and how it is read.
@@ -100,6 +116,8 @@ pub struct SheetLayout {
     pub on_error: OnError,
     /// The further sheets, each with the position in it of each column of the file.
     more: Vec<(SheetLayout, Vec<Option<usize>>)>,
+    /// The position of `sheet_column` among the columns of the file.
+    sheet_position: Option<usize>,
 }
 
 impl SheetLayout {
@@ -200,6 +218,10 @@ mod disabled {
     }
 
     pub(super) fn open(file: &SourceFile, _: &FileLayout, _: &ReadRequest) -> Result<Rows> {
+        Err(unsupported(file))
+    }
+
+    pub fn list_sheets(file: &std::sync::Arc<SourceFile>) -> Result<Vec<super::SheetEntry>> {
         Err(unsupported(file))
     }
 

@@ -6,10 +6,13 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, BooleanArray, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
+    Array, ArrayRef, BooleanArray, Int64Array, RecordBatch, RecordBatchOptions, StringArray,
+    new_null_array,
 };
 use datafusion::arrow::compute::kernels::zip::zip;
-use datafusion::arrow::compute::{filter_record_batch, is_not_null};
+use datafusion::arrow::compute::{
+    CastOptions, cast_with_options, filter_record_batch, is_not_null,
+};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, Place, Result, TypeMismatch};
@@ -48,6 +51,10 @@ pub(super) fn open(
         .chain(request.checked.iter().map(Some))
         .map(|spec| Some((spec?.clone(), layout.position_of_column(spec?)?)))
         .collect();
+    let is_sheet = |it: &Option<(_, usize)>| {
+        it.as_ref().is_some_and(|it| Some(it.1) == details.sheet_position)
+    };
+    let name_position = wanted.iter().position(is_sheet);
     let (file, request) = (Arc::clone(file), Arc::clone(request));
     let (compression, on_error, batch_rows) =
         (layout.compression, details.on_error, request.batch_rows);
@@ -66,7 +73,7 @@ pub(super) fn open(
             ))
         });
         let (request, decoders) = (Arc::clone(&request), decoders.collect());
-        let reader = SheetReader { sheet, request, on_error, decoders, row_count };
+        let reader = SheetReader { sheet, request, on_error, decoders, name_position, row_count };
         Ok::<_, Error>((reader, details.rows.clone().into_iter().flatten()))
     };
     let own_positions: Vec<Option<usize>> = (0..details.columns.len()).map(Some).collect();
@@ -108,6 +115,8 @@ struct SheetReader {
     on_error: OnError,
     /// One for each requested column, then for each checked one; `None` unless it is in the sheet.
     decoders: Vec<Option<Decoder>>,
+    /// The requested column that has the name of the sheet.
+    name_position: Option<usize>,
     /// The rows in earlier batches, including rejected ones.
     row_count: i64,
 }
@@ -157,6 +166,15 @@ impl SheetReader {
                 (Some(Wanted::RowNumber), None) => {
                     let numbers = self.row_count..self.row_count + len as i64;
                     arrays.push(Arc::new(Int64Array::from_iter_values(numbers)));
+                }
+                (Some(Wanted::Column(_)), None) if self.name_position == Some(idx) => {
+                    let names = StringArray::new_repeated(&self.sheet.name, len);
+                    let exact = CastOptions { safe: false, ..CastOptions::default() };
+                    arrays.push(cast_with_options(
+                        &names,
+                        request.schema.field(idx).data_type(),
+                        &exact,
+                    )?);
                 }
                 (Some(Wanted::Column(_)), None) => {
                     arrays.push(new_null_array(request.schema.field(idx).data_type(), len));

@@ -9,7 +9,7 @@ use calamine::{
     Data, DataRef, Ods, Reader, SheetType, SheetVisible, Sheets, Style, Xls, XlsError, Xlsb, Xlsx,
     XlsxError, XlsxFormulaMetadata,
 };
-use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::parallel::thread_count;
 use swath_common::units::{format_bytes, quote_literal};
 use zip::ZipArchive;
@@ -20,7 +20,7 @@ use super::metadata::{self, EXPANDED_LEN_MAX_BYTES, Metadata};
 use super::number_format::NumberFormat;
 use super::range::CellRange;
 use super::written::WrittenTable;
-use super::{OLE_SIGNATURE, SheetChoice};
+use super::{OLE_SIGNATURE, SheetChoice, SheetEntry};
 use crate::compression::Compression;
 use crate::source_file::SourceFile;
 
@@ -38,6 +38,15 @@ pub(super) struct Workbook {
     /// False if an xlsx file is known to have no formulas. calamine gives a value with its formula
     /// or with its style, so only then are values and number formats read in one pass.
     may_have_formulas: bool,
+}
+
+/// The worksheets of a workbook, in their order.
+///
+/// # Errors
+/// When the file is not a workbook.
+pub fn list_sheets(file: &Arc<SourceFile>) -> Result<Vec<SheetEntry>> {
+    let workbook = Workbook::open(file, Compression::None, true);
+    Ok(workbook.map_err(|error| error.at(Place::file(&file.name)))?.list_sheets())
 }
 
 impl Workbook {
@@ -79,7 +88,7 @@ impl Workbook {
                     quote_literal(name),
                 )
             }
-            None => {
+            None | Some(SheetChoice::All) => {
                 let visible = sheets.iter().filter(|sheet| sheet.visible == SheetVisible::Visible);
                 let mut names: Vec<String> = visible.map(|sheet| sheet.name.clone()).collect();
                 if names.len() > 1 {
@@ -98,6 +107,16 @@ impl Workbook {
                 .with_code(ErrorCode::InvalidParameterValue)
                 .hint(format!("available sheets: {}", names.join(", ")))
         })
+    }
+
+    pub(super) fn list_sheets(&mut self) -> Vec<SheetEntry> {
+        let sheets = self.sheets.sheets_metadata().to_vec().into_iter();
+        let entries = sheets.filter(|it| it.typ == SheetType::WorkSheet).map(|sheet| SheetEntry {
+            is_visible: sheet.visible == SheetVisible::Visible,
+            has_values: self.has_values(&sheet.name),
+            name: sheet.name,
+        });
+        entries.collect()
     }
 
     /// An unreadable sheet counts as having values, so that it is reported and not passed over.
@@ -186,10 +205,11 @@ impl Workbook {
 
     /// The extent of the table in a sheet, if swath wrote it.
     pub(super) fn find_written_table(&self, name: &str) -> Option<WrittenTable> {
-        let is_first = matches!(self.sheets, Sheets::Xlsx(_)) && name == WrittenTable::SHEET_NAME;
-        let properties =
-            is_first.then(|| metadata::read_member(&self.bytes, "docProps/custom.xml"))??;
-        WrittenTable::parse(&String::from_utf8_lossy(&properties))
+        let Sheets::Xlsx(workbook) = &self.sheets else { return None };
+        let position = workbook.sheets_metadata().iter().position(|sheet| sheet.name == name)?;
+        let properties = metadata::read_member(&self.bytes, "docProps/custom.xml")?;
+        let property = WrittenTable::property(name, position);
+        WrittenTable::parse(&String::from_utf8_lossy(&properties), &property)
     }
 
     /// The metadata of a sheet. Finding the merged cells may take a pass over it.

@@ -3,7 +3,7 @@
 //! With it, no row is taken for a title or a total. Spreadsheet programs keep the property when the
 //! workbook is edited, so it counts only while the values still end in the same row.
 
-/// The extent of the table, which starts in the first cell of the only sheet.
+/// The extent of the table, which starts in the first cell of its sheet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct WrittenTable {
     pub has_header: bool,
@@ -14,10 +14,16 @@ pub struct WrittenTable {
 }
 
 impl WrittenTable {
-    pub const PROPERTY: &str = "swath table";
-    pub(crate) const SHEET_NAME: &str = "Sheet1";
     /// A sheet has no more rows.
     pub const ROWS_MAX: u32 = 1_048_576;
+
+    /// The name of the property for a sheet, whose position counts from 0.
+    pub fn property(sheet_name: &str, position: usize) -> String {
+        match sheet_name {
+            "Sheet1" => "swath table".to_string(),
+            _ => format!("swath table {position}"),
+        }
+    }
 
     pub fn to_value(self) -> String {
         let WrittenTable { has_header, row_count, filled_row_count } = self;
@@ -25,8 +31,8 @@ impl WrittenTable {
     }
 
     /// Finds the property in the text of `docProps/custom.xml`.
-    pub(super) fn parse(properties: &str) -> Option<Self> {
-        let (_, rest) = properties.split_once(&format!("name=\"{}\"", Self::PROPERTY))?;
+    pub(super) fn parse(properties: &str, name: &str) -> Option<Self> {
+        let (_, rest) = properties.split_once(&format!("name=\"{name}\""))?;
         let (value, _) = rest.split_once("header=")?.1.split_once('<')?;
         let (has_header, counts) = value.split_once(" rows=")?;
         let (row_count, filled_row_count) = counts.split_once(" filled=")?;

@@ -8,6 +8,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringView
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
+use swath_common::error::{Error, ErrorCode};
 use swath_common::string_view::INLINE_LEN_MAX;
 use swath_common::units::BOM;
 use swath_common::values::display::digits::append_prefix;
@@ -69,6 +70,7 @@ impl<W: Write> CsvWriter<W> {
             delimiter: options.delimiter.unwrap_or(delimiter),
             null_text: options.null_text.clone().unwrap_or_default(),
             escapes_formulas: options.escapes_formulas,
+            is_quoted: find_quoted_columns(schema, options)?,
         };
         if options.has_byte_order_mark {
             write!(out, "{BOM}")?;
@@ -142,6 +144,24 @@ struct Dialect {
     delimiter: u8,
     null_text: String,
     escapes_formulas: bool,
+    /// For each column, whether FORCE_QUOTE names it. Empty without that option.
+    is_quoted: Arc<[bool]>,
+}
+
+fn find_quoted_columns(schema: &SchemaRef, options: &FileOptions) -> io::Result<Arc<[bool]>> {
+    let Some(wanted) = &options.quoted_columns else { return Ok(Arc::default()) };
+    let names = names(schema);
+    let has = |names: &[&str], name: &str| {
+        names.iter().any(|it| it.to_lowercase() == name.to_lowercase())
+    };
+    let wanted = Vec::from_iter(wanted.iter().map(String::as_str));
+    if let Some(name) = wanted.iter().find(|name| !has(&names, name)) {
+        return Err(Error::sql(format!("FORCE_QUOTE column `{name}` does not exist"))
+            .with_code(ErrorCode::UndefinedColumn)
+            .hint(format!("available columns: {}", names.join(", ")))
+            .into());
+    }
+    Ok(names.iter().map(|name| wanted.is_empty() || has(&wanted, name)).collect())
 }
 
 /// One column of a batch.
@@ -150,6 +170,7 @@ struct Column<'a> {
     fast: Option<FastColumn>,
     nulls: Option<&'a NullBuffer>,
     is_numeric: bool,
+    is_quoted: bool,
 }
 
 /// The values of a column that can be written without formatting each into a `String`.
@@ -167,17 +188,20 @@ impl Dialect {
         let mut line = Vec::new();
         for (idx, name) in names(schema).into_iter().enumerate() {
             line.extend((idx > 0).then_some(self.delimiter));
-            dialect.write_text(name, false, is_marked(name), &mut line);
+            let is_quoted = self.is_quoted.get(idx) == Some(&true);
+            dialect.write_text(name, false, is_quoted || is_marked(name), &mut line);
         }
         line.push(b'\n');
         line
     }
 
-    fn column<'a>(&self, array: &'a ArrayRef) -> io::Result<Column<'a>> {
+    fn column<'a>(&self, array: &'a ArrayRef, is_quoted: bool) -> io::Result<Column<'a>> {
         let needs_no_quotes = !self.delimiter.is_ascii_alphanumeric()
             && !SCALAR_PUNCTUATION.contains(&self.delimiter)
             && matches!(self.null_text.as_str(), "" | "NULL" | "NA" | "\\N");
-        let fast = if array.data_type().is_string() {
+        let fast = if is_quoted {
+            None
+        } else if array.data_type().is_string() {
             let strings = cast(array, &DataType::Utf8View).map_err(io::Error::other)?;
             let strings = strings.as_string_view();
             // In a loop of its own, the cache misses of scattered strings overlap.
@@ -189,11 +213,20 @@ impl Dialect {
             scalars.map(FastColumn::Scalars)
         };
         let is_numeric = array.data_type().is_numeric();
-        Ok(Column { values: Values::new(array)?, fast, nulls: array.nulls(), is_numeric })
+        Ok(Column {
+            values: Values::new(array)?,
+            fast,
+            nulls: array.nulls(),
+            is_numeric,
+            is_quoted,
+        })
     }
 
     fn columns<'a>(&self, batch: &'a RecordBatch) -> io::Result<Vec<Column<'a>>> {
-        batch.columns().iter().map(|array| self.column(array)).collect()
+        let columns = batch.columns().iter().enumerate();
+        columns
+            .map(|(idx, array)| self.column(array, self.is_quoted.get(idx) == Some(&true)))
+            .collect()
     }
 
     fn write_rows(&self, batch: &RecordBatch, out: &mut Vec<u8>) -> io::Result<()> {
@@ -217,7 +250,8 @@ impl Dialect {
                 match column.values.get(mark.row)? {
                     Some(text) => {
                         let is_word = !is_scalar(batch.column(idx).data_type()) && !is_typed(&text);
-                        let is_marked = is_word || mark.number_column == Some(idx);
+                        let is_marked =
+                            is_word || column.is_quoted || mark.number_column == Some(idx);
                         self.write_text(&text, column.is_numeric, is_marked, out);
                     }
                     None => {
@@ -256,11 +290,13 @@ impl Dialect {
                         append_string(strings, row, out);
                     }
                     Some(FastColumn::Strings(strings, _)) => {
-                        self.write_field(strings.value(row), false, out);
+                        self.write_text(strings.value(row), false, false, out);
                     }
                     Some(FastColumn::Scalars(scalars)) if scalars.write(row, out) => {}
                     _ => match column.values.get(row)? {
-                        Some(text) => self.write_field(&text, column.is_numeric, out),
+                        Some(text) => {
+                            self.write_text(&text, column.is_numeric, column.is_quoted, out)
+                        }
                         None => out.extend_from_slice(null),
                     },
                 }
@@ -284,10 +320,6 @@ impl Dialect {
         } else {
             !self.has_special(bytes)
         }
-    }
-
-    fn write_field(&self, text: &str, is_numeric: bool, out: &mut Vec<u8>) {
-        self.write_text(text, is_numeric, false, out);
     }
 
     fn write_text(&self, text: &str, is_numeric: bool, is_marked: bool, out: &mut Vec<u8>) {
@@ -335,6 +367,15 @@ fn append_string(strings: &StringViewArray, row: usize, out: &mut Vec<u8>) {
     }
 }
 
+/// One ASCII character that can separate fields, or `\t` for a tab.
+pub fn parse_delimiter(text: &str) -> Option<u8> {
+    match text.as_bytes() {
+        [byte] if byte.is_ascii() && !b"\"\r\n".contains(byte) => Some(*byte),
+        br"\t" => Some(b'\t'),
+        _ => None,
+    }
+}
+
 /// Whether a spreadsheet would evaluate a string.
 pub fn is_formula(text: &str) -> bool {
     text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
@@ -346,8 +387,12 @@ mod tests {
 
     #[test]
     fn a_special_byte_is_quoted_at_any_position() {
-        let dialect =
-            Dialect { delimiter: b',', null_text: String::new(), escapes_formulas: false };
+        let dialect = Dialect {
+            delimiter: b',',
+            null_text: String::new(),
+            escapes_formulas: false,
+            is_quoted: Arc::default(),
+        };
         for len in 1..40 {
             for at in 0..=len {
                 let text: String = (0..len).map(|idx| if idx == at { ',' } else { 'a' }).collect();

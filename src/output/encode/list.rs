@@ -12,14 +12,16 @@ use crate::format::RowWriter;
 pub(crate) struct ListWriter<W> {
     out: W,
     null: String,
+    separator: String,
 }
 
 impl<W: Write> ListWriter<W> {
     pub(crate) fn new(mut out: W, schema: &SchemaRef, table: &TableOptions) -> io::Result<Self> {
+        let separator = char::from(table.separator.unwrap_or(b'|')).to_string();
         if table.header {
-            writeln!(out, "{}", names(schema).join("|"))?;
+            writeln!(out, "{}", names(schema).join(&separator))?;
         }
-        Ok(ListWriter { out, null: table.null().to_string() })
+        Ok(ListWriter { out, null: table.null().to_string(), separator })
     }
 }
 
@@ -28,7 +30,7 @@ impl<W: Write + Send> RowWriter for ListWriter<W> {
         let columns = Values::for_columns(batch)?;
         for row in 0..batch.num_rows() {
             for (idx, column) in columns.iter().enumerate() {
-                let separator = if idx == 0 { "" } else { "|" };
+                let separator = if idx == 0 { "" } else { &self.separator };
                 let value = column.get(row)?;
                 write!(self.out, "{separator}{}", value.as_deref().unwrap_or(&self.null))?;
             }

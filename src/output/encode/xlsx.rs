@@ -1,21 +1,24 @@
-//! Excel writer: one worksheet with a header row.
+//! Excel writer: one worksheet or several, each with a header row.
 //!
 //! Invariant: no cell is a formula, and no value is rounded. A value that Excel cannot store
 //! exactly as a number or date, such as an integer of more than 15 digits, is written as a string.
 
 use std::io::{self, Write};
+use std::sync::Arc;
 
 use chrono::{NaiveDate, NaiveDateTime, NaiveTime, Timelike};
-use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::arrow::array::{AsArray, RecordBatch};
+use datafusion::arrow::compute::{filter, is_not_null};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use rust_xlsxwriter::utility::row_col_to_cell;
 use rust_xlsxwriter::{DocProperties, Format, Workbook, Worksheet, XlsxError};
-use swath_common::error::{Error, ErrorKind};
-use swath_common::units::format_count;
+use swath_common::error::{Error, ErrorCode, ErrorKind};
+use swath_common::nested_types::fields_of;
+use swath_common::units::{format_count, quote_literal};
 use swath_common::values::display::{Values, names};
 use swath_formats::excel::written::WrittenTable;
 
-use crate::format::RowWriter;
+use crate::format::{RowWriter, Sheets};
 
 const SHEET_ROWS_MAX: usize = WrittenTable::ROWS_MAX as usize;
 const SHEET_COLUMNS_MAX: usize = 16_384;
@@ -28,6 +31,70 @@ const MILLIS_PER_DAY: f64 = 86_400_000.0;
 pub(crate) struct XlsxWriter<W> {
     out: W,
     workbook: Workbook,
+    sheets: Vec<SheetWriter>,
+    has_sheet_per_column: bool,
+}
+
+impl<W: Write + Send> XlsxWriter<W> {
+    pub(crate) fn new(
+        out: W,
+        schema: &SchemaRef,
+        has_header: bool,
+        sheets: &Sheets,
+    ) -> io::Result<Self> {
+        let mut workbook = Workbook::new();
+        let mut start = |name: &str, fields: &[FieldRef]| {
+            SheetWriter::new(&mut workbook, name, &Arc::new(Schema::new(fields)), has_header)
+        };
+        let has_sheet_per_column = *sheets == Sheets::OnePerColumn;
+        let sheets = match sheets {
+            Sheets::Default => vec![start("Sheet1", schema.fields())?],
+            Sheets::Named(name) => vec![start(name, schema.fields())?],
+            Sheets::OnePerColumn => {
+                let columns = schema.fields().iter();
+                columns
+                    .map(|it| start(it.name(), fields_of(it.data_type())))
+                    .collect::<io::Result<_>>()?
+            }
+        };
+        Ok(XlsxWriter { out, workbook, sheets, has_sheet_per_column })
+    }
+}
+
+impl<W: Write + Send> RowWriter for XlsxWriter<W> {
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
+        if !self.has_sheet_per_column {
+            return self.sheets[0].write(batch);
+        }
+        self.sheets.iter_mut().zip(batch.columns()).try_for_each(|(sheet, column)| {
+            let rows = is_not_null(column).and_then(|is_own| filter(column, &is_own));
+            let rows = rows.map_err(io::Error::other)?;
+            let rows =
+                rows.as_struct_opt().ok_or_else(|| io::Error::other("a sheet must be a struct"))?;
+            sheet.write(&RecordBatch::from(rows))
+        })
+    }
+
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        let XlsxWriter { mut out, mut workbook, sheets, .. } = *self;
+        let mut marks = DocProperties::new();
+        for (position, SheetWriter { sheet, table, .. }) in sheets.into_iter().enumerate() {
+            marks = marks.set_custom_property(
+                WrittenTable::property(&sheet.name(), position),
+                table.to_value(),
+            );
+            workbook.push_worksheet(sheet);
+        }
+        workbook.set_properties(&marks);
+        workbook.save_to_writer(&mut out).map_err(|error| match error {
+            XlsxError::IoError(error) => error,
+            other => io::Error::other(other),
+        })?;
+        out.flush()
+    }
+}
+
+struct SheetWriter {
     /// Keeps its rows in a temporary file.
     sheet: Worksheet,
     /// The number format of each column.
@@ -35,13 +102,22 @@ pub(crate) struct XlsxWriter<W> {
     table: WrittenTable,
 }
 
-impl<W: Write + Send> XlsxWriter<W> {
-    pub(crate) fn new(out: W, schema: &SchemaRef, has_header: bool) -> io::Result<Self> {
+impl SheetWriter {
+    fn new(
+        workbook: &mut Workbook,
+        name: &str,
+        schema: &SchemaRef,
+        has_header: bool,
+    ) -> io::Result<Self> {
         if schema.fields().len() > SHEET_COLUMNS_MAX {
             return Err(limit_error(SHEET_COLUMNS_MAX, "columns"));
         }
-        let mut workbook = Workbook::new();
         let mut sheet = workbook.new_worksheet_with_constant_memory().map_err(io::Error::other)?;
+        sheet.set_name(name).map_err(|_| {
+            Error::sql(format!("invalid sheet name {}", quote_literal(name)))
+                .with_code(ErrorCode::InvalidParameterValue)
+                .hint(r"use 1 to 31 characters, without [ ] : * ? / \ and without ' at either end")
+        })?;
         let (mut formats, bold) = (Vec::new(), Format::new().set_bold());
         for ((column, field), name) in (0..).zip(schema.fields()).zip(names(schema)) {
             let code = number_format(field.data_type());
@@ -59,11 +135,9 @@ impl<W: Write + Send> XlsxWriter<W> {
         }
         let row_count = u32::from(has_header);
         let table = WrittenTable { has_header, row_count, filled_row_count: row_count };
-        Ok(XlsxWriter { out, workbook, sheet, formats, table })
+        Ok(SheetWriter { sheet, formats, table })
     }
-}
 
-impl<W: Write + Send> RowWriter for XlsxWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         if self.table.row_count as usize + batch.num_rows() > SHEET_ROWS_MAX {
             return Err(limit_error(SHEET_ROWS_MAX, "rows"));
@@ -89,19 +163,6 @@ impl<W: Write + Send> RowWriter for XlsxWriter<W> {
         }
         self.table.row_count += batch.num_rows() as u32;
         Ok(())
-    }
-
-    fn finish(self: Box<Self>) -> io::Result<()> {
-        let XlsxWriter { mut out, mut workbook, sheet, table, .. } = *self;
-        let mark =
-            DocProperties::new().set_custom_property(WrittenTable::PROPERTY, table.to_value());
-        workbook.set_properties(&mark);
-        workbook.push_worksheet(sheet);
-        workbook.save_to_writer(&mut out).map_err(|error| match error {
-            XlsxError::IoError(error) => error,
-            other => io::Error::other(other),
-        })?;
-        out.flush()
     }
 }
 

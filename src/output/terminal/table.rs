@@ -60,6 +60,8 @@ pub struct TableOptions {
     pub wraps: bool,
     /// Whether column names are written. Also applies to CSV and TSV.
     pub header: bool,
+    /// The ASCII character between the values of CSV, TSV and lists, if not that of the format.
+    pub separator: Option<u8>,
     /// The string for NULL; `None` for the default of the format.
     pub null: Option<String>,
     /// Whether CSV and TSV escape strings that a spreadsheet would evaluate as formulas.
@@ -100,6 +102,7 @@ impl Default for TableOptions {
             vertical_lines_max: 0,
             wraps: false,
             header: true,
+            separator: None,
             null: None,
             escapes_formulas: false,
             thread_count: 0,

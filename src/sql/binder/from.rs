@@ -24,6 +24,7 @@ use super::spelling::respell;
 use super::{Binder, FoundTable, Result, error_at, recurse};
 use crate::ast::inspect::positional;
 use crate::desugar;
+use crate::parser::markers::DIFF;
 use crate::types::implicit_casts::string_literal;
 use crate::types::logical::convert_columns;
 
@@ -232,6 +233,9 @@ impl<'a> Binder<'a> {
         outer: Outer<'_>,
     ) -> Result<Relation> {
         let name = written_name(name);
+        if name == DIFF {
+            return self.bind_diff(args, outer);
+        }
         let function = self.state.table_functions().get(&name).ok_or_else(|| {
             Error::sql(format!("table function `{name}` does not exist"))
                 .with_code(ErrorCode::UndefinedFunction)

@@ -10,6 +10,7 @@ mod columns;
 mod cte;
 pub mod declared;
 pub mod definition;
+mod diff;
 mod expr;
 mod from;
 mod grouping;

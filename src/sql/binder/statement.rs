@@ -35,16 +35,19 @@ impl Binder<'_> {
                 (rows.into_result()?, types)
             }
             Statement::CreateTable(table) => self.bind_create_table(table)?,
-            Statement::Describe(query) => (self.bind_describe(query)?, Vec::new()),
+            Statement::Describe(query) => self.bind_describe(query)?,
             _ => return Err(Error::internal("the statement has nothing to bind").into()),
         };
         Ok(BoundStatement::Plan(BoundPlan { plan, logical_types }))
     }
 
-    fn bind_describe(&mut self, query: &ast::Query) -> Result<LogicalPlan> {
-        let schema = Arc::clone(self.bind_query(query, None)?.into_rows()?.schema().inner());
+    /// The logical types are those of the described columns.
+    fn bind_describe(&mut self, query: &ast::Query) -> Result<(LogicalPlan, LogicalTypes)> {
+        let rows = self.bind_query(query, None)?;
+        let (types, schema) =
+            (rows.logical_types(), Arc::clone(rows.into_rows()?.schema().inner()));
         let output_schema = Arc::new(DFSchema::try_from(LogicalPlan::describe_schema())?);
-        Ok(LogicalPlan::DescribeTable(DescribeTable { schema, output_schema }))
+        Ok((LogicalPlan::DescribeTable(DescribeTable { schema, output_schema }), types))
     }
 
     /// The table has the columns of its query, or else those of its list and no rows.

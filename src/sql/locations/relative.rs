@@ -53,6 +53,16 @@ pub(crate) fn anchor_by_span<'a>(
     anchor.has_changed
 }
 
+/// Whether a location is a path that starts in the working directory.
+pub fn is_relative(location: &str) -> bool {
+    !(location.is_empty()
+        || is_stdin(location)
+        || strip_home(location).is_some()
+        || location.contains("://")
+        || location_parameters::key_of(location).is_some()
+        || Path::new(location).is_absolute())
+}
+
 struct Anchor<'a> {
     base_of: &'a dyn Fn(Span) -> Option<&'a BaseDirectory>,
     is_table: &'a dyn Fn(&str) -> bool,
@@ -61,13 +71,7 @@ struct Anchor<'a> {
 
 impl Anchor<'_> {
     fn absolute(&mut self, location: &str, span: Span) -> Option<String> {
-        if location.is_empty()
-            || is_stdin(location)
-            || strip_home(location).is_some()
-            || location.contains("://")
-            || location_parameters::key_of(location).is_some()
-            || Path::new(location).is_absolute()
-        {
+        if !is_relative(location) {
             return None;
         }
         let location = with_slashes(location);

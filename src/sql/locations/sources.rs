@@ -17,8 +17,9 @@ use datafusion::sql::sqlparser::ast::{
     ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
 };
 use swath_common::error::{Error, ErrorCode, Result};
+pub(crate) use swath_dataset::options::READ_WITH_DUCKDB_NAMES;
 use swath_dataset::options::{OptionValue, ParseType, ReadOptions};
-use swath_dataset::table_functions::listed::ListedFunction;
+use swath_dataset::table_functions::listed::{ListedFunction, SHEETS};
 use swath_formats::{FORMATS, InputFormat};
 use swath_functions::annotation;
 
@@ -60,9 +61,10 @@ pub static TABLE_FUNCTIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let readers = FORMATS.iter().map(|format| format.1);
     BEFORE_READ_FUNCTIONS.into_iter().chain(readers).chain(AFTER_READ_FUNCTIONS).collect()
 });
-const BEFORE_READ_FUNCTIONS: [&str; 14] = [
+const BEFORE_READ_FUNCTIONS: [&str; 15] = [
     "check",
     "delta_scan",
+    "diff",
     "files",
     "generate_series",
     "glob",
@@ -76,8 +78,8 @@ const BEFORE_READ_FUNCTIONS: [&str; 14] = [
     "parquet_schema",
     "partitions",
 ];
-const AFTER_READ_FUNCTIONS: [&str; 5] =
-    ["read_blob", "read_json_objects", "read_text", "rejects", "sniff"];
+const AFTER_READ_FUNCTIONS: [&str; 6] =
+    ["read_blob", "read_json_objects", "read_text", "rejects", SHEETS, "sniff"];
 
 /// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,6 +112,11 @@ pub enum Purpose {
 }
 
 impl Purpose {
+    /// Whether the locations of its source are those of files.
+    pub fn has_locations(self) -> bool {
+        !matches!(self, Purpose::MaterializedView | Purpose::Answer)
+    }
+
     /// The purpose of a function that is about files and not their rows.
     fn from_function(name: &str) -> Option<Self> {
         match name {
@@ -133,10 +140,17 @@ pub fn takes_locations(function: &str) -> bool {
         || ReadOptions::for_function(function).is_some()
 }
 
+/// Whether the table function with this lower-case name reads only CSV.
+pub(crate) fn is_csv_reader(function: &str) -> bool {
+    ReadOptions::for_function(function).is_some_and(|it| it.format.format == Some(InputFormat::Csv))
+}
+
 /// What binding needs to know.
 pub struct Context<'a> {
     /// Whether a table or view of that name exists, in any case.
     pub table_exists: &'a dyn Fn(&str) -> bool,
+    /// Whether the program has registered a table function of that name.
+    pub is_registered: &'a dyn Fn(&str) -> bool,
     /// The query of a view, by lower-case name.
     pub view: &'a dyn Fn(&str) -> Result<Option<Query>>,
     /// Whether a view is read from its stored rows instead of being replaced by its query.
@@ -248,6 +262,9 @@ impl Binder<'_> {
         let (locations, options) = match args {
             Some(args) => {
                 let function = name.to_string().to_lowercase();
+                if function == SHEETS && (self.context.is_registered)(&function) {
+                    return Ok(());
+                }
                 let options = if let Some(found) = Purpose::from_function(&function) {
                     purpose = found;
                     match found {
@@ -256,10 +273,8 @@ impl Binder<'_> {
                     }
                 } else if let Some(options) = ReadOptions::for_function(&function) {
                     match options.format.format {
-                        Some(format) if format.capabilities().takes_csv_options => {
-                            self.defaults(options)?
-                        }
-                        _ => options,
+                        Some(format) if !format.capabilities().takes_csv_options => options,
+                        _ => self.defaults(options)?,
                     }
                 } else {
                     return Ok(());
@@ -554,7 +569,7 @@ fn text_of(expr: &Expr) -> Option<String> {
 }
 
 /// The name that a location gets without an alias: `data/sales.csv` is `sales`.
-pub(crate) fn stem(location: &str) -> String {
+pub fn stem(location: &str) -> String {
     let names: Vec<&str> =
         location.split(['/', MAIN_SEPARATOR]).filter(|part| !part.is_empty()).collect();
     let plain = names
@@ -579,6 +594,7 @@ mod tests {
         let context = Context {
             is_materialized: &|_| false,
             has_search_path: false,
+            is_registered: &|_| false,
             attached: &|_| None,
             rejecting: &|_| None,
             table_exists: &|name| name == "known",

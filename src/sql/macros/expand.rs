@@ -23,7 +23,7 @@ use super::call_rewrites::{
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
 use super::origins::Origins;
-use super::query_function::{constant_text, fold_argument, parse_query};
+use super::query_function::{as_subquery, constant_text, fold_argument, parse_query};
 use super::switch::rewrite_switch;
 use super::variables::variable_value;
 use super::{DefaultOrder, Macro, Macros, hygiene};
@@ -33,6 +33,7 @@ use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
 use crate::binder::has_columns;
 use crate::binder::identifiers::{name_parts, written_name};
 use crate::desugar::BY_TYPE;
+use crate::parser::markers::DIFF;
 use crate::parser::markers::{IN_ZONE_OF, UNPACK};
 use crate::statement::Statement;
 use crate::statement::table_names::without_main;
@@ -440,6 +441,15 @@ impl Expander<'_> {
 
     fn expand_table(&mut self, table: &mut TableFactor) -> Result<()> {
         self.expand_query_function(table)?;
+        if let TableFactor::Table { name, alias, args: Some(args), .. } = table
+            && name.to_string().eq_ignore_ascii_case("diff")
+            && self.find(name, args.args.len()).is_none()
+            && !(self.is_registered)("diff")
+        {
+            *name = build::object_name(DIFF);
+            *alias = alias.take().or_else(|| Some(build::alias(Ident::new("diff"))));
+            args.args.iter_mut().take(2).for_each(as_subquery);
+        }
         let TableFactor::Table { name, alias, args: Some(args), .. } = table else { return Ok(()) };
         if has_property(&name.to_string().to_lowercase(), Property::Series) {
             cast_series_step(&mut args.args);

@@ -1,16 +1,18 @@
 //! The `query('SELECT ...')` table function. It is replaced during macro expansion, because the
 //! query may call macros, and its text may be an argument of one.
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, FunctionArg, FunctionArgExpr, Query};
 use swath_common::error::{Error, ErrorCode, Result};
 
 use super::hygiene::without_annotation;
 use super::origins::Origins;
 use crate::ast::build;
 use crate::ast::call_sites::forget_call_sites;
-use crate::ast::inspect::{is_subquery, unparenthesized};
+use crate::ast::inspect::{arguments, is_subquery, unparenthesized};
 use crate::ast::visit::has;
+use crate::binder::identifiers::view_key;
 use crate::binder::references::parameter_key;
+use crate::locations::sources::takes_locations;
 use crate::statement::Statement;
 use crate::{desugar, parser, unsupported};
 
@@ -53,6 +55,19 @@ pub(super) fn fold_argument(
         *argument = folded;
     }
     Ok(())
+}
+
+/// Turns an argument that stands for a table into a subquery: a name, a string or the call of a reader.
+pub(super) fn as_subquery(argument: &mut FunctionArg) {
+    let FunctionArg::Unnamed(FunctionArgExpr::Expr(table)) = argument else { return };
+    let (function, args) = match unparenthesized(table) {
+        Expr::Subquery(query) => return *table = Expr::Subquery(query.clone()),
+        Expr::Function(call) if takes_locations(&view_key(&call.name)) => {
+            (call.name.clone(), arguments(call).to_vec())
+        }
+        name => (build::object_name("query_table"), vec![build::argument(name.clone())]),
+    };
+    *table = Expr::Subquery(Box::new(build::select_all(build::table(function, Some(args), None))));
 }
 
 /// Parses SQL text that must be one query.

@@ -2,6 +2,9 @@
 //!
 //! They cannot fail. A value that SQL cannot hold is reported when it is bound.
 
+use std::borrow::Cow;
+use std::path::{Path, PathBuf};
+
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Timelike};
 use datafusion::arrow::datatypes::Date32Type;
 use datafusion::common::ScalarValue;
@@ -29,10 +32,15 @@ from!(
     u16 => |value| Param::Integer(i64::from(value)),
     u32 => |value| Param::Integer(i64::from(value)),
     u64 => |value| Param::Value(ScalarValue::UInt64(Some(value))),
+    usize => |value| i64::try_from(value).map_or_else(|_| (value as u64).into(), Param::Integer),
     f32 => |value| Param::Value(ScalarValue::Float32(Some(value))),
     f64 => Param::Double,
     String => Param::Text,
     &str => |value: &str| Param::Text(value.to_string()),
+    Cow<'_, str> => |value: Cow<'_, str>| Param::Text(value.into_owned()),
+    &Path => path,
+    PathBuf => |value: PathBuf| path(&value),
+    serde_json::Value => json,
     ScalarValue => Param::Value,
     Vec<u8> => |value| Param::Value(ScalarValue::Binary(Some(value))),
     &[u8] => |value: &[u8]| Param::from(value.to_vec()),
@@ -59,6 +67,39 @@ impl<T: Into<Param>> From<Vec<T>> for Param {
     fn from(items: Vec<T>) -> Self {
         Param::List(items.into_iter().map(Into::into).collect())
     }
+}
+
+impl<T: Into<Param> + Clone> From<&T> for Param {
+    fn from(value: &T) -> Self {
+        value.clone().into()
+    }
+}
+
+impl<T: Into<Param> + Clone> From<&[T]> for Param {
+    fn from(items: &[T]) -> Self {
+        items.to_vec().into()
+    }
+}
+
+impl<T: Into<Param>, const LEN: usize> From<[T; LEN]> for Param {
+    fn from(items: [T; LEN]) -> Self {
+        Vec::from(items).into()
+    }
+}
+
+impl<const LEN: usize> From<[u8; LEN]> for Param {
+    fn from(bytes: [u8; LEN]) -> Self {
+        Vec::from(bytes).into()
+    }
+}
+
+/// A path that is not UTF-8 is a BLOB, because a lossy string could name another file.
+fn path(value: &Path) -> Param {
+    value.to_str().map_or_else(|| value.as_os_str().as_encoded_bytes().into(), Param::from)
+}
+
+fn json(value: serde_json::Value) -> Param {
+    Param::Input { text: value.to_string(), type_name: Some("JSON".to_string()) }
 }
 
 fn time(value: NaiveTime) -> Param {

@@ -1,4 +1,4 @@
-//! Parameters that stand for a location or a BATCH name, as in `DELETE FROM $lake`.
+//! Parameters that stand for a location, a BATCH name or a setting, as in `DELETE FROM $lake`.
 //!
 //! The grammar accepts only a name or a string there, so such a parameter is parsed as a string
 //! with a reserved prefix. Its value replaces that string in the syntax tree, and is never parsed.
@@ -13,6 +13,7 @@ use swath_common::error::{Error, Result};
 
 use crate::ast::visit::{flow, result, walk_mut};
 use crate::statement::Statement;
+use crate::statement::attach::Attachment;
 use crate::statement::copy::CopyValue;
 
 /// No path contains a NUL character.
@@ -97,7 +98,7 @@ pub(super) fn mark(tokens: &mut [TokenWithSpan]) {
 }
 
 /// The string that stands for a parameter, such as `$lake`.
-pub(super) fn marked(placeholder: &str) -> String {
+pub(crate) fn marked(placeholder: &str) -> String {
     format!("{PREFIX}{placeholder}")
 }
 
@@ -123,6 +124,13 @@ pub fn substitute(statement: &mut Statement, lookup: Lookup<'_>) -> Result<()> {
     let options = match statement.innermost_mut() {
         Statement::CopyTo(copy) => values.replace(&mut copy.target).map(|()| &mut copy.options)?,
         Statement::CopyInto(copy) => &mut copy.options,
+        Statement::Attachment(Attachment::Attach { options, .. }) => {
+            return options.0.iter_mut().try_for_each(|(_, value)| values.replace(value));
+        }
+        Statement::Set(_, Some(value)) => return values.replace(value),
+        Statement::Secret(secret) => {
+            return secret.values_mut().try_for_each(|it| values.replace(it));
+        }
         _ => return Ok(()),
     };
     options.values.iter_mut().try_for_each(|(_, value)| match value {

@@ -24,6 +24,14 @@ pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 pub(crate) const NESTED_STATEMENT: &str = "__swath_answer_of";
 /// Qualifies a string that names a table if there is one, and otherwise a location.
 pub const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
+/// The alias of the table that `PRAGMA table_info` describes.
+pub(crate) const TABLE_INFO: &str = "__swath_table_info";
+/// Wraps the query of a DESCRIBE, as its alias, for the columns of DuckDB's DESCRIBE.
+pub(crate) const DUCKDB_DESCRIBE: &str = "__swath_duckdb_describe";
+/// The same for the columns of DuckDB's `PRAGMA table_info`.
+pub(crate) const DUCKDB_TABLE_INFO: &str = "__swath_duckdb_table_info";
+/// `diff`, with two subqueries as its first arguments.
+pub(crate) const DIFF: &str = "__swath_diff";
 /// Wraps `COLUMNS(..)` for the `*` before it.
 pub(crate) const UNPACK: &str = "UNPACK";
 /// Represents the GROUP BY of a PIVOT, among its aggregates.

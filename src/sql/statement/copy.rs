@@ -10,6 +10,9 @@ use super::table_names::as_location;
 use crate::ast::build;
 use crate::locations::has_file_extension;
 
+/// The option of a COPY of several queries, each of which has become a column of structs.
+pub const SHEET_PER_COLUMN: &str = "__swath_sheet_per_column";
+
 #[derive(Debug, Clone, PartialEq)]
 pub struct CopyTo {
     pub query: Box<Query>,

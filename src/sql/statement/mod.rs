@@ -18,6 +18,7 @@ pub mod merge;
 pub(crate) mod no_effect;
 pub mod on_conflict;
 pub mod prepare;
+pub mod secret;
 pub mod setting;
 pub mod source_text;
 #[cfg(feature = "delta")]
@@ -41,6 +42,7 @@ use self::delegated::{Delegated, DelegatedKind};
 use self::explain::Explain;
 use self::maintain::Maintenance;
 use self::prepare::{Prepared, PreparedAction};
+use self::secret::SecretAction;
 use self::setting::StandardSetting;
 use self::transaction::TransactionControl;
 use super::locations::external_table::ExternalTable;
@@ -82,6 +84,7 @@ pub enum Statement {
     ShowTablesIn(ObjectName),
     /// ATTACH or DETACH.
     Attachment(Attachment),
+    Secret(SecretAction),
     /// PREPARE, EXECUTE or DEALLOCATE.
     Prepared(PreparedAction),
     /// With a query that names its table and columns, if it has a table.

@@ -6,11 +6,14 @@ use swath_common::error::Result;
 
 use super::Statement;
 use crate::binder::identifiers::written_name;
+use crate::binder::references::parameter_key;
+use crate::parser::location_parameters::marked;
 use crate::parser::parse_with;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StandardSetting {
     DefaultTransactionIsolation,
+    FileSearchPath,
     MemoryLimit,
     PreserveInsertionOrder,
     Schema,
@@ -22,8 +25,9 @@ pub enum StandardSetting {
 }
 
 impl StandardSetting {
-    pub const ALL: [(&'static str, Self); 8] = [
+    pub const ALL: [(&'static str, Self); 9] = [
         ("default_transaction_isolation", Self::DefaultTransactionIsolation),
+        ("file_search_path", Self::FileSearchPath),
         ("memory_limit", Self::MemoryLimit),
         ("preserve_insertion_order", Self::PreserveInsertionOrder),
         ("search_path", Self::SearchPath),
@@ -36,6 +40,7 @@ impl StandardSetting {
     pub fn named(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
             "default_transaction_isolation" => Self::DefaultTransactionIsolation,
+            "file_search_path" => Self::FileSearchPath,
             "memory_limit" | "max_memory" => Self::MemoryLimit,
             "preserve_insertion_order" => Self::PreserveInsertionOrder,
             "schema" => Self::Schema,
@@ -77,6 +82,7 @@ impl StandardSetting {
             Expr::Identifier(word) if !matches!(setting, Self::Schema | Self::SearchPath) => {
                 word.value.clone()
             }
+            _ if let Some(key) = parameter_key(value) => marked(&format!("${key}")),
             Expr::Value(literal) => {
                 literal.value.clone().into_string().unwrap_or_else(|| value.to_string())
             }

@@ -7,6 +7,7 @@
 //! read      range reads of one version of an object
 //! blocks    fetched ranges that readers share; `sequential` reads ahead, within a `budget`
 //! download  lookup on web servers, and local copies of what cannot be read in ranges
+//! secrets   the settings that statements give
 //! write     atomic uploads
 //! trace     optional logging of each request
 //! ```
@@ -22,6 +23,7 @@ mod delete;
 mod download;
 mod list;
 mod read;
+mod secrets;
 mod sequential;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 mod small_objects;
@@ -49,6 +51,7 @@ use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 pub use read::{Object, is_same_version};
+pub use secrets::Secret;
 pub use sequential::ObjectReader;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::interruption::check_interruption;
@@ -69,7 +72,7 @@ const INTERRUPTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A registry of object stores, each connected on first use. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Objects(Arc<Inner>);
+pub struct Objects(Arc<Inner>, Arc<secrets::Secrets>);
 
 /// Values by their lower-case names. They may be secret.
 type Settings = BTreeMap<String, String>;
@@ -162,12 +165,15 @@ impl Objects {
     /// `google_application_credentials`, `azure_storage_account_name`. The names are those of the
     /// environment variables.
     pub fn new(settings: impl IntoIterator<Item = (String, String)>) -> Self {
-        Objects(Arc::new(Inner { settings: lowercase_names(settings), ..Inner::default() }))
+        Objects(
+            Arc::new(Inner { settings: lowercase_names(settings), ..Inner::default() }),
+            Arc::default(),
+        )
     }
 
     /// Creates a registry that looks up its settings when a store is first used.
     pub fn with_lookup(lookup: Lookup) -> Self {
-        Objects(Arc::new(Inner { lookup: Some(lookup), ..Inner::default() }))
+        Objects(Arc::new(Inner { lookup: Some(lookup), ..Inner::default() }), Arc::default())
     }
 
     /// Returns this registry with one more setting.
@@ -175,26 +181,26 @@ impl Objects {
     pub fn with(self, name: &str, value: &str) -> Self {
         let mut settings = self.0.settings.clone();
         settings.insert(name.to_lowercase(), value.to_string());
-        Objects(Arc::new(Inner { settings, ..self.copy() }))
+        self.derive(Inner { settings, ..self.copy() })
     }
 
     /// Returns this registry with the settings and credentials of the environment as defaults.
     /// Nothing is read until a store is used.
     #[must_use]
     pub fn with_env(&self) -> Self {
-        Objects(Arc::new(Inner { reads_env: true, ..self.copy() }))
+        self.derive(Inner { reads_env: true, ..self.copy() })
     }
 
     /// Returns this registry with a directory for uploads and downloads.
     #[must_use]
     pub fn with_temp_dir(&self, temp_dir: Option<PathBuf>) -> Self {
-        Objects(Arc::new(Inner { temp_dir, ..self.copy() }))
+        self.derive(Inner { temp_dir, ..self.copy() })
     }
 
     /// Returns this registry with a pool in which read-ahead and samples are counted.
     #[must_use]
     pub fn with_memory_pool(&self, pool: Arc<dyn MemoryPool>) -> Self {
-        Objects(Arc::new(Inner { budget: Arc::new(ReadBudget::new(pool)), ..self.copy() }))
+        self.derive(Inner { budget: Arc::new(ReadBudget::new(pool)), ..self.copy() })
     }
 
     fn budget(&self) -> Arc<ReadBudget> {
@@ -209,7 +215,28 @@ impl Objects {
     /// Returns this registry restricted to the URLs that a sandbox allows.
     #[must_use]
     pub fn within(&self, sandbox: &Sandbox) -> Self {
-        Objects(Arc::new(Inner { sandbox: sandbox.clone(), ..self.copy() }))
+        self.derive(Inner { sandbox: sandbox.clone(), ..self.copy() })
+    }
+
+    fn derive(&self, inner: Inner) -> Self {
+        Objects(Arc::new(inner), Arc::clone(&self.1))
+    }
+
+    /// A registry without secrets or connected stores, in which some settings take precedence.
+    /// Credentials among them replace the configured ones of the same kind of store.
+    fn with_overrides(&self, overrides: Settings) -> Self {
+        let mut settings =
+            lowercase_names(self.0.lookup.map(|lookup| lookup()).unwrap_or_default());
+        settings.extend(self.0.settings.clone());
+        #[cfg(feature = "cloud")]
+        for is_credential in connect::CREDENTIAL_TESTS {
+            if overrides.keys().any(|name| is_credential(name)) {
+                settings.retain(|name, _| !is_credential(name));
+            }
+        }
+        settings.extend(overrides);
+        let inner = Inner { settings, lookup: None, stores: Mutex::default(), ..self.copy() };
+        Objects(Arc::new(inner), Arc::default())
     }
 
     fn copy(&self) -> Inner {
@@ -284,6 +311,9 @@ impl Objects {
 
     /// The store of a URL, and the key within it.
     fn resolve(&self, url: &str) -> Result<(Arc<dyn ObjectStore>, Path)> {
+        if let Some(objects) = self.find_secret(url) {
+            return objects.resolve(url);
+        }
         let at = |error: Error| error.at(Place::file(shown(url)));
         let (root, key) = bucket_and_key(url)?;
         self.0.sandbox.check_url(url)?;

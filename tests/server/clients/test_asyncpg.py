@@ -88,3 +88,40 @@ def test_a_pool_resets_its_connections(server):
             return await asyncio.gather(*(pool.fetchval("SELECT $1::INT", n) for n in range(12)))
 
     assert asyncio.run(use_pool()) == list(range(12))
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_strict_mode_infers_the_types_of_more_parameters(serve, tmp_path, is_strict):
+    server = serve("--allow-writes", "--catalog", tmp_path / "catalog", *["--strict-postgres"] * is_strict)
+    cases = {
+        "SELECT id FROM t WHERE v = coalesce($1, v)": ["int4"],
+        "SELECT id FROM t WHERE day < greatest($1, day)": ["date"],
+        "SELECT CASE WHEN $1 THEN v ELSE $2 END FROM t": ["bool", "int4"],
+        "SELECT id FROM t WHERE $1 OR v > 0": ["bool"],
+        "SELECT id FROM t WHERE $1": ["bool"],
+        "SELECT nullif(v, $1) FROM t": ["int4"],
+        "SELECT substr(name, $1) FROM t": ["int8"],
+        "SELECT v FROM t UNION ALL SELECT $1": ["int4"],
+        "SELECT ARRAY[v, $1] FROM t": ["int4"],
+        "UPDATE t SET v = coalesce($1, v), day = coalesce($2, day) WHERE id = $3": ["int4", "date", "int4"],
+        "INSERT INTO t (id, day) SELECT $1, $2": ["int4", "date"],
+        "INSERT INTO t (id, v) VALUES ($1, coalesce($2, 0))": ["int4", "int4"],
+        "INSERT INTO t (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET v = $2": ["int4", "int4"],
+        "INSERT INTO t (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET v = t.v + $2": ["int4", "int4"],
+        "MERGE INTO t USING (SELECT 1 AS id) s ON t.id = s.id WHEN MATCHED THEN UPDATE SET day = $1": ["date"],
+    }
+
+    async def describe():
+        connection = await asyncpg.connect(server.url)
+        await connection.execute("CREATE TABLE t (id SERIAL PRIMARY KEY, v INTEGER, day DATE, name TEXT)")
+        found = {sql: [kind.name for kind in (await connection.prepare(sql)).get_parameters()] for sql in cases}
+        assert await connection.fetchval("SELECT setval(pg_get_serial_sequence('t', 'id'), 5)") == 5
+        assert await connection.fetchval("SELECT setval('t_id_seq', $1)", 7) == 7
+        await connection.close()
+        return found
+
+    found = asyncio.run(describe())
+    if is_strict:
+        assert found == cases
+    else:
+        assert found["SELECT id FROM t WHERE v = coalesce($1, v)"] == ["text"]

@@ -255,3 +255,89 @@ fn azure_cli_variables_and_unsigned_requests() {
     let error = run("gs://b/x.csv", &unusable, &google[..1]).expect_err("no key");
     assert!(error.contains("GOOGLE_SKIP_SIGNATURE"), "{error}");
 }
+
+fn engine_with_keys(server: &Server) -> swath::Engine {
+    let options = [
+        ("aws_endpoint_url", server.url.as_str()),
+        ("aws_region", "us-east-1"),
+        ("aws_access_key_id", "SERVER"),
+        ("aws_secret_access_key", "s"),
+    ];
+    let add = |it: swath::EngineBuilder, (name, value)| it.object_store_option(name, value);
+    options.into_iter().fold(swath::Engine::builder(), add).build().expect("an engine")
+}
+
+#[test]
+fn a_secret_applies_to_its_session_and_scope() {
+    let (server, other) = (Server::start(respond), Server::start(respond));
+    let engine = engine_with_keys(&server);
+    let (session, bystander) = (engine.session(), engine.session());
+    let signer_of = |session: &swath::Session, bucket: &str| {
+        session.query(&format!("FROM 's3://{bucket}/x.csv'")).expect(bucket);
+        signer(server.requests().last().expect("a request"))
+    };
+    for (sql, bucket, expected) in [
+        ("SET s3_region = 'eu-west-1'", "a", "SERVER/eu-west-1"),
+        ("SET s3_access_key_id = 'SET'; SET s3_secret_access_key = 's'", "a", "SET/eu-west-1"),
+        ("CREATE SECRET (TYPE s3, KEY_ID 'ALL', SECRET 's')", "a", "ALL/us-east-1"),
+        (
+            "CREATE SECRET b (TYPE s3, KEY_ID 'B', SECRET 's', SCOPE 's3://b/')",
+            "a",
+            "ALL/us-east-1",
+        ),
+        ("SELECT 1", "b", "B/us-east-1"),
+        ("DROP SECRET b", "b", "ALL/us-east-1"),
+    ] {
+        session.query(sql).expect(sql);
+        assert_eq!(signer_of(&session, bucket), expected, "{sql}");
+        assert_eq!(signer_of(&bystander, bucket), "SERVER/us-east-1", "{sql}");
+    }
+    let endpoint = other.url.trim_start_matches("http://");
+    let sql = format!(
+        "CREATE OR REPLACE SECRET (TYPE s3, KEY_ID 'O', SECRET 's', ENDPOINT '{endpoint}', USE_SSL false); \
+         FROM 's3://a/x.csv'"
+    );
+    session.query(&sql).expect("rows");
+    assert_eq!(signer(&other.requests()[0]), "O/us-east-1");
+}
+
+#[test]
+fn a_restricted_session_cannot_send_credentials_elsewhere() {
+    let (server, other) = (Server::start(respond), Server::start(respond));
+    let options = swath::SessionOptions::default().restricted(true);
+    let session = engine_with_keys(&server).session_with(options);
+    for sql in [
+        "SET s3_endpoint = '{}'",
+        "CREATE SECRET (TYPE s3, ENDPOINT '{}')",
+        "CREATE SECRET (TYPE s3, PROVIDER credential_chain, PROFILE 'admin')",
+        "CREATE SECRET (TYPE azure, CONNECTION_STRING 'BlobEndpoint={}')",
+    ] {
+        let error = session.query(&sql.replace("{}", &other.url)).expect_err(sql);
+        assert_eq!(error.code(), swath::ErrorCode::InsufficientPrivilege, "{sql}");
+    }
+    assert!(other.requests().is_empty());
+}
+
+#[test]
+fn no_message_shows_a_secret() {
+    let engine = swath::Engine::open().expect("an engine");
+    for sql in [
+        "CREATE SECRET (TYPE s3, SECRET 'hush', NONSENSE 1)",
+        "CREATE SECRET (TYPE s3, SECRET 'hush'",
+        "CREATE PERSISTENT SECRET (TYPE s3, SECRET 'hush')",
+        "EXPLAIN CREATE SECRET (TYPE s3, SESSION_TOKEN 'hush')",
+        "SET s3_secret_access_key = 'hush' nonsense",
+        "SET s3_session_token = 'hush'; SHOW ALL",
+        "SET s3_session_token = 'hush'; SELECT current_setting('s3_session_token')",
+    ] {
+        let shown = match engine.query(sql) {
+            Ok(answer) => answer.to_string(),
+            Err(error) => format!("{error} {error:?}"),
+        };
+        let output = isolated_swath().args(["--agent", sql]).output().expect("runs");
+        let plain = isolated_swath().arg(sql).output().expect("runs");
+        let printed = [output.stdout, plain.stdout, plain.stderr].concat();
+        let text = shown + &String::from_utf8_lossy(&printed);
+        assert!(!text.contains("hush"), "{sql}: {text}");
+    }
+}

@@ -18,10 +18,10 @@ use super::{CONTINUE, CommandResult, Outcome, implies_format};
 use crate::console::chart::{Chart, ImageFormat, Request};
 use crate::console::platform::process::{DEFAULT_EDITOR, PATH_ARGUMENT, pass_path};
 use crate::console::{
-    Screen, inspect_queries, parse_format, print_line, show_rows, show_text, watch,
+    Screen, Script, inspect_queries, parse_format, parse_separator, show_rows, show_text, watch,
 };
 use crate::shell::highlight::Palette;
-use crate::shell::{LAST, Output, Shell, script};
+use crate::shell::{LAST, Output, Shell};
 
 /// The default interval at which `.watch` checks for changed files.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -33,6 +33,63 @@ const ALL_SETTINGS: &str = "SELECT name, value FROM information_schema.df_settin
     ORDER BY starts_with(name, 'datafusion.'), name";
 
 impl Shell<'_> {
+    pub(super) fn print(&self, text: &str) {
+        self.settings.report.print(text);
+    }
+
+    /// Shows lines of text, through the pager if they do not fit on `screen`.
+    pub(super) fn show(&self, text: &str, screen: Option<Screen>) -> CommandResult {
+        match self.is_agent() {
+            true => self.print(text),
+            false => show_text(text, screen)?,
+        }
+        CONTINUE
+    }
+
+    fn is_agent(&self) -> bool {
+        self.settings.report.agent_limit_bytes.is_some()
+    }
+
+    /// Returns the new state of a setting that is on or off. Without a word, shows the state.
+    pub(super) fn switch(&self, name: &str, word: &str, is_on: bool) -> Result<bool> {
+        match word {
+            "on" => return Ok(true),
+            "off" => return Ok(false),
+            "" => self.print(&format!("{}: {}", &name[1..], if is_on { "on" } else { "off" })),
+            _ => {
+                return Err(Error::usage(format!("`{name}` requires on or off, got '{word}'"))
+                    .hint(format!("example: {name} on")));
+            }
+        }
+        Ok(is_on)
+    }
+
+    pub(super) fn separator(&mut self, text: &str) -> CommandResult {
+        let separator = (!text.is_empty()).then(|| parse_separator(&unquoted(text))).transpose()?;
+        self.settings.table.separator = separator;
+        self.settings.format = self.settings.format.or(separator.map(|_| OutputFormat::Csv));
+        CONTINUE
+    }
+
+    pub(super) fn run_external(&self, line: &str) -> CommandResult {
+        let mut command = crate::console::external_command(line, self.session.sandbox())?;
+        let status = match self.is_agent() {
+            true => command.stderr(std::process::Stdio::inherit()).output().map(|output| {
+                self.print(&String::from_utf8_lossy(&output.stdout));
+                output.status
+            }),
+            false => command.status(),
+        };
+        match status {
+            Ok(status) if status.success() => CONTINUE,
+            Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),
+            Err(error) => {
+                Err(Error::usage(format!("cannot run `{line}`: {error}"))
+                    .with_code(ErrorCode::IoError))
+            }
+        }
+    }
+
     /// Runs an inspection query on the table or path that the user names.
     pub(super) fn inspect(&mut self, argument: &str, sql: &str, example: &str) -> CommandResult {
         if argument.is_empty() {
@@ -80,18 +137,18 @@ impl Shell<'_> {
             address => Some(self.session.connect(Some(address))?),
         };
         let Some(members) = members else {
-            print_line("statements run locally");
+            self.print("statements run locally");
             return CONTINUE;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
         let executors = swath_common::units::format_counted(members.len() as u64, "executor");
-        print_line(&format!(
+        self.print(&format!(
             "statements run on {executors} with {}",
             swath_common::units::format_counted(cores.into(), "core")
         ));
         for member in members {
             let cores = swath_common::units::format_counted(member.cores.into(), "core");
-            print_line(&format!("  {}  {cores}", member.address()));
+            self.print(&format!("  {}  {cores}", member.address()));
         }
         CONTINUE
     }
@@ -115,7 +172,7 @@ impl Shell<'_> {
         if names.is_empty() {
             names = self.session.data_paths();
         }
-        names.iter().for_each(|name| print_line(&escape_control(name, &[])));
+        names.iter().for_each(|name| self.print(&escape_control(name, &[])));
         CONTINUE
     }
 
@@ -125,11 +182,11 @@ impl Shell<'_> {
         }
         let names = self.list_tables();
         if names.is_empty() {
-            print_line("no tables are defined; to describe files: .schema 'data/sales'");
+            self.print("no tables are defined; to describe files: .schema 'data/sales'");
         }
         let mut done = CONTINUE;
         for (name, sql) in names {
-            print_line(&escape_control(&name, &[]));
+            self.print(&escape_control(&name, &[]));
             done = self.inspect(&sql, inspect_queries::SCHEMA, "");
         }
         done
@@ -141,7 +198,7 @@ impl Shell<'_> {
             Some(OutputFormat::Line) => None,
             _ => Some(OutputFormat::Line),
         };
-        print_line(&format!(
+        self.print(&format!(
             "mode is {}",
             self.settings.format.unwrap_or(OutputFormat::Table).name()
         ));
@@ -152,11 +209,13 @@ impl Shell<'_> {
     pub(super) fn functions(&self, term: &str) -> CommandResult {
         let term = term.trim_matches(['(', ')', '\'']).to_lowercase();
         let (signatures, docs) = (self.session.function_signatures(), self.session.function_docs());
-        show_text(&describe_functions(&term, &signatures, &docs), None)?;
-        CONTINUE
+        self.show(&describe_functions(&term, &signatures, &docs), None)
     }
 
-    pub(super) fn last(&self) -> CommandResult {
+    pub(super) fn last(&mut self) -> CommandResult {
+        if self.is_agent() {
+            return self.with_last_result(Self::run_sql);
+        }
         let last_result = self.last_result.borrow();
         let (schema, batches) = last_result.rows()?;
         let table = self.settings.table.without_limits();
@@ -177,14 +236,18 @@ impl Shell<'_> {
         if to.is_empty() {
             return Err(Error::usage("no command given").hint("example: | sort"));
         }
+        self.with_last_result(|shell, sql| shell.run_sql_to(sql, to))
+    }
+
+    /// Passes a query of the last result to `run`.
+    fn with_last_result(&mut self, run: impl FnOnce(&mut Self, &str) -> bool) -> CommandResult {
         self.last_result.borrow().rows()?;
-        let sql = format!("FROM {LAST}");
         // For this statement, `_` is the last result even if the user has a table of that name.
         let session = self.session.clone();
         if let Some(table) = self.last_result.borrow().table(&session) {
             self.session = session.with_table(LAST, table);
         }
-        let done = self.run_sql_to(&sql, &mut None, &Output::Command(to.to_string()));
+        let done = run(self, &format!("FROM {LAST}"));
         self.session = session;
         Ok(done.then_some(Outcome::Continue))
     }
@@ -202,7 +265,7 @@ impl Shell<'_> {
             let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
             let text =
                 chart.text(screen.width.saturating_sub(1), height, self.settings.table.color);
-            print_line(text.strip_suffix('\n').unwrap_or(&text));
+            self.print(text.strip_suffix('\n').unwrap_or(&text));
             return CONTINUE;
         };
         let image_format = ImageFormat::from_path(&file).ok_or_else(|| {
@@ -217,16 +280,14 @@ impl Shell<'_> {
 
     pub(super) fn notes(&mut self, word: &str) -> CommandResult {
         if !word.is_empty() {
-            let mut is_on = !self.settings.report.hides_notes;
-            let done = switch(".notes", word, &mut is_on);
-            self.settings.report.hides_notes = !is_on;
-            return done;
+            self.settings.report.hides_notes = !self.switch(".notes", word, true)?;
+            return CONTINUE;
         }
         if self.notes.is_empty() {
-            print_line("the last statement has no notes");
+            self.print("the last statement has no notes");
         }
         for note in &self.notes {
-            print_line(&format!("{}: {}", note.kind.name(), escape_control(&note.message, &[])));
+            self.print(&format!("{}: {}", note.kind.name(), escape_control(&note.message, &[])));
         }
         CONTINUE
     }
@@ -235,7 +296,7 @@ impl Shell<'_> {
         if name.is_empty() {
             let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
             let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
-            print_line(&format!("mode is {mode}; available modes: {}", names.join(", ")));
+            self.print(&format!("mode is {mode}; available modes: {}", names.join(", ")));
             return CONTINUE;
         }
         let format = parse_format(name)?;
@@ -248,7 +309,7 @@ impl Shell<'_> {
             Ok(count) => self.settings.table.rows_max = count,
             Err(_) if count == "-1" => self.settings.table.rows_max = usize::MAX,
             Err(_) if count.is_empty() => {
-                print_line(&format!("tables show at most {} rows", self.settings.table.rows_max))
+                self.print(&format!("tables show at most {} rows", self.settings.table.rows_max))
             }
             Err(_) => {
                 return Err(
@@ -268,9 +329,9 @@ impl Shell<'_> {
                 );
             }
             (Err(_), Some(width)) => {
-                print_line(&format!("tables are at most {width} characters wide"))
+                self.print(&format!("tables are at most {width} characters wide"))
             }
-            (Err(_), None) => print_line("tables are at most as wide as the terminal"),
+            (Err(_), None) => self.print("tables are at most as wide as the terminal"),
         }
         CONTINUE
     }
@@ -293,6 +354,9 @@ impl Shell<'_> {
     }
 
     pub(super) fn watch(&self, words: &str) -> CommandResult {
+        if self.is_agent() {
+            return Err(Error::usage("--agent does not support .watch").hint("run the query again"));
+        }
         // `.watch 5` and `.watch 500ms SELECT ...`, as in psql.
         let (first, rest) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
         let seconds = first.parse::<u64>().ok().map(Duration::from_secs);
@@ -353,22 +417,10 @@ impl Shell<'_> {
             .with_code(ErrorCode::LimitExceeded));
         }
         self.depth += 1;
-        let mut last = Some(Outcome::Continue);
-        let lines_before = self.lines_before;
-        let outer = self.settings.report.script.replace(shown.to_string());
-        for (line, item) in script::items(text) {
-            self.lines_before = line - 1;
-            last = self.run_item(item);
-            if last.is_none() {
-                self.settings.report.warn(&format!("stopped in {shown}, line {line}"));
-            }
-            if last != Some(Outcome::Continue) {
-                break;
-            }
-        }
-        (self.depth, self.lines_before) = (self.depth - 1, lines_before);
-        self.settings.report.script = outer;
-        Ok(last)
+        let outcome =
+            self.run_nested(&Script { text: text.to_string(), file: Some(shown.to_string()) });
+        self.depth -= 1;
+        Ok(outcome)
     }
 
     /// Loads a file into a table, which is created if it does not exist.
@@ -433,8 +485,8 @@ impl Shell<'_> {
             return CONTINUE;
         }
         match self.session.catalog_directory() {
-            Some(directory) => print_line(&escape_control(&directory.to_string_lossy(), &[])),
-            None => print_line("no catalog is open; to open or create one: .open DIR"),
+            Some(directory) => self.print(&escape_control(&directory.to_string_lossy(), &[])),
+            None => self.print("no catalog is open; to open or create one: .open DIR"),
         }
         CONTINUE
     }
@@ -475,7 +527,7 @@ impl Shell<'_> {
             "emacs" => EditMode::Emacs,
             "vi" => EditMode::Vi,
             "" => {
-                print_line(&format!(
+                self.print(&format!(
                     "key bindings are {}",
                     if self.edit_mode == EditMode::Vi { "vi" } else { "emacs" }
                 ));
@@ -509,17 +561,4 @@ pub(super) fn unquoted(text: &str) -> String {
         Some(inner.replace(&quote.repeat(2), quote))
     };
     within("'").or_else(|| within("\"")).unwrap_or_else(|| text.to_string())
-}
-
-pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> CommandResult {
-    match word {
-        "on" => *is_on = true,
-        "off" => *is_on = false,
-        "" => print_line(&format!("{}: {}", &name[1..], if *is_on { "on" } else { "off" })),
-        _ => {
-            return Err(Error::usage(format!("`{name}` requires on or off, got '{word}'"))
-                .hint(format!("example: {name} on")));
-        }
-    }
-    CONTINUE
 }

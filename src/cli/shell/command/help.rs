@@ -2,8 +2,10 @@
 
 use swath_functions::registry::FunctionDoc;
 
-use super::{COMMANDS, CONTINUE, Command, CommandResult, commands, unknown};
-use crate::console::{Screen, print_line, show_text};
+use super::statements::STATEMENTS;
+use super::{COMMANDS, Command, CommandResult, commands, unknown};
+use crate::console::Screen;
+use crate::shell::Shell;
 
 const KEYS: [(&str, &str); 11] = [
     ("Enter", "Run the statement if it ends with `;`, otherwise start a new line"),
@@ -19,16 +21,36 @@ const KEYS: [(&str, &str); 11] = [
     ("Ctrl-D", "Exit the shell"),
 ];
 
-/// Shows the help for one command, or for all of them, through the pager if needed.
-pub(super) fn help(name: &str, screen: Option<Screen>) -> CommandResult {
-    let name = name.trim_start_matches('.');
-    if !name.is_empty() {
-        let dotted = format!(".{name}");
+impl Shell<'_> {
+    /// Shows the commands, statements and functions of that name, or else lists all commands.
+    pub(super) fn help(&self, name: &str) -> CommandResult {
+        if name.is_empty() {
+            return self.show(&list_commands(), self.screen());
+        }
+        let name = name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
+        let dotted = format!(".{}", name.trim_start_matches('.'));
         let command = commands().find(|command| command.name == dotted);
-        let Command { name, arguments, help, .. } = command.ok_or_else(|| unknown(&dotted))?;
-        print_line(&format!("{name} {arguments}\n  {help}"));
-        return CONTINUE;
+        let mut parts = Vec::from_iter(
+            command.map(|it| format!("{} {}\n  {}\n", it.name, it.arguments, it.help)),
+        );
+        // `create` finds all that start with it, and `view` finds CREATE VIEW.
+        let words = format!(" {name} ");
+        let statements = STATEMENTS.iter().filter(|it| format!(" {} ", it.names).contains(&words));
+        parts.extend(statements.map(ToString::to_string));
+        let signatures = self.session.function_signatures();
+        if signatures.iter().any(|(function, _)| *function == name) {
+            parts.push(describe_functions(&name, &signatures, &self.session.function_docs()));
+        }
+        if parts.is_empty() {
+            return Err(
+                unknown(&dotted).hint(format!("to search the functions: .functions {name}"))
+            );
+        }
+        self.show(&parts.join("\n"), self.screen())
     }
+}
+
+fn list_commands() -> String {
     let mut text = String::new();
     for (title, commands) in COMMANDS {
         text += &format!("{title}\n");
@@ -38,8 +60,7 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> CommandResult {
     }
     text += "Keys and statement endings\n";
     text.extend(KEYS.iter().map(|(keys, help)| help_lines(keys, help)));
-    show_text(&text, screen)?;
-    CONTINUE
+    text + "For a statement or a function: .help copy, .help date_trunc\n"
 }
 
 /// Formats a name and its description in two columns, wrapped to the width of the terminal.

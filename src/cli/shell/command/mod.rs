@@ -4,6 +4,7 @@
 
 mod handlers;
 mod help;
+mod statements;
 
 use std::path::Path;
 use std::rc::Rc;
@@ -11,11 +12,10 @@ use std::rc::Rc;
 use swath_common::error::{Error, ErrorCode, Result, nearest};
 use swath_output::OutputFormat;
 
-use self::handlers::{switch, unquoted};
-use self::help::help;
+use self::handlers::unquoted;
 use super::{Output, Shell};
 use crate::console::chart::ImageFormat;
-use crate::console::{Pipe, inspect_queries, print_line};
+use crate::console::{Pipe, inspect_queries};
 
 /// What happens after a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -152,8 +152,16 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 |shell, count| shell.max_width(count),
             ),
             command(".headers", "[on|off]", "Show or hide column names", |shell, word| {
-                switch(".headers", word, &mut shell.settings.table.header)
+                shell.settings.table.header =
+                    shell.switch(".headers", word, shell.settings.table.header)?;
+                CONTINUE
             }),
+            command(
+                ".separator",
+                "[CHARACTER]",
+                "Set the character between the values of CSV, TSV and lists; a table becomes CSV",
+                |shell, text| shell.separator(text),
+            ),
             command(".nullvalue", "[TEXT]", "Set the string shown for NULL", |shell, text| {
                 shell.settings.table.null = (!text.is_empty()).then(|| unquoted(text));
                 CONTINUE
@@ -162,10 +170,15 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 ".pager",
                 "[on|off]",
                 "Use a pager for results that do not fit the screen",
-                |shell, word| switch(".pager", word, &mut shell.has_pager),
+                |shell, word| {
+                    shell.has_pager = shell.switch(".pager", word, shell.has_pager)?;
+                    CONTINUE
+                },
             ),
             command(".timer", "[on|off]", "Show the run time of each statement", |shell, word| {
-                switch(".timer", word, &mut shell.settings.report.timer)
+                shell.settings.report.timer =
+                    shell.switch(".timer", word, shell.settings.report.timer)?;
+                CONTINUE
             }),
         ],
     ),
@@ -191,19 +204,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "Run statements on the cluster with this scheduler (off: run locally)",
                 |shell, address| shell.connect(address),
             ),
-            command(".print", "TEXT", "Print a line of text", |_, text| {
-                print_line(&unquoted(text));
+            command(".print", "TEXT", "Print a line of text", |shell, text| {
+                shell.print(&unquoted(text));
                 CONTINUE
             }),
             command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
-                let status =
-                    crate::console::external_command(line, shell.session.sandbox())?.status();
-                match status {
-                    Ok(status) if status.success() => CONTINUE,
-                    Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),
-                    Err(error) => Err(Error::usage(format!("cannot run `{line}`: {error}"))
-                        .with_code(ErrorCode::IoError)),
-                }
+                shell.run_external(line)
             }),
             command(".edit", "", "Open the last statement in $EDITOR", |shell, _| shell.edit()),
             command(
@@ -242,9 +248,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             command(".colors", "[dark|light|off]", "Set the color theme", |shell, name| {
                 shell.colors(name)
             }),
-            command(".help", "[COMMAND]", "List all commands, or describe one", |shell, name| {
-                help(name, shell.screen())
-            }),
+            command(
+                ".help",
+                "[NAME]",
+                "List all commands, or describe a command, statement or function",
+                |shell, name| shell.help(name),
+            ),
             command(".quit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Exit))),
             command(".exit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Exit))),
         ],
@@ -267,7 +276,7 @@ fn commands() -> impl Iterator<Item = &'static Command> {
 }
 
 /// The names of our commands in other shells. Any command may also be written with a backslash.
-const ALIASES: [(&str, &str); 17] = [
+const ALIASES: [(&str, &str); 18] = [
     (".databases", ".tables"),
     (".header", ".headers"),
     (".maxrows", ".rows"),
@@ -280,6 +289,7 @@ const ALIASES: [(&str, &str); 17] = [
     ("\\df", ".functions"),
     ("\\dt", ".tables"),
     ("\\e", ".edit"),
+    ("\\h", ".help"),
     ("\\i", ".read"),
     ("\\l", ".tables"),
     ("\\o", ".output"),
@@ -290,6 +300,12 @@ const ALIASES: [(&str, &str); 17] = [
 /// Whether a line is a command rather than SQL.
 pub(super) fn is_command(line: &str) -> bool {
     line.trim_start().starts_with(['.', '\\', '|'])
+}
+
+/// Whether a line starts with the name of one of our commands.
+pub(crate) fn is_known_command(line: &str) -> bool {
+    let name = canonical_name(line.split([' ', ';']).next().unwrap_or_default());
+    commands().any(|command| command.name == name)
 }
 
 /// Maps the bare words `exit`, `quit` and `help` to their commands. Other lines are unchanged.
@@ -324,7 +340,8 @@ impl Shell<'_> {
         if let Some(to) = line.strip_prefix('|') {
             return self.pipe_last(to.trim());
         }
-        let line = line.trim_end_matches(';').trim_end();
+        let is_separator = line.split_whitespace().eq([".separator", ";"]);
+        let line = if is_separator { line } else { line.trim_end_matches(';').trim_end() };
         let (name, argument) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         let canonical = match (name, argument.trim()) {
             // As in psql, `\d` without a name lists the tables.

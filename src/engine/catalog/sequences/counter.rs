@@ -84,6 +84,20 @@ impl Sequence {
         Ok(values)
     }
 
+    /// Makes `value` the last value, or else the next one.
+    pub(super) fn move_to(&mut self, value: i64, is_used: bool) -> Result<()> {
+        let last = if is_used { Some(value) } else { value.checked_sub(self.increment) };
+        let Sequence { min, max, .. } = *self;
+        self.last = Some(last.filter(|_| (min..=max).contains(&value)).ok_or_else(|| {
+            let name = self.name.table();
+            Error::data(format!(
+                "{value} is outside the range of sequence `{name}`, {min} to {max}"
+            ))
+            .with_code(ErrorCode::NumericOutOfRange)
+        })?);
+        Ok(())
+    }
+
     pub(crate) fn to_sql(&self) -> String {
         let Sequence { start, min, max, increment, .. } = self;
         let parts: Vec<String> = self.name.to_vec().iter().map(|part| quote_name(part)).collect();

@@ -30,16 +30,35 @@ pub(crate) struct SessionSequences {
 
 impl SessionSchema {
     fn next_values(&self, key: &str, count: usize) -> Result<Vec<i64>> {
+        self.change_sequence(key, |sequence| sequence.advance(count))
+    }
+
+    fn set_value(&self, key: &str, value: i64, is_used: bool) -> Result<()> {
+        let used = Vec::from_iter(is_used.then_some(value));
+        self.change_sequence(key, |sequence| sequence.move_to(value, is_used).map(|()| used))
+            .map(drop)
+    }
+
+    /// `change` returns the values that it has used.
+    fn change_sequence(
+        &self,
+        key: &str,
+        change: impl FnOnce(&mut Sequence) -> Result<Vec<i64>>,
+    ) -> Result<Vec<i64>> {
         let mut sequences = self.sequences.lock();
         let values = match sequences.temporary.get_mut(key) {
-            Some(sequence) => sequence.advance(count)?,
-            None => self.next_stored_values(key, count)?,
+            Some(sequence) => change(sequence)?,
+            None => self.change_stored_sequence(key, change)?,
         };
         sequences.current.extend(values.last().map(|last| (key.to_string(), *last)));
         Ok(values)
     }
 
-    fn next_stored_values(&self, key: &str, count: usize) -> Result<Vec<i64>> {
+    fn change_stored_sequence(
+        &self,
+        key: &str,
+        change: impl FnOnce(&mut Sequence) -> Result<Vec<i64>>,
+    ) -> Result<Vec<i64>> {
         let snapshot = self.snapshot().ok_or_else(|| undefined_sequence(key))?;
         let mut values = Vec::new();
         // Not the commit of the statement, which keeps its lease and can still be canceled.
@@ -48,7 +67,7 @@ impl SessionSchema {
             let Object::Sequence(mut sequence) = entry.object.clone()? else {
                 return Err(undefined_sequence(key));
             };
-            values = sequence.advance(count)?;
+            values = change(&mut sequence)?;
             Ok(vec![Change { file: entry.file.clone(), text: Some(sequence.file_text()) }])
         })?;
         Ok(values)

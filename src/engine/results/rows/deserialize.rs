@@ -17,7 +17,8 @@ impl<'a> Row<'a> {
     /// to a plain value if it has one column.
     ///
     /// Values convert as [`FromSql`](super::FromSql) describes. Lists, structs and maps can nest,
-    /// and strings can be enum variants. Dates and times are passed as ISO 8601 strings.
+    /// and strings can be enum variants. Dates and times are passed as ISO 8601 strings. A JSON
+    /// value is parsed, unless it is read as a string.
     ///
     /// # Errors
     /// When a required field has no column, or cannot hold its value.
@@ -56,6 +57,12 @@ impl std::error::Error for Failure {}
 impl de::Error for Failure {
     fn custom<T: fmt::Display>(message: T) -> Self {
         Failure::Serde(message.to_string())
+    }
+}
+
+impl From<serde_json::Error> for Failure {
+    fn from(error: serde_json::Error) -> Self {
+        Failure::Serde(error.to_string())
     }
 }
 
@@ -129,10 +136,15 @@ impl<'a> Deserializer<'a> for RowDeserializer<'a> {
         visit_fields(self.0.schema().fields(), self.0.values(), wanted, visitor)
     }
 
-    /// A row with nothing but a list or BLOB is that sequence; any other is one of its columns.
+    /// A row with nothing but a list, a BLOB or a JSON array is that sequence; any other is one of
+    /// its columns.
     fn deserialize_seq<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failure> {
         match self.only_value() {
-            Ok(only) if only.0.as_list().is_some() || only.0.as_bytes().is_some() => {
+            Ok(only)
+                if only.0.as_list().is_some()
+                    || only.0.as_bytes().is_some()
+                    || only.0.as_json().is_some_and(|text| text.starts_with('[')) =>
+            {
                 only.deserialize_seq(visitor)
             }
             _ => visit_sequence(self.0.values(), visitor),
@@ -185,7 +197,29 @@ impl<'a> Deserializer<'a> for RowDeserializer<'a> {
 #[derive(Clone, Copy)]
 struct ValueDeserializer<'a>(ValueRef<'a>);
 
-impl ValueDeserializer<'_> {
+type JsonReader<'a> = serde_json::Deserializer<serde_json::de::StrRead<'a>>;
+
+impl<'a> ValueDeserializer<'a> {
+    fn parse_json<T>(
+        self,
+        text: &'a str,
+        parse: impl FnOnce(&mut JsonReader<'a>) -> serde_json::Result<T>,
+    ) -> Result<T, Failure> {
+        let mut reader = JsonReader::from_str(text);
+        let parsed = parse(&mut reader).and_then(|value| reader.end().map(|()| value));
+        self.name_column(parsed.map_err(Failure::from))
+    }
+
+    /// Reads a list, a map or a struct. A string can hold one only as JSON, so it is parsed also in
+    /// a batch of a stream, which has no logical types.
+    fn deserialize_nested<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failure> {
+        match self.0.as_str() {
+            _ if self.0.is_null() => self.name_column(Err(unexpected_null(&visitor))),
+            Some(text) => self.parse_json(text, |json| json.deserialize_any(visitor)),
+            None => self.deserialize_any(visitor),
+        }
+    }
+
     /// Adds the column to an error that lacks it.
     fn name_column<T>(self, result: Result<T, Failure>) -> Result<T, Failure> {
         result.map_err(|failure| match failure {
@@ -208,7 +242,10 @@ impl<'a> IntoDeserializer<'a, Failure> for ValueDeserializer<'a> {
 macro_rules! convert_with_from_sql {
     ($($method:ident $visit:ident,)*) => {$(
         fn $method<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failure> {
-            self.name_column(visitor.$visit(self.0.get()?))
+            match self.0.as_json() {
+                Some(text) => self.parse_json(text, |json| json.$method(visitor)),
+                None => self.name_column(visitor.$visit(self.0.get()?)),
+            }
         }
     )*};
 }
@@ -220,6 +257,8 @@ impl<'a> Deserializer<'a> for ValueDeserializer<'a> {
         let value = self.0;
         self.name_column(if value.is_null() {
             visitor.visit_unit()
+        } else if let Some(text) = value.as_json() {
+            self.parse_json(text, |json| json.deserialize_any(visitor))
         } else if let Some(boolean) = value.as_bool() {
             visitor.visit_bool(boolean)
         } else if value.data_type().is_signed_integer() {
@@ -269,10 +308,15 @@ impl<'a> Deserializer<'a> for ValueDeserializer<'a> {
     }
 
     fn deserialize_seq<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failure> {
+        self.deserialize_nested(visitor)
+    }
+
+    fn deserialize_map<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failure> {
         if self.0.is_null() {
-            return self.name_column(Err(unexpected_null(&visitor)));
+            self.deserialize_any(visitor)
+        } else {
+            self.deserialize_nested(visitor)
         }
-        self.deserialize_any(visitor)
     }
 
     fn deserialize_struct<V: Visitor<'a>>(
@@ -282,18 +326,22 @@ impl<'a> Deserializer<'a> for ValueDeserializer<'a> {
         visitor: V,
     ) -> Result<V::Value, Failure> {
         self.name_column(match self.0.as_struct() {
-            _ if self.0.is_null() => Err(unexpected_null(&visitor)),
-            Some((fields, values)) => visit_fields(fields, values, wanted, visitor),
-            None => self.deserialize_any(visitor),
+            Some((fields, values)) if !self.0.is_null() => {
+                visit_fields(fields, values, wanted, visitor)
+            }
+            _ => self.deserialize_nested(visitor),
         })
     }
 
     fn deserialize_enum<V: Visitor<'a>>(
         self,
-        _: &'static str,
-        _: &'static [&'static str],
+        name: &'static str,
+        variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Failure> {
+        if let Some(text) = self.0.as_json() {
+            return self.parse_json(text, |json| json.deserialize_enum(name, variants, visitor));
+        }
         let variant = BorrowedStrDeserializer::<Failure>::new(self.0.get()?);
         self.name_column(visitor.visit_enum(variant))
     }
@@ -322,7 +370,7 @@ impl<'a> Deserializer<'a> for ValueDeserializer<'a> {
 
     serde::forward_to_deserialize_any! {
         <V: Visitor<'a>>
-        char unit unit_struct tuple tuple_struct map identifier
+        char unit unit_struct tuple tuple_struct identifier
     }
 }
 

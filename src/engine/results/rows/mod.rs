@@ -12,6 +12,7 @@ use std::fmt;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::logical_type::LogicalType;
 use swath_common::units::format_counted;
 
 pub use self::from_sql::FromSql;
@@ -22,13 +23,15 @@ use super::answer::Answer;
 #[derive(Clone, Copy)]
 pub struct Row<'a> {
     batch: &'a RecordBatch,
+    /// Empty for a batch without its result.
+    types: &'a [Option<LogicalType>],
     index: usize,
 }
 
 impl<'a> Row<'a> {
     /// The rows of a batch, such as one from an [`AnswerStream`](crate::AnswerStream).
     pub fn iter(batch: &'a RecordBatch) -> impl ExactSizeIterator<Item = Row<'a>> {
-        (0..batch.num_rows()).map(move |index| Row { batch, index })
+        (0..batch.num_rows()).map(move |index| Row { batch, types: &[], index })
     }
 
     /// The names and types of the columns.
@@ -60,6 +63,7 @@ impl<'a> Row<'a> {
 
     fn value(&self, position: usize) -> ValueRef<'a> {
         ValueRef::new(self.schema().field(position), self.batch.column(position), self.index)
+            .with_logical_type(self.types.get(position).and_then(Option::as_ref))
     }
 }
 
@@ -131,7 +135,7 @@ fn available_columns(schema: &Schema) -> String {
 impl Answer {
     /// The rows, in order.
     pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
-        self.batches().iter().flat_map(Row::iter)
+        self.batches().iter().flat_map(Row::iter).map(|row| Row { types: &self.types, ..row })
     }
 
     /// The only value of a result with one row and one column.

@@ -11,6 +11,7 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::ScalarValue;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::logical_type::{KEY, LogicalType, VALUE};
 use swath_common::sql_type::sql_type_name;
 use swath_common::values::display::Values;
 
@@ -23,6 +24,7 @@ pub struct ValueRef<'a> {
     column: &'a Field,
     array: &'a ArrayRef,
     index: usize,
+    logical_type: Option<&'a LogicalType>,
 }
 
 impl<'a> ValueRef<'a> {
@@ -30,8 +32,26 @@ impl<'a> ValueRef<'a> {
     pub(super) fn new(column: &'a Field, array: &'a ArrayRef, index: usize) -> Self {
         match decode(array.as_ref(), index) {
             Some((values, index)) => ValueRef::new(column, values, index),
-            None => ValueRef { column, array, index },
+            None => ValueRef { column, array, index, logical_type: None },
         }
+    }
+
+    pub(super) fn with_logical_type(self, logical_type: Option<&'a LogicalType>) -> Self {
+        ValueRef { logical_type, ..self }
+    }
+
+    /// The logical type of the elements of a list, or of the entries of a map.
+    fn item_type(self) -> Option<&'a LogicalType> {
+        match self.logical_type? {
+            LogicalType::List(item) | LogicalType::Map(item) => Some(item),
+            _ => None,
+        }
+    }
+
+    /// The text of a JSON value other than NULL.
+    pub(super) fn as_json(self) -> Option<&'a str> {
+        let is_json = matches!(self.logical_type, Some(LogicalType::Json | LogicalType::Variant));
+        self.as_str().filter(|_| is_json && !self.is_null())
     }
 
     /// Converts the value.
@@ -111,7 +131,7 @@ impl<'a> ValueRef<'a> {
 
     /// The elements of a list.
     pub(super) fn as_list(self) -> Option<impl Iterator<Item = ValueRef<'a>>> {
-        let ValueRef { column, array, index } = self;
+        let ValueRef { column, array, index, .. } = self;
         let (values, range) = match self.data_type() {
             DataType::List(_) => {
                 let lists = array.as_list::<i32>();
@@ -136,22 +156,29 @@ impl<'a> ValueRef<'a> {
             }
             _ => return None,
         };
-        Some(range.map(move |index| ValueRef::new(column, values, index)))
+        let item = self.item_type();
+        Some(range.map(move |index| ValueRef::new(column, values, index).with_logical_type(item)))
     }
 
     /// The keys and values of a map.
     pub(super) fn as_map(self) -> Option<impl Iterator<Item = (ValueRef<'a>, ValueRef<'a>)>> {
         let (column, maps) = (self.column, self.array.as_map_opt()?);
-        Some(range_at(maps.value_offsets(), self.index).map(move |index| {
-            (ValueRef::new(column, maps.keys(), index), ValueRef::new(column, maps.values(), index))
-        }))
+        let part = move |array, name, index| {
+            let logical_type = self.item_type().and_then(|entry| entry.field(name));
+            ValueRef::new(column, array, index).with_logical_type(logical_type)
+        };
+        let entries = range_at(maps.value_offsets(), self.index);
+        Some(entries.map(move |at| (part(maps.keys(), KEY, at), part(maps.values(), VALUE, at))))
     }
 
     /// The fields of a struct, and their values.
     pub(super) fn as_struct(self) -> Option<(&'a Fields, impl Iterator<Item = ValueRef<'a>>)> {
-        let ValueRef { column, array, index } = self;
+        let ValueRef { column, array, index, .. } = self;
         let structs = array.as_struct_opt()?;
-        let values = structs.columns().iter().map(move |child| ValueRef::new(column, child, index));
+        let values = structs.columns().iter().zip(structs.fields()).map(move |(child, field)| {
+            let logical_type = self.logical_type.and_then(|it| it.field(field.name()));
+            ValueRef::new(column, child, index).with_logical_type(logical_type)
+        });
         Some((structs.fields(), values))
     }
 

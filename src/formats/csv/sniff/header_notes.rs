@@ -103,7 +103,7 @@ pub(super) fn report_unconfirmed_header(
 /// schema merging matches them across files by their spelling.
 pub(super) fn unique_names(
     names: Vec<String>,
-    header: bool,
+    (header, has_duckdb_names): (bool, bool),
     rows: &[Record<'_>],
     file_name: &str,
     notes: &mut Vec<FileNote>,
@@ -115,8 +115,13 @@ pub(super) fn unique_names(
         return names;
     }
     let mut taken = HashSet::new();
+    let digit_count = (names.len() - 1).to_string().len();
     let unique = names.iter().enumerate().map(|(idx, name)| {
-        let wanted = if name.is_empty() { format!("column{}", idx + 1) } else { name.clone() };
+        let wanted = match name.is_empty() {
+            true if has_duckdb_names => format!("column{idx:0digit_count$}"),
+            true => format!("column{}", idx + 1),
+            false => name.clone(),
+        };
         let suffixed = (1..).map(|suffix| format!("{wanted}_{suffix}"));
         let mut candidates = std::iter::once(wanted.clone()).chain(suffixed);
         candidates.find(|candidate| taken.insert(candidate.clone())).unwrap_or_default()

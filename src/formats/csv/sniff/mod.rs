@@ -185,7 +185,13 @@ pub(super) fn sniff_with(
         *name = normalize::normalize_name(name);
     }
     let raw_names = choose_names(header_names, width, options, file_name)?;
-    let names = unique_names(raw_names, dialect.header, &records, file_name, &mut notes);
+    let names = unique_names(
+        raw_names,
+        (dialect.header, options.has_duckdb_names),
+        &records,
+        file_name,
+        &mut notes,
+    );
     let has_comments = options.comment.is_none()
         && (dialect.comment.is_some() || dialect.skip_lines > 0 && body.starts_with(b"#"));
     clues.header_hash = first.map(|record| hash_line(&excerpt.text[record.start..record.end]));

@@ -13,6 +13,8 @@ use crate::ast::build;
 use crate::binder::identifiers::{is_same_name, name_parts, written_name};
 use crate::binder::references::parameter_key;
 use crate::statement::change::{Action, Assignment, ChangeKind, Clause};
+use crate::statement::merge::{MergeClause, MergeColumns};
+use crate::statement::on_conflict::{OnConflict, Resolution};
 use crate::statement::table_names::{DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, other_schema};
 
 impl ChangedTable<'_> {
@@ -38,24 +40,42 @@ impl ChangedTable<'_> {
     }
 
     /// The parameters that an INSERT of VALUES or an UPDATE assigns, with the types of their
-    /// targets. These are known even if the statement cannot be bound without their values.
-    pub fn assigned_parameters(&self) -> Result<Vec<(&str, &DataType)>> {
+    /// targets; with `all`, also those of ON CONFLICT and MERGE. These are known even if the
+    /// statement cannot be bound without their values.
+    pub fn assigned_parameters(&self, all: bool) -> Result<Vec<(&str, &DataType)>> {
         let (columns, mut pairs) =
             (self.definition.schema.fields(), Vec::<(&Expr, &FieldRef)>::new());
+        let mut clauses = Vec::<&Clause>::new();
         match &self.written.kind {
             ChangeKind::Insert(insert) => {
                 let listed = self.listed_columns(insert)?;
                 for row in insert.values().into_iter().flat_map(|values| &values.rows) {
                     pairs.extend(row.iter().zip(listed.iter().map(|idx| &columns[*idx])));
                 }
-            }
-            ChangeKind::Filtered(change) => {
-                for Assignment { column, value } in &change.clause.assignments {
-                    let field = find_field(columns, &self.resolve_path(column)?);
-                    pairs.extend(value.as_ref().zip(field));
+                if all
+                    && let Some(OnConflict { resolution: Resolution::Update(clause), .. }) =
+                        &insert.on_conflict
+                {
+                    clauses.push(clause);
                 }
             }
-            ChangeKind::Merge(_) => {}
+            ChangeKind::Filtered(change) => clauses.push(&change.clause),
+            ChangeKind::Merge(merge) => {
+                for MergeClause { clause, columns: form } in merge.clauses.iter().filter(|_| all) {
+                    match form {
+                        MergeColumns::Unnamed => {
+                            let values = clause.assignments.iter().zip(columns);
+                            pairs.extend(
+                                values.filter_map(|(it, to)| Some((it.value.as_ref()?, to))),
+                            );
+                        }
+                        _ => clauses.push(clause),
+                    }
+                }
+            }
+        }
+        for Assignment { column, value } in clauses.iter().flat_map(|it| &it.assignments) {
+            pairs.extend(value.as_ref().zip(find_field(columns, &self.resolve_path(column)?)));
         }
         let pairs = pairs.into_iter();
         Ok(pairs.filter_map(|(it, field)| Some((parameter_key(it)?, field.data_type()))).collect())

@@ -7,8 +7,9 @@ use swath_common::error::{Error, ErrorCode};
 
 use super::{Checked, position, refuse};
 use crate::parser::cursor::Cursor;
+use crate::parser::location_parameters::marked;
 use crate::statement::Statement;
-use crate::statement::attach::{AttachOptions, Attachment};
+use crate::statement::attach::{Attachment, SecretOptions};
 
 const USAGE: &str = "ATTACH 'warehouse' AS name (TYPE iceberg, ENDPOINT 'https://host/path')";
 
@@ -21,7 +22,7 @@ pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
     let warehouse = parser.parse_literal_string()?;
     let name = parser.after(&[AS], Parser::parse_identifier)?.map(|name| name.value);
     let mut options =
-        if parser.consume_token(&Token::LParen) { parse_options(parser)? } else { vec![] };
+        if parser.consume_token(&Token::LParen) { parse_options(parser, USAGE)? } else { vec![] };
     let mut take = |name: &str| {
         let taken = options.extract_if(.., |(key, _)| key == name).last();
         taken.map(|(_, value)| value.to_lowercase())
@@ -34,37 +35,50 @@ pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
         return refuse(Error::unsupported("writing to an Iceberg catalog"), start);
     }
     let name = name.unwrap_or_else(|| warehouse.clone());
-    let options = AttachOptions(options);
+    let options = SecretOptions(options);
     Ok(Statement::Attachment(Attachment::Attach { name, warehouse, options, if_not_exists }))
 }
 
-/// The options up to the closing parenthesis. One without a value is true.
-fn parse_options(parser: &mut Parser<'_>) -> Checked<Vec<(String, String)>> {
-    let expected = |what: &str, parser: &Parser<'_>| {
-        let error = Error::sql(format!("expected {what}")).with_code(ErrorCode::SyntaxError);
-        refuse(error.hint(format!("use {USAGE}")), position(parser))
+/// A syntax error that does not quote the token.
+pub(super) fn expected<T>(what: &str, usage: &str, parser: &Parser<'_>) -> Checked<T> {
+    let error = Error::sql(format!("expected {what}")).with_code(ErrorCode::SyntaxError);
+    refuse(error.hint(format!("use {usage}")), position(parser))
+}
+
+/// A string, a word, a number or a parameter, if one follows.
+pub(super) fn parse_value(parser: &mut Parser<'_>) -> Option<String> {
+    let value = match parser.ahead(0) {
+        Token::SingleQuotedString(text) | Token::Number(text, _) => text.clone(),
+        Token::Word(word) if word.quote_style.is_none() => word.value.clone(),
+        Token::Placeholder(name) => marked(name),
+        _ => return None,
     };
+    parser.advance_token();
+    Some(value)
+}
+
+/// The options up to the closing parenthesis. One without a value is true.
+pub(super) fn parse_options(
+    parser: &mut Parser<'_>,
+    usage: &str,
+) -> Checked<Vec<(String, String)>> {
     let mut options = Vec::new();
     loop {
         let Token::Word(name) = parser.ahead(0).clone() else {
-            return expected("the name of an option", parser);
+            return expected("the name of an option", usage, parser);
         };
         parser.advance_token();
-        let value = match parser.ahead(0) {
-            Token::SingleQuotedString(text) => Some(text.clone()),
-            Token::Word(word) if word.quote_style.is_none() => Some(word.value.clone()),
-            Token::Comma | Token::RParen => None,
-            _ => return expected("a value in single quotes", parser),
+        let value = match parse_value(parser) {
+            Some(value) => value,
+            None if matches!(parser.ahead(0), Token::Comma | Token::RParen) => "true".into(),
+            None => return expected("a value in single quotes", usage, parser),
         };
-        if value.is_some() {
-            parser.advance_token();
-        }
-        options.push((name.value.to_lowercase(), value.unwrap_or_else(|| "true".into())));
+        options.push((name.value.to_lowercase(), value));
         if parser.consume_token(&Token::RParen) {
             return Ok(options);
         }
         if !parser.consume_token(&Token::Comma) {
-            return expected(", or )", parser);
+            return expected(", or )", usage, parser);
         }
     }
 }

@@ -2,7 +2,9 @@
 //! PARTITION_BY (year))`. DataFusion's `STORED AS`, `PARTITIONED BY` and `OPTIONS ('key' 'value')`
 //! are accepted too.
 
-use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectName, Query};
+use std::collections::HashSet;
+
+use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectName, Query, SetOperator, SetQuantifier};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
@@ -11,17 +13,21 @@ use swath_common::error::Error;
 use super::query::parse_query;
 use super::{Checked, position, refuse};
 use crate::ast::build;
+use crate::binder::identifiers::name_parts;
 use crate::locations::copy_from;
 use crate::locations::sources::takes_locations;
 use crate::parser::cursor::{Cursor, Parse};
 use crate::statement::Statement;
-use crate::statement::copy::{CopyInto, CopyTo, CopyValue, WrittenOptions};
+use crate::statement::copy::{CopyInto, CopyTo, CopyValue, SHEET_PER_COLUMN, WrittenOptions};
 
 pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
     parser.advance_token();
     if *parser.ahead(0) == Token::LParen {
         let query = parser.in_parens(parse_query)?;
-        return Ok(parse_to(parser, query)?);
+        return match parser.is_ahead(0, Keyword::AS) {
+            true => parse_sheets(parser, *query, None),
+            false => Ok(parse_to(parser, query)?),
+        };
     }
     // A table may be named `into`.
     let starts_load = match parser.ahead(1) {
@@ -32,6 +38,9 @@ pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
         return Ok(parse_into(parser)?);
     }
     let table = parser.parse_object_name(true)?;
+    if parser.is_ahead(0, Keyword::AS) || *parser.ahead(0) == Token::Comma {
+        return parse_sheets(parser, build::select_table(table.clone()), name_parts(&table).pop());
+    }
     let columns = parser.parse_parenthesized_column_list(IsOptional::Optional, false)?;
     if parser.parse_keyword(Keyword::FROM) {
         return parse_from(parser, table, columns);
@@ -42,6 +51,53 @@ pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
         false => build::select_columns(columns.into_iter().map(Expr::Identifier), table),
     };
     Ok(parse_to(parser, Box::new(query))?)
+}
+
+/// `{table | (query)} [AS sheet], ... TO 'book.xlsx'`, after the first table. The queries become one:
+/// `SELECT r AS a FROM (first) r UNION ALL BY NAME SELECT r AS b FROM (second) r`.
+fn parse_sheets(
+    parser: &mut Parser<'_>,
+    mut query: Query,
+    mut table: Option<Ident>,
+) -> Checked<Statement> {
+    let (row, mut names, mut sheets) = (Ident::new("__swath_row"), HashSet::new(), Vec::new());
+    loop {
+        let start = position(parser);
+        let name = match (parser.parse_keyword(Keyword::AS), table) {
+            (true, _) => parse_word(parser)?,
+            (false, Some(table)) => table.value,
+            (false, None) => parser.fail("AS and the name of a sheet")?,
+        };
+        if !names.insert(name.to_lowercase()) {
+            return refuse(
+                Error::sql(format!("two sheets are named `{name}`")).hint("rename one with AS"),
+                start,
+            );
+        }
+        let item = build::item(Expr::Identifier(row.clone()), build::name(name));
+        sheets.push(
+            *build::select_from([item], build::derived(query, Some(build::alias(row.clone()))))
+                .body,
+        );
+        if !parser.consume_token(&Token::Comma) {
+            break;
+        }
+        (query, table) = match parser.ahead(0) {
+            Token::LParen => (*parser.in_parens(parse_query)?, None),
+            _ => {
+                let name = parser.parse_object_name(true)?;
+                (build::select_table(name.clone()), name_parts(&name).pop())
+            }
+        };
+    }
+    let first = sheets.remove(0);
+    let union =
+        |all, next| build::set_operation(all, SetOperator::Union, SetQuantifier::AllByName, next);
+    let mut copy = parse_to(parser, Box::new(build::query(sheets.into_iter().fold(first, union))))?;
+    if let Statement::CopyTo(copy) = &mut copy {
+        copy.options.values.push((SHEET_PER_COLUMN.into(), CopyValue::Omitted));
+    }
+    Ok(copy)
 }
 
 /// `target FROM source [WITH] (options)`
@@ -155,6 +211,7 @@ fn parse_options(parser: &mut Parser<'_>, options: &mut WrittenOptions) -> Parse
             Token::LParen if is_partitions => options.partition_by = parse_list(parser)?,
             Token::LParen => values.push((name, CopyValue::Text(parse_list(parser)?.join(",")))),
             _ if is_partitions => options.partition_by = vec![parse_word(parser)?],
+            Token::Mul => values.push((name, CopyValue::Text(parser.next_token().to_string()))),
             Token::Number(..) | Token::Minus => {
                 let sign = if parser.consume_token(&Token::Minus) { "-" } else { "" };
                 let digits = parser.parse_number_value()?.to_string().replace('_', "");

@@ -11,7 +11,7 @@ use super::query::{parse_query_or_tables, parse_rest, starts_query, starts_table
 use super::select::parse_select_all;
 use crate::ast::build;
 use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::parser::markers::{NESTED_STATEMENT, TABLE_OR_LOCATION};
+use crate::parser::markers::{NESTED_STATEMENT, TABLE_INFO, TABLE_OR_LOCATION};
 use crate::statement::delegated::{Delegated, DelegatedKind};
 use crate::statement::{Statement, no_effect};
 
@@ -144,7 +144,8 @@ fn parse_table_info(parser: &mut Parser<'_>) -> Parse<Statement> {
     if is_string && name.0.len() == 1 {
         name.0.splice(..0, build::object_name(TABLE_OR_LOCATION).0);
     }
-    let query = build::select_all(build::table(name, None, None));
+    let alias = build::alias(Ident::new(TABLE_INFO));
+    let query = build::select_all(build::table(name, None, Some(alias)));
     Ok(Statement::Describe(Box::new(query)))
 }
 

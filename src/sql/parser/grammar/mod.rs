@@ -27,6 +27,7 @@ mod pipe;
 mod pivot;
 mod query;
 mod sample;
+mod secret;
 mod select;
 mod statement;
 mod transaction;

@@ -5,14 +5,13 @@ use datafusion::sql::sqlparser::ast::{SelectInto, SetExpr};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
-use swath_common::error::{Error, Result};
 
 use super::types::parse_type;
 use super::{
     Checked, alter, attach, copy, create, dml, explain, inspect, maintain, nest, other_statements,
-    position, query, refuse,
+    position, query, refuse, secret,
 };
-use crate::parser::cursor::{Cursor, is_any_keyword, is_word};
+use crate::parser::cursor::{Cursor, is_word};
 use crate::statement::Statement;
 use crate::statement::create::{CreateTable, IfExists};
 use crate::statement::no_effect::{self, CHECKPOINT};
@@ -20,7 +19,9 @@ use crate::statement::prepare::{Prepared, PreparedAction};
 
 pub(in crate::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Checked<Statement> {
     let parser = &mut outer.parser;
-    reject_secret(parser)?;
+    if let Some(action) = secret::parse_secret(parser)? {
+        return Ok(Statement::Secret(action));
+    }
     let keyword = match parser.ahead(0) {
         Token::Word(word) => word.keyword,
         _ => Keyword::NoKeyword,
@@ -112,18 +113,4 @@ fn parse_prepare(outer: &mut DFParser<'_>) -> Checked<Statement> {
         name,
         Box::new(Prepared { statement, types, text_len }),
     )))
-}
-
-/// Rejects CREATE SECRET and DROP SECRET by their first words, so that no message quotes a key.
-fn reject_secret(parser: &Parser<'_>) -> Result<()> {
-    use Keyword::{CREATE, DROP, OR, PERSISTENT, REPLACE, SECRET, TEMP, TEMPORARY};
-    let is_any = |at: usize, keywords: &[Keyword]| is_any_keyword(parser.ahead(at), keywords);
-    let object = (1..5).find(|at| !is_any(*at, &[OR, REPLACE, PERSISTENT, TEMP, TEMPORARY]));
-    if is_any(0, &[CREATE, DROP]) && object.is_some_and(|at| is_any(at, &[SECRET])) {
-        return Err(Error::unsupported("creating or dropping a secret").hint(
-            "credentials come from the environment, such as AWS_ACCESS_KEY_ID or AWS_PROFILE; \
-             see docs/object-stores.md#credentials",
-        ));
-    }
-    Ok(())
 }

@@ -38,6 +38,11 @@ use swath_common::error::{Error, ErrorCode, Result};
 
 use super::Inner;
 
+/// For each kind of store, whether a setting chooses an identity.
+#[cfg(feature = "cloud")]
+pub(super) const CREDENTIAL_TESTS: [fn(&str) -> bool; 3] =
+    [aws::is_credential, azure::is_credential, google::is_credential];
+
 /// Whether a URL has one of the schemes of Azure Storage.
 pub(super) fn is_azure(url: &str) -> bool {
     let scheme = url.split_once("://").map(|(scheme, _)| scheme);

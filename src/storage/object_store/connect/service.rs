@@ -9,7 +9,6 @@ use futures::TryStreamExt;
 use http::{HeaderValue, Method, StatusCode};
 use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::client::{HttpClient, HttpRequest};
-use parking_lot::Mutex;
 use reqwest::Url;
 use reqwest::redirect::Policy;
 use swath_common::error::{Error, ErrorCode, Place, Result};
@@ -17,8 +16,8 @@ use swath_common::units::format_bytes;
 
 use super::settings::{Settings, endpoint_url};
 use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
-use super::{aws, azure, google, invalid_setting, unusable_credentials};
-use crate::object_store::{Inner, Objects, causes, lowercase_names, reason, wait};
+use super::{aws, invalid_setting, unusable_credentials};
+use crate::object_store::{Objects, causes, reason, wait};
 use crate::sandbox::Sandbox;
 
 /// How often a request is repeated because its response broke off.
@@ -91,17 +90,8 @@ impl Objects {
         if !vended.values().all(|value| value.bytes().all(|byte| byte.is_ascii_graphic())) {
             return Err(unusable_credentials("the vended credentials have invalid characters"));
         }
-        let mut settings =
-            lowercase_names(self.0.lookup.map(|lookup| lookup()).unwrap_or_default());
-        settings.extend(self.0.settings.clone());
-        for is_credential in [aws::is_credential, azure::is_credential, google::is_credential] {
-            if vended.keys().any(|name| is_credential(name)) {
-                settings.retain(|name, _| !is_credential(name));
-            }
-        }
-        settings.extend(vended);
-        let stores = Mutex::default();
-        Ok(Objects(Arc::new(Inner { settings, lookup: None, stores, ..self.copy() })))
+        // The catalog may hand out credentials without the endpoint.
+        Ok(self.find_secret("s3://").as_ref().unwrap_or(self).with_overrides(vended))
     }
 }
 
