@@ -122,6 +122,7 @@ fn diff_counts_the_differences_and_can_fail() {
         (&["diff", "old.csv", "new-prices.csv"], 0, "2 rows added, 2 removed, 0 changed"),
         (&["COPY 'old.csv' TO 'lake' (FORMAT delta)"], 0, ""),
         (&["diff", "old.csv", "lake", "--key=id", "--exit-code"], 0, "no differences"),
+        (&["FROM diff('old.csv', 'lake')"], 0, "0 rows"),
         (&["DELETE FROM 'lake' WHERE id = 1"], 0, ""),
         (&["diff", "lake", "lake", "--key=id", "--old-version=0"], 0, "0 rows added, 1 removed"),
         (&["--key=id", "SELECT 1"], 2, "applies only to `swath diff`"),
@@ -167,7 +168,7 @@ fn a_workbook_has_several_sheets() {
         (&["-csv", "SELECT name FROM sheets('b.xlsx')"], 0, "name\nOld\nNew year\n"),
         (&["-csv", all], 0, "New year,2\nOld,3\n"),
         (&["COPY 'old.csv' TO 'c.xlsx' (SHEET 'Prices')", "FROM sheets('c.xlsx')"], 0, "Prices"),
-        (&["COPY (SELECT 1) AS a, (SELECT 2) AS b TO 'c.csv'"], 1, "xlsx"),
+        (&["COPY (SELECT 1) AS a, (SELECT 2) AS b TO 'c.csv'"], 1, "sheet"),
     ]);
 }
 

@@ -8,12 +8,13 @@ use super::hygiene::without_annotation;
 use super::origins::Origins;
 use crate::ast::build;
 use crate::ast::call_sites::forget_call_sites;
-use crate::ast::inspect::{arguments, is_subquery, unparenthesized};
+use crate::ast::inspect::{arguments, is_subquery, text_in, unparenthesized};
 use crate::ast::visit::has;
 use crate::binder::identifiers::view_key;
 use crate::binder::references::parameter_key;
 use crate::locations::sources::takes_locations;
 use crate::statement::Statement;
+use crate::statement::table_names::location_name;
 use crate::{desugar, parser, unsupported};
 
 /// The value of a string literal, or of a concatenation of them.
@@ -63,11 +64,12 @@ pub(super) fn as_subquery(argument: &mut FunctionArg) {
     let (function, args) = match unparenthesized(table) {
         Expr::Subquery(query) => return *table = Expr::Subquery(query.clone()),
         Expr::Function(call) if takes_locations(&view_key(&call.name)) => {
-            (call.name.clone(), arguments(call).to_vec())
+            (call.name.clone(), Some(arguments(call).to_vec()))
         }
-        name => (build::object_name("query_table"), vec![build::argument(name.clone())]),
+        text if let Some(location) = text_in(text) => (location_name(location), None),
+        name => (build::object_name("query_table"), Some(vec![build::argument(name.clone())])),
     };
-    *table = Expr::Subquery(Box::new(build::select_all(build::table(function, Some(args), None))));
+    *table = Expr::Subquery(Box::new(build::select_all(build::table(function, args, None))));
 }
 
 /// Parses SQL text that must be one query.

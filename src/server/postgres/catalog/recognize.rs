@@ -187,6 +187,10 @@ impl Visitor for Usage {
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         match expr {
+            // It changes a sequence of the user.
+            Expr::Function(call) if last_part(&call.name) == "setval" => {
+                return ControlFlow::Break(());
+            }
             Expr::Function(call) => {
                 self.needs_catalog |= schema_of(&call.name).as_deref() == Some("pg_catalog")
                     || DEFINITIONS.contains_key(last_part(&call.name).as_str());
