@@ -94,5 +94,5 @@ pub mod parts {
 
 /// Runs the examples of the manual as doctests.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/library.md")]
+#[doc = include_str!("../docs/guide/use-rust.md")]
 struct LibraryManual;

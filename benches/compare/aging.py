@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The daily job of docs/pipelines.md after a month and after a year: CPU time and store requests.
+"""The daily job of docs/guide/run-a-daily-job.md after a month and after a year: CPU time and store requests.
 
     python3 benches/compare/aging.py --swath target/release/swath [--days 30 365]
 
@@ -25,7 +25,7 @@ from pathlib import Path
 import bucket
 from memory_bucket import MemoryBucket
 
-MANUAL = (Path(__file__).parents[2] / "docs/pipelines.md").read_text()
+MANUAL = (Path(__file__).parents[2] / "docs/guide/run-a-daily-job.md").read_text()
 SCRIPTS = dict(re.findall(r"cat > (\w+)\.sql <<'END'\n(.*?)\nEND", MANUAL, re.DOTALL))
 PARAMETERS = ["-Pinbox=raw", "-Pfixes=fixes.csv", "-Pgone=737", "-Preport=revenue.csv"]
 DAY_SECONDS, ORDERS, MEASURED_DAYS = 86400, 100, 5

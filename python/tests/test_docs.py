@@ -1,4 +1,4 @@
-"""The examples of the README and docs/python.md, and the type stubs."""
+"""The examples of the README and docs/guide/use-python.md, and the type stubs."""
 
 import os
 import pathlib
@@ -29,7 +29,7 @@ def cluster(tmp_path):
 
 
 @pytest.mark.filterwarnings("ignore::swath.Note")
-@pytest.mark.parametrize("name", ["README.md", "docs/python.md"])
+@pytest.mark.parametrize("name", ["README.md", "docs/guide/use-python.md"])
 def test_examples(cluster, name):
     page = pathlib.Path(name).read_text(encoding="utf-8")
     examples = re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE)

@@ -33,7 +33,7 @@ def run(engine, sql):
 
 
 def test_examples():
-    page = pathlib.Path("docs/sqlalchemy.md").read_text(encoding="utf-8")
+    page = pathlib.Path("docs/reference/python.md").read_text(encoding="utf-8")
     exec("".join(re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE)), {"__name__": __name__})
 
 

@@ -1,5 +1,5 @@
 //! Command-line flags. Their doc comments are the help text, the man page and the flag reference in
-//! `docs/cli.md`.
+//! `docs/reference/cli.md`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Generates the subcommand and flag reference in `docs/cli.md` from the clap definitions.
+//! Generates the subcommand and flag reference in `docs/reference/cli.md` from the clap definitions.
 
 use clap::{Arg, Command, CommandFactory};
 use swath_testing::generated_docs::{check_section, table};
@@ -6,7 +6,7 @@ use swath_testing::generated_docs::{check_section, table};
 use super::args::Args;
 use super::{cluster, serve, subcommands};
 
-const PAGE: &str = "docs/cli.md";
+const PAGE: &str = "docs/reference/cli.md";
 
 /// Escapes the characters of a help text that Markdown would interpret, except in code spans.
 fn to_markdown(help: &str) -> String {

@@ -1,7 +1,7 @@
 //! Read options: the named arguments in `read_csv('path', delim => ';', ...)` and similar calls.
 //!
 //! [`OPTIONS`] is the one source for the `--csv-*` flags, completion, suggestions and the table in
-//! `docs/options.md`.
+//! `docs/reference/options.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -904,6 +904,6 @@ mod tests {
     #[test]
     fn the_manual_lists_every_read_option() {
         let header = ["Option", "Value", "Formats", "Default", "Description", "Aliases"];
-        check_section("docs/options.md", "read-options", &table(header, OPTIONS.iter().map(row)));
+        check_section("docs/reference/options.md", "read-options", &table(header, OPTIONS.iter().map(row)));
     }
 }

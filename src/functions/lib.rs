@@ -28,7 +28,7 @@
 //!    applies. If the result can be far larger than the arguments, add an estimate to
 //!    [`bounds::estimates`]; a kernel that can run for long checks its [`bounds::Bounds`].
 //! 3. Test it in `testdata/slt/`, and run `SWATH_UPDATE_DOCS=1 cargo test --lib` to regenerate
-//!    `docs/functions.md`.
+//!    `docs/reference/functions.md`.
 
 #![forbid(unsafe_code)]
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]

@@ -3,7 +3,7 @@
 //!
 //! The entries are in the `catalog.rs` of each category. The planner and the optimizer ask the
 //! registry about a function instead of keeping lists of names, and `.functions`, completion, hints
-//! and `docs/functions.md` are generated from it. Entries are static data, and nothing in them is
+//! and `docs/reference/functions.md` are generated from it. Entries are static data, and nothing in them is
 //! parsed until it is needed, because start-up time is measured in milliseconds.
 
 use std::collections::{BTreeMap, HashMap};
@@ -403,6 +403,6 @@ mod tests {
             let table = table(["Function", "Description", "Example"], rows);
             format!("## {category} functions\n\n{table}")
         });
-        check_section("docs/functions.md", "functions", &sections.join("\n"));
+        check_section("docs/reference/functions.md", "functions", &sections.join("\n"));
     }
 }

@@ -1,4 +1,4 @@
-"""Runs the job of docs/pipelines.md while files arrive and people do things to the project.
+"""Runs the job of docs/guide/run-a-daily-job.md while files arrive and people do things to the project.
 
 After each step, the table must have the rows of a model. A job may fail only after a step that allows it, and
 must then have changed nothing. The scripts are taken from the manual, and adapted to the other kinds of table.
@@ -21,7 +21,7 @@ import zipfile
 from decimal import Decimal
 from pathlib import Path
 
-MANUAL = Path(__file__).resolve().parents[2] / "docs" / "pipelines.md"
+MANUAL = Path(__file__).resolve().parents[2] / "docs" / "guide" / "run-a-daily-job.md"
 KINDS = ["delta", "directory", "catalog"]
 CUSTOMERS = ["ann", "bob", "737", "0737", "1.50", "NA"]
 # The delimiter, the decimal separator, the thousands separator and the format of dates.

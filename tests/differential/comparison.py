@@ -10,7 +10,7 @@ SHOWN_LEN_MAX = 400
 
 
 def family(kind: pyarrow.DataType) -> str:
-    """Types of one family can hold the same values; docs/duckdb-differences.md has the cases."""
+    """Types of one family can hold the same values; docs/reference/duckdb-differences.md has the cases."""
     if pyarrow.types.is_integer(kind) or pyarrow.types.is_decimal(kind):
         return "exact number"
     if pyarrow.types.is_floating(kind):

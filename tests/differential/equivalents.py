@@ -1,4 +1,4 @@
-"""Macros that give DuckDB the functions that only swath has, as docs/functions.md describes them."""
+"""Macros that give DuckDB the functions that only swath has, as docs/reference/functions.md describes them."""
 
 # `strict(a, b, value)` is NULL if `a` or `b` is.
 MACROS = [

@@ -45,7 +45,7 @@ DELIBERATE: list[tuple[str, str]] = [
     (r"\b(format|printf)\('[^']*', BLOB\b", "A `BLOB` in `format` or `printf`"),
     (r"\bprintf\('%''d'", "the flag asks for a thousands separator"),
 ]
-DIFFERENCES_PAGE = pathlib.Path(__file__).parents[2] / "docs" / "duckdb-differences.md"
+DIFFERENCES_PAGE = pathlib.Path(__file__).parents[2] / "docs" / "reference" / "duckdb-differences.md"
 
 
 class Outcome(enum.Enum):

@@ -7,8 +7,8 @@
 //! | `sh` | Runs as a script that must succeed |
 //! | `sql` | Runs in one session and must succeed |
 //! | `text output` | Must appear in the output of the block before it, which may fail if this shows an error |
-//! | `rust` | A doctest, in `docs/library.md` |
-//! | `python` | Runs in `python/tests/test_docs.py`, in the README and `docs/python.md`; in `tests/server/clients`, in `docs/server.md` |
+//! | `rust` | A doctest, in `docs/guide/use-rust.md` |
+//! | `python` | Runs in `python/tests/test_docs.py`, in the README and `docs/guide/use-python.md`; in `tests/server/clients`, in `docs/guide/serve-clients.md` |
 //! | `bash`, `text` | Not run |
 
 use std::fs;

@@ -245,7 +245,7 @@ impl Table {
 
 /// The rows of the table in the manual, from its header on.
 fn documented() -> Vec<Vec<String>> {
-    let page = std::fs::read_to_string("docs/changing-rows.md").expect("the page");
+    let page = std::fs::read_to_string("docs/reference/tables.md").expect("the page");
     let lines = page.lines().skip_while(|line| !line.starts_with("| Statement | Memory"));
     let lines =
         lines.take_while(|line| line.starts_with('|')).filter(|line| !line.starts_with("|-"));

@@ -30,7 +30,7 @@ class Outcome:
 
 ERROR = Outcome()
 
-# Names and formats that differ in every context; docs/duckdb-differences.md has them.
+# Names and formats that differ in every context; docs/reference/duckdb-differences.md has them.
 TYPE_NAMES = [
     (r"ENUM\(.*?\)|UUID|JSON", "VARCHAR"),
     (r"FLOAT", "REAL"),

@@ -127,7 +127,7 @@ mod tests {
             [format!("`{code:?}`"), code.sqlstate().to_string(), code.description().to_string()]
         });
         check_section(
-            "docs/library.md",
+            "docs/reference/diagnostics.md",
             "error-codes",
             &table(["Code", "SQLSTATE", "Meaning"], rows),
         );

@@ -1,4 +1,4 @@
-//! What differs between Linux, macOS and Windows. `docs/platforms.md` lists what users see of it.
+//! What differs between Linux, macOS and Windows. `docs/reference/platforms.md` lists what users see of it.
 //!
 //! Terminals, signals and the environment are in `cli/console/platform`, because the library must
 //! not touch them.

@@ -261,7 +261,7 @@ mod tests {
             ]
         });
         check_section(
-            "docs/options.md",
+            "docs/reference/options.md",
             "settings",
             &table(["Setting", "Default", "Description"], rows),
         );

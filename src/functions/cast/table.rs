@@ -232,6 +232,6 @@ mod tests {
             ]
         });
         let header = ["From", "Implicitly", "Also in an assignment", "Only with `CAST`"];
-        check_section("docs/types.md", "casts", &table(header, rows));
+        check_section("docs/reference/types.md", "casts", &table(header, rows));
     }
 }

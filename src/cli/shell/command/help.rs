@@ -133,7 +133,7 @@ mod tests {
     use super::super::ALIASES;
     use super::*;
 
-    const PAGE: &str = "docs/shell.md";
+    const PAGE: &str = "docs/reference/shell.md";
 
     #[cfg(feature = "cluster")]
     #[test]

@@ -1,6 +1,6 @@
 //! Dot-commands: the command table, aliases from other shells, and dispatch.
 //!
-//! `.help`, completion and the reference in `docs/shell.md` are all generated from the table.
+//! `.help`, completion and the reference in `docs/reference/shell.md` are all generated from the table.
 
 mod handlers;
 mod help;
