@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::Serialize;
-use swath_common::units::{format_bytes, format_count, format_counted, format_seconds};
+use swath_common::units::{format_bytes, format_count, format_counted};
 
 const BAR_LEN: usize = 24;
 
@@ -135,11 +135,7 @@ impl fmt::Display for Progress {
         }
         // The most useful figures come first, because a narrow terminal cuts off the end.
         if let Some(remaining) = self.remaining() {
-            write!(
-                f,
-                "{} left  ",
-                format_seconds(Duration::from_secs(remaining.as_secs().max(1)))
-            )?;
+            write!(f, "{} s left  ", format_count(remaining.as_secs().max(1)))?;
         }
         if self.spilled_bytes > 0 {
             write!(f, "{} spilled  ", format_bytes(self.spilled_bytes))?;

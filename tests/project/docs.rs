@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `sh` | Runs as a script that must succeed |
 //! | `sql` | Runs in one session and must succeed |
-//! | `text output` | Must appear in the output of the block before it, which may fail if this shows an error |
+//! | `text output` | Must appear in the output of the last block that ran, which may fail if this shows an error |
 //! | `rust` | A doctest, in `docs/guide/use-rust.md` |
 //! | `python` | Runs in `python/tests/test_docs.py`, in the README and `docs/guide/use-python.md`; in `tests/server/clients`, in `docs/guide/serve-clients.md` |
 //! | `bash`, `text` | Not run |
@@ -24,7 +24,8 @@ fn pages_in(directory: &str) -> Vec<PathBuf> {
 }
 
 fn pages() -> Vec<PathBuf> {
-    pages_in("docs").into_iter().chain(["README.md".into()]).collect()
+    let directories = ["docs", "docs/guide", "docs/reference"];
+    directories.into_iter().flat_map(pages_in).chain(["README.md".into()]).collect()
 }
 
 /// The info string and the content of each fenced block.
@@ -84,7 +85,8 @@ fn run_page(path: &Path, failures: &mut Vec<String>) -> usize {
         };
         let printed =
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        let next = blocks.get(idx + 1).filter(|(language, _)| *language == "text output");
+        let next = blocks[idx + 1..].iter().find(|(language, _)| *language != "bash");
+        let next = next.filter(|(language, _)| *language == "text output");
         let expected = next.map_or("", |(_, expected)| expected);
         if output.status.success() == expected.starts_with("error:") || !printed.contains(expected)
         {
@@ -104,7 +106,7 @@ fn examples_run_as_printed() {
     let mut failures = Vec::new();
     let count: usize = pages().iter().map(|page| run_page(page, &mut failures)).sum();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
-    assert!(count >= 30, "only {count} examples");
+    assert!(count >= 100, "only {count} examples");
 }
 
 #[test]
@@ -137,4 +139,15 @@ fn has_anchor(page: &Path, anchor: &str) -> bool {
         let heading = line.to_lowercase().replace(|c| !is_kept(c), "");
         heading.trim().replace(' ', "-") == anchor
     })
+}
+
+#[test]
+fn the_pages_that_the_source_names_exist() {
+    let name = regex::Regex::new(r"docs/[a-z/-]+\.md").expect("a pattern");
+    for path in super::layers::sources(Path::new("src")) {
+        let text = fs::read_to_string(&path).expect("a source");
+        for page in name.find_iter(&text).map(|found| found.as_str()) {
+            assert!(Path::new(page).is_file(), "{} names {page}", path.display());
+        }
+    }
 }

@@ -16,7 +16,7 @@ const ENGINE_LAYERS: [&[&str]; 8] = [
     &["runner"],
 ];
 
-fn sources(directory: &Path) -> Vec<PathBuf> {
+pub(super) fn sources(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).expect("a source directory") {
         let path = entry.expect("an entry").path();
