@@ -27,7 +27,11 @@ use super::transaction::Transaction;
 use crate::runtime::session_runtime::SessionRuntime;
 use crate::runtime::shared::Inner;
 
+/// Applies to restricted sessions.
+///
+/// Limit (Server): Temporary views, macros, variables and prepared statements of a session
 const DEFINITIONS_MAX: usize = 1000;
+/// Limit (Server): Bytes in the temporary definitions of a session
 pub(super) const DEFINITION_BYTES_MAX: usize = 8_000_000;
 
 pub(crate) struct SessionCatalog {

@@ -20,6 +20,7 @@ use super::session_catalog::{DEFINITION_BYTES_MAX, SessionCatalog};
 use super::stored::Catalog;
 use crate::runtime::added_keys::{AddedKeys, SavedKeys};
 
+/// Limit (Tables): Savepoints in one transaction
 const SAVEPOINTS_MAX: usize = 1000;
 /// The temporary definitions that the savepoints of a restricted session may copy in all.
 const COPIED_BYTES_MAX: usize = 8 * DEFINITION_BYTES_MAX;

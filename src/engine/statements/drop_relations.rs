@@ -1,7 +1,8 @@
 //! DROP TABLE and DROP VIEW, with CASCADE and RESTRICT.
 //!
 //! A view depends on whatever has the names in its query now, so it does not follow a table that is
-//! renamed. All stored objects of a statement are dropped in one commit.
+//! renamed. All stored objects of a statement are dropped in one commit. The temporary views of
+//! other sessions are not considered.
 
 use datafusion::catalog::information_schema::INFORMATION_SCHEMA;
 use swath_common::error::{Error, Result};

@@ -1,7 +1,8 @@
 //! The files of a persistent catalog, and how several processes change them safely.
 //!
 //! ```text
-//! format-version              1, or 2 once it has had a key, check, comment or sequence
+//! format-version              1, or 2 once it has had a key, check, generated column, comment or
+//!                             sequence
 //! views/ macros/ tables/      one .sql file for each definition
 //! schemas/ sequences/         likewise
 //! data/                       immutable Parquet files, which the tables list

@@ -2,6 +2,9 @@
 //!
 //! Invariant: a catalog commits the position of a sequence before its values are used. A statement
 //! that fails or is killed leaves a gap, and never causes a repeated value.
+//!
+//! The position is committed once for each batch of values. Each call in `VALUES` is a batch of its
+//! own, so omitting a column is faster than writing `DEFAULT` in many rows.
 
 mod counter;
 mod functions;

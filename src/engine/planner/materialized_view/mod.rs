@@ -7,6 +7,11 @@
 //!
 //! Invariant: a materialized view has the rows that its query would give now. Everything that is
 //! stored is a cache, keyed by the exact files that it came from, so nothing is ever invalidated.
+//!
+//! A partial aggregate is not stored if its file gives a note during the scan, or is a plain local
+//! file that changed in the last two seconds. Nor is one above 64 MiB, or a large one that saves
+//! little. Scalar subqueries, list or struct constants and volatile functions below the aggregate
+//! can prevent incremental maintenance.
 
 mod fingerprint;
 mod small_inputs;

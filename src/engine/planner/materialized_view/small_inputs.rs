@@ -3,6 +3,10 @@
 //! With those rows fixed, the partial aggregate of a file depends only on that file and on their
 //! hash, so it can be cached. That holds for joins that treat each row of the large input on its
 //! own; an outer join that preserves the small input does not.
+//!
+//! So a join must be on equal keys, and be an inner join, a left join from the large input, `IN` or
+//! `EXISTS`. The large input is the one with more files. If the join has further conditions, the
+//! small one may have 1,000 rows.
 
 use std::sync::Arc;
 

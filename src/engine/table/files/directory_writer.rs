@@ -1,7 +1,12 @@
 //! Changes to a local directory of Parquet files.
 //!
 //! Only its files record the columns of a directory, and only their paths the partition keys. So a
-//! change that removes the last file with a column leaves a file without rows.
+//! change that removes the last file with a column leaves a file without rows. In an empty table,
+//! its partition values are NULL for strings and zero for other types, such as `day=1970-01-01`.
+//!
+//! A replacement keeps the permissions of its file, and usually its place in the order of files. A
+//! file with moved or inserted rows takes the schema of the directory, and the permissions that all
+//! its files grant. UPDATE and MERGE treat a column of Parquet's NULL type in all files as VARCHAR.
 
 use std::collections::HashSet;
 use std::fs;
