@@ -2,6 +2,10 @@
 //!
 //! The scan applies deletion vectors and column mapping as it does for a query. The old files stay
 //! for time travel, and the commit fails if another writer has changed one of them.
+//!
+//! `OPTIMIZE` rewrites each file that has rows hidden by a deletion vector, and `swath compact`
+//! each small one. Partition values without an offset stay as they are logged, in a commit of their
+//! own.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap, HashSet};

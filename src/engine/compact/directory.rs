@@ -3,6 +3,9 @@
 //! ```text
 //! listing -> small files by directory -> groups that can be merged -> staged files -> commit
 //! ```
+//!
+//! Symbolic links and their targets, the files of a catalog, and files that a query would skip,
+//! such as `_SUCCESS`, are not touched.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::{self, Metadata};

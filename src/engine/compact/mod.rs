@@ -28,6 +28,7 @@ use super::runtime::shared::done;
 
 const TARGET_LEN_DEFAULT_BYTES: u64 = 128_000_000;
 /// How often a compaction starts again because another writer changed its files.
+/// Limit (Writing): Restarts of a compaction whose files another writer has changed
 const RETRIES_MAX: usize = 5;
 
 /// The options of [`crate::Engine::compact`].

@@ -7,6 +7,10 @@
 //! read as VARCHAR after it. Widening within those kinds is allowed.
 //!
 //! A write that creates or replaces a partition is not converted or refused, and gets a warning.
+//!
+//! Strings that represent values of the stored type are accepted. Partition keys are checked unless
+//! Parquet files record that the key was written from strings, and an append to one partition is
+//! checked against the whole dataset.
 
 use std::collections::HashSet;
 use std::sync::Arc;

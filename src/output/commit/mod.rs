@@ -89,6 +89,7 @@ use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use super::transaction::PendingWrites;
 
 /// The longest BATCH name whose hexadecimal encoding fits in a file name.
+/// Limit (Writing): Bytes in the `BATCH` name of a plain directory
 const BATCH_LEN_MAX: usize = 120;
 /// The prefix of staging directories in the journal.
 pub(super) const STAGE_PREFIX: &str = "stage-";

@@ -5,6 +5,9 @@
 //! with the name and the SQL type of one in the template gets the same declaration.
 //!
 //! Invariant: a template changes how values are declared, never which values are written.
+//!
+//! A column keeps its time zone, annotation, field ID and Arrow type, but not every encoding: a
+//! time in milliseconds is written in a finer unit, and a 16-bit float in 32 bits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

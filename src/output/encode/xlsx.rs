@@ -21,6 +21,7 @@ use swath_formats::excel::written::WrittenTable;
 use crate::format::{RowWriter, Sheets};
 
 const SHEET_ROWS_MAX: usize = WrittenTable::ROWS_MAX as usize;
+/// Limit (Writing): Columns of a written Excel sheet
 const SHEET_COLUMNS_MAX: usize = 16_384;
 /// Excel shows and edits numbers with this many significant digits.
 const DIGITS_MAX: usize = 15;

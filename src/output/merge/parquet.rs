@@ -1,5 +1,8 @@
 //! Merging of plain Parquet files: which of them belong together, and which of their row groups
 //! become one.
+//!
+//! A merged file keeps the physical and logical types, the field IDs and the metadata. It takes its
+//! codecs and its choice of Bloom filters from the first row group.
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,9 @@
 //!
 //! No value is parsed or formatted. Because the dialect, footer and types of a text file are
 //! detected from its content, the merged file is then read and compared with its sources.
+//!
+//! A merged file keeps the bytes of every record, and gzip or zstd compression. Compaction takes no
+//! read options, so files that need them may not be merged.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -2,6 +2,9 @@
 //!
 //! A table that was copied or moved still names the location where it was written. Paths below that
 //! location are read below the directory in which the metadata was found.
+//!
+//! That does not apply to a table from a catalog, or to one whose `write.metadata.path` is not the
+//! default. A table in an object store cannot name local files.
 
 use std::ops::Range;
 

@@ -1,4 +1,8 @@
 //! Iceberg schemas: types with field IDs, and their Arrow types and column mappings.
+//!
+//! Columns and struct fields are matched by field ID, and those of files without IDs by the name
+//! mapping. A field that a file lacks has its identity partition value, its `initial-default` or
+//! NULL.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -19,6 +19,7 @@ use crate::object_store::{Objects, shown};
 use crate::sandbox::{Sandbox, resolve_links};
 
 /// The limit for table metadata, after decompression.
+/// Limit (Reading): Size of an Iceberg metadata file, after decompression
 pub(super) const METADATA_LEN_MAX_BYTES: u64 = 512 << 20;
 pub(super) const SUFFIXES: [&str; 3] = [".metadata.json", ".gz.metadata.json", ".metadata.json.gz"];
 

@@ -102,3 +102,52 @@ impl LoadOptions {
         Ok(options)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use swath_testing::generated_docs::{check_section, table};
+
+    /// Each option of `LoadOptions::take`, with its value and its description.
+    const OPTION_DOCS: [(&str, &str); 8] = [
+        (
+            "ON_CHANGED 'action'",
+            "For a loaded file that has changed: `error` (default), `skip`, `reload` to add all its \
+             rows, or `replace` to also delete its earlier rows, which needs a column that keeps \
+             `filename`",
+        ),
+        (
+            "ON_DUPLICATE 'action'",
+            "For a file with the content of another: `warn` (default) to skip it with a warning, \
+             `skip` to record it as loaded, or `load`",
+        ),
+        (
+            "ON_UNRECORDED 'action'",
+            "For a new file whose rows another statement may have added: `warn` (default) to load \
+             it with a warning, `load`, or `record` to record it without its rows",
+        ),
+        (
+            "RECORD_FILTERED",
+            "Do not warn of a condition on partition keys or `filename` that paths alone do not \
+             decide. The files that may match count as loaded",
+        ),
+        (
+            "ON_ERROR 'action'",
+            "For a bad row: `error` (default), or `reject` to set it aside and load the others, \
+             which reads the new files twice",
+        ),
+        (
+            "REJECTS 'directory'",
+            "Where rejected rows go. Default: the location or name of the target, plus `_rejects`",
+        ),
+        ("ALLOW_NEW_COLUMNS", "Add the columns that a directory or a Delta table lacks"),
+        ("FORCE", "Load all files, including those that were loaded before"),
+    ];
+
+    #[test]
+    fn the_manual_lists_the_options() {
+        let rows = OPTION_DOCS
+            .map(|(option, description)| [format!("`{option}`"), description.to_string()]);
+        let expected = table(["Option", "Description"], rows);
+        check_section("docs/reference/options.md", "load-options", &expected);
+    }
+}

@@ -20,6 +20,7 @@ use super::actions::now_ms;
 use super::{DeltaTable, Files, LiveFile, Operation, Transaction};
 
 /// How many versions a writer tries to get.
+/// Limit (Tables): Attempts of a Delta write to commit among concurrent writers
 const ATTEMPTS_MAX: u32 = 200;
 /// How often the request for one version is sent while its outcome is unknown.
 const SENDS_MAX: u32 = 3;

@@ -18,6 +18,7 @@ use crate::object_store::{Objects, shown};
 use crate::sandbox::Sandbox;
 
 /// Ends a listing whose pages or namespaces never do.
+/// Limit (Tables): Namespaces, or pages of one listing, in an Iceberg catalog
 const REQUESTS_MAX: usize = 100_000;
 /// The properties of a table that configure its stores, and our settings for them.
 const STORE_PROPERTIES: [(&str, &str); 7] = [

@@ -31,6 +31,7 @@ use crate::object_store::Objects;
 use crate::sandbox::Sandbox;
 
 const SCHEME: &str = "iceberg://";
+/// Limit (Tables): Iceberg catalogs attached to one session
 const CATALOGS_MAX: usize = 100;
 
 /// A table in a catalog, which need not exist.

@@ -2,6 +2,9 @@
 //!
 //! Invariant: the log keeps a readable checkpoint from before the retention period, its commit and
 //! all later files. That checkpoint has the batch IDs and the load record of the deleted commits.
+//!
+//! The log is kept for at least a day, and for the retention period of the VACUUM. The sidecar
+//! files of other tools' checkpoints are not deleted.
 
 use std::time::Duration;
 
