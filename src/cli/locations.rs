@@ -16,6 +16,7 @@ use crate::console::{Interrupt, Settings, query_with_progress};
 use crate::shell::{self, OpenedTable};
 
 /// More are most likely a pattern that the system shell has expanded.
+/// Limit (Command line): Locations that one command opens as tables
 const COUNT_MAX: usize = 8;
 
 /// The arguments before the first statement or dot-command.

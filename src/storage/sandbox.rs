@@ -7,6 +7,9 @@
 //!
 //! A sandbox may exclude the hidden entries below its local directories. Statements can then name
 //! none of them, and swath itself opens only the metadata of tables.
+//!
+//! The redirects of an object store are followed only if their `https://` target is allowed too. On
+//! Windows, devices and other shares are rejected.
 
 use std::ffi::OsStr;
 use std::fs::{File, OpenOptions};

@@ -1,6 +1,10 @@
 //! `--agent`: each statement as one line of JSON on stdout, with a limited size.
 //!
 //! Invariant: the line is valid JSON, has only complete values, and says if any are missing.
+//!
+//! Types are named more exactly than in DESCRIBE (JSON, UUID and ENUM), repeated column names are
+//! numbered, and JSON values are embedded. A statement without a result, or whose rows go to a
+//! file, has no `columns`, `data` or `truncated`.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::Arc;

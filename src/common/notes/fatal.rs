@@ -1,4 +1,9 @@
 //! Fatal notes: a warning fails its statement, but only as long as that has not taken effect.
+//!
+//! Not fatal are routine notes, differences from DuckDB, notes that arise after the commit, those
+//! on the font of a chart, and those of watch mode, VACUUM, RESTORE and the files that compaction
+//! skips. An option that asks to reject, pad or truncate rows allows those notes for its own
+//! source, or on a cluster for all sources of the statement.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -33,57 +33,57 @@ use self::tally::{Tallies, Tally};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum NoteKind {
-    /// A column was read as a wider type than some file suggests.
+    /// A column was given a wider type, such as VARCHAR, so that all its values fit.
     Widened,
-    /// A column is missing in some files and NULL there.
+    /// A column is missing in some of the input and is NULL there, or was not read.
     MissingColumn,
-    /// Short rows were padded with NULL, or extra empty fields were dropped.
+    /// Short rows were padded with NULL, or extra fields were dropped.
     Padded,
     /// Words such as `NA` were read as NULL in a typed column.
     NullWord,
     /// Invalid rows were skipped, or invalid values were read as NULL.
     Rejected,
-    /// Two files of one location have the same content.
+    /// Files or batches are repeated, or were loaded before.
     Duplicate,
-    /// Files do not follow the partition layout.
+    /// The layout of directories, a table or a sheet may not be read as intended.
     Layout,
-    /// A dialect could be read in two ways.
+    /// A delimiter, header or notation was guessed, or could be read in two ways.
     Dialect,
-    /// An encoding was guessed.
+    /// A character encoding was guessed, or invalid characters were replaced.
     Encoding,
-    /// A date could be read in two orders.
+    /// Dates are ambiguous, as in the order of day and month.
     DateOrder,
-    /// Column names were made unique or invented.
+    /// Column names or JSON keys were repeated or missing, and were changed or merged.
     Renamed,
-    /// Files or directories were skipped.
+    /// Files, sheets, columns or steps of maintenance were skipped.
     Skipped,
-    /// Digits beyond what DOUBLE holds were rounded.
+    /// Values lost precision, or a result is approximate.
     Rounded,
     /// A sample of the files gave the same rows locally and on the cluster.
     Verified,
     /// A statement ran locally although a cluster is connected.
     RanHere,
-    /// A statement stored nothing, as when EXPLAIN ANALYZE runs only the query of a write.
+    /// Something was not stored or enforced, as in a dry run or for a FOREIGN KEY.
     NotWritten,
-    /// The output format cannot represent some values.
+    /// The output cannot represent some values or metadata.
     Lost,
-    /// Partial aggregates are not cached: they are too large, or the query does not allow it.
+    /// `--reuse` could not cache the partial aggregates of the query.
     NotKept,
-    /// The rules or the operators of a plan, which `SET swath.trace = on` asks for.
+    /// The rules or operators of a plan, as requested by `SET swath.trace = on`.
     Trace,
-    /// How many rows OVERWRITE or REPLACE_PARTITIONS has replaced.
+    /// OVERWRITE or REPLACE_PARTITIONS replaced existing rows.
     Replaced,
-    /// The result of a cast suggests that another conversion was meant.
+    /// A conversion may not give the intended values.
     Cast,
-    /// A statement such as `LOAD json` was accepted, and had nothing to do.
+    /// A statement or option, such as `LOAD json`, was accepted and had no effect.
     NoEffect,
-    /// A part of a transaction was committed by itself.
+    /// A change is already committed, so a rollback or a later failure cannot undo it.
     Committed,
     /// A write ran in a transaction that another thread began.
     SharedTransaction,
     /// The statement has SQL that means something else in DuckDB or another system.
     Difference,
-    /// How many rows and columns `swath diff` found to differ.
+    /// The number of rows and columns in which `swath diff` found differences.
     Compared,
 }
 

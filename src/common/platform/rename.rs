@@ -1,4 +1,7 @@
 //! Atomic renames and exchanges.
+//!
+//! Without an atomic exchange, the directory is briefly missing. Windows commits an overwrite like
+//! an append instead: hidden files stay, and new file names contain the ID of the commit.
 
 use std::fs;
 use std::io;

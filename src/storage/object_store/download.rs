@@ -3,6 +3,9 @@
 //! The first request is a GET of one byte, because many servers answer HEAD wrongly or not at all.
 //! If the server sends the whole file instead, that response is the file: it needs no length, and
 //! content that is generated for each request is read in one version.
+//!
+//! Range reads need an `ETag`, or a `Last-Modified` that is not recent. A file without a strong
+//! `ETag` is not cached, and the download of a whole file is not resumed.
 
 use std::io::{self, Write};
 use std::ops::Range;

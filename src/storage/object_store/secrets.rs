@@ -11,7 +11,9 @@ use swath_common::error::{Error, ErrorCode, Result};
 
 use super::{Objects, Settings, connect};
 
+/// Limit (Object stores): Secrets of one session
 const SECRETS_MAX: usize = 100;
+/// Limit (Object stores): Length of one value of a secret
 const VALUE_LEN_MAX_BYTES: usize = 16 << 10;
 /// The secret that `SET s3_...` changes. It comes last, and no statement can name it.
 const FROM_SETTINGS: &str = "SET";

@@ -1,5 +1,9 @@
 //! Object uploads: a single PUT or a multipart upload, so that an object appears complete or not at
 //! all.
+//!
+//! If the object may not be replaced, a single PUT is conditional, so only one of two concurrent
+//! writers succeeds. A multipart upload, or a store without conditional writes, checks just before
+//! it publishes the object. That needs read permission, and misses an object created in between.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};

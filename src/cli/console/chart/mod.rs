@@ -26,9 +26,10 @@ use swath_output::OutputFile;
 
 use self::plan::Plan;
 
-/// The number of colors in a palette.
+/// The number of colors in a palette, which color-blind readers can tell apart.
 const SERIES_MAX: usize = 8;
 /// More points than this must be aggregated first.
+/// Limit (Command line): Rows of a chart
 const POINTS_MAX: usize = 2_000_000;
 
 /// How rows are drawn.

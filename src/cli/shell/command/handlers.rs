@@ -25,7 +25,7 @@ use crate::shell::{LAST, Output, Shell};
 
 /// The default interval at which `.watch` checks for changed files.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
-/// The nesting limit of `.read`.
+/// Limit (Command line): Nesting depth of `.read`
 const DEPTH_MAX: usize = 50;
 const CHART_HEIGHT_MAX: usize = 30;
 /// Lists swath's few settings before DataFusion's many.

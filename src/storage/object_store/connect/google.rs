@@ -1,4 +1,6 @@
 //! The client for Google Cloud Storage.
+//!
+//! External accounts and the impersonation of service accounts are not supported.
 
 use std::sync::Arc;
 

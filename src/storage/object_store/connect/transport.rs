@@ -3,6 +3,11 @@
 //! A request is retried with backoff while the server throttles it or is briefly away, and fails
 //! when it has made no progress for the timeout. If no other request made progress either, the
 //! remaining requests fail at once, so that a statement over many files waits only once.
+//!
+//! Throttling (429, 503), gateway errors (502, 504) and connections that fail before the response
+//! are retried for the whole timeout. `Retry-After` is respected, and a longer one fails at once.
+//! Status 500 or 408, or a failed connection to a server that has never responded, is retried for
+//! 3 seconds of the default 45. A write that may have taken effect is not always repeated.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -33,6 +38,7 @@ use crate::sandbox::Sandbox;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(45);
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// For one request to a store with all its bytes.
+/// Limit (Object stores): Duration of one request to an object store
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
 /// The circuit breaker closes when no request has arrived for this long: the statement has ended.
 const QUIET_PERIOD: Duration = Duration::from_secs(1);

@@ -26,6 +26,7 @@ use crate::object_store::Inner;
 use crate::object_store::download::WholeResponse;
 
 /// For one request with all its bytes, which may be a whole file.
+/// Limit (Object stores): Duration of one request to a web server
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3600);
 
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
