@@ -43,6 +43,7 @@ use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions};
 /// advertised port, so it needs an address of its own.
 const PLAINTEXT_TASK_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 /// How long a starting executor waits for its scheduler.
+/// Limit (Cluster): Wait of a starting executor for its scheduler
 const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay between two attempts to reach the scheduler.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
@@ -52,6 +53,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The age at which job data in the work directory is deleted, and the interval between sweeps.
 /// Nothing else deletes the result of a client that died, and no fetch can take longer than this.
+/// Limit (Cluster): Seconds for which executors keep a result that is not yet fetched
 const JOB_DATA_TTL_SECONDS: u64 = 24 * 3600;
 const JOB_DATA_SWEEP_SECONDS: u64 = 600;
 

@@ -73,6 +73,7 @@ pub use self::task_size::WriteShape;
 pub const PORT_DEFAULT: u16 = 50050;
 /// The size limit of a message between two processes, in bytes. It must fit a plan over very many
 /// files.
+/// Limit (Cluster): Bytes of a plan or another message between two processes
 const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// Operators size their buffers by the target, which a scan with many tasks must not set.
 const TARGET_PARTITIONS_MAX: usize = 256;

@@ -1,5 +1,8 @@
 //! Result verification (`--verify-local`): runs a plan over a sample of its files both on the
 //! cluster and locally, and requires the same rows.
+//!
+//! With a LIMIT, only the numbers of rows are compared. What runs on the client or reads a shared
+//! CTE is not checked, and a volatile call such as `random()` makes the check fail.
 
 use std::sync::Arc;
 

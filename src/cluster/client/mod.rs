@@ -34,6 +34,7 @@ use super::tls::Key;
 /// The longest interval between two status requests.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// How long executors may take to register with a restarted scheduler.
+/// Limit (Cluster): Wait of a new statement for executors that its client has seen before
 const REREGISTER_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a statement waits for the scheduler to cancel its job or to delete its result.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);

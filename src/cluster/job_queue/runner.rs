@@ -18,8 +18,10 @@ use crate::tls::Key;
 const ATTEMPTS_MAX: u32 = 3;
 /// The delay before a retry, multiplied by the number of attempts so far.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
-/// How long a job that cannot be retried waits for an executor, and how often it checks.
+/// How long a job that cannot be retried waits for an executor.
+/// Limit (Cluster): Wait for an executor by a queued job that cannot be retried
 const EXECUTOR_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often it checks.
 const EXECUTOR_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Appended to the error of a failed job that is not idempotent.
 const NOT_RETRIED_NOTE: &str = "\

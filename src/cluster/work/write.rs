@@ -1,4 +1,4 @@
-//! Writes the rows of one partition to the stage of a write.
+//! Writes the rows of one partition to the staging area of a write.
 
 use std::sync::Arc;
 
