@@ -29,11 +29,14 @@ use crate::ast::inspect::{is_subquery, positional_args};
 use crate::ast::visit::walk;
 
 /// Expressions nested deeper than this are rejected before they can exhaust the stack.
+/// Limit (Queries): Nesting depth of a statement; a subquery in `FROM` counts twice
 pub(crate) const DEPTH_MAX: usize = 200;
 /// The maximum number of operators in one chain (`a + b + ...`, `x OR y OR ...`) and set operations
 /// in one statement. Each adds a level to the syntax tree.
+/// Limit (Queries): Operators in one chain, plus the set operations of the statement
 const CHAIN_LEN_MAX: usize = 1500;
 /// DataFusion's check of a plan takes twice as long for each level of subqueries in expressions.
+/// Limit (Queries): Nesting depth of subqueries in expressions
 const SUBQUERY_DEPTH_MAX: usize = 24;
 
 const MORE_TIME: &str =
@@ -41,6 +44,8 @@ const MORE_TIME: &str =
 
 fn words_max(planning_limit: Option<Duration>) -> usize {
     const WORDS_PER_SECOND: f64 = 200_000.0;
+    /// A comma, a `)` or a whitespace character counts as a quarter of a token.
+    /// Limit (Queries): Tokens in a statement, if `swath.planning_limit` is not set
     const WORDS_DEFAULT: usize = 340_000;
     planning_limit
         .map_or(WORDS_DEFAULT, |limit| (limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize)

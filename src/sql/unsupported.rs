@@ -122,6 +122,7 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
 }
 
 /// DataFusion allocates all items of an array or a sketch at once, without a memory reservation.
+/// Limit (Functions): Items of a fixed-size array, or centroids of a t-digest
 const ITEMS_MAX: i64 = 100_000;
 
 fn fixed_len(data_type: &DataType) -> i64 {

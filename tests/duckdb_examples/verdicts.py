@@ -25,27 +25,27 @@ VOLATILE = (
     r"|\b(current_(date|time|timestamp|localtime\w*)|localtime(stamp)?|USING SAMPLE|TABLESAMPLE)\b"
 )
 
-# A pattern for statements, and the words of the page of differences that explain why their values differ.
+# A pattern for statements, and the reason why their values differ. A difference that ordinary queries
+# meet also belongs in docs/reference/duckdb-differences.md.
 DELIBERATE: list[tuple[str, str]] = [
-    (r"\b(pg_timezone_names|duckdb_\w+)\b", "They describe the system"),
-    (r"\bUNPIVOT\b", "Unquoted names are folded"),
-    (r"\brow_number\(\) OVER \(\)|\barg_m(in|ax)\(.*, \d+\)", "Which of several tied rows"),
-    (r"\blist_distinct\(", "The order of `list_distinct`"),
-    (r"\bjson_extract\(|::JSON\b.*\[\d|\[\d.*::JSON\b", "Keeps the text of the value"),
-    (r"\bINTERVAL '\d+\.\d+' \w", "The fraction is kept"),
-    (r"\bTIMESTAMPTZ '[^']*\.\d{7}", "Nanoseconds, from 1677 to 2262"),
-    (r"\bTIMESTAMP '[^']*\.\d{7}", "literal with more than six decimals"),
-    (r"::TIMESTAMPTZ::VARCHAR\b", "As in RFC 3339"),
-    (r"\bprintf\('%\.d'", "`printf('%.d', 1234567)`"),
-    (r"^SELECT hash\(", "Another value, which never changes"),
-    (r"\bpg_typeof\(", "It is a synonym of `typeof`"),
-    (r"\bDESCRIBE\b|^SHOW \w+$", "`column_name` and `column_type`"),
+    (r"\b(pg_timezone_names|duckdb_\w+)\b", "These functions describe the system that runs them"),
+    (r"\bUNPIVOT\b", "Unquoted column names are folded to lower case"),
+    (r"\brow_number\(\) OVER \(\)|\barg_m(in|ax)\(.*, \d+\)", "The choice among tied rows is unspecified"),
+    (r"\blist_distinct\(", "The order of distinct values is unspecified"),
+    (r"\bjson_extract\(|::JSON\b.*\[\d|\[\d.*::JSON\b", "Extracted JSON keeps its text"),
+    (r"\bINTERVAL '\d+\.\d+' \w", "An interval keeps the fraction of its unit"),
+    (r"\bTIMESTAMPTZ '[^']*\.\d{7}", "TIMESTAMPTZ has nanoseconds"),
+    (r"\bTIMESTAMP '[^']*\.\d{7}", "A literal with more than six decimals is a TIMESTAMP_NS"),
+    (r"::TIMESTAMPTZ::VARCHAR\b", "An offset has minutes, as in RFC 3339"),
+    (r"\bprintf\('%\.d'", "A period is a precision and not a separator, as in C"),
+    (r"^SELECT hash\(", "hash has other values, which never change"),
+    (r"\bpg_typeof\(", "pg_typeof is a synonym of typeof"),
+    (r"\bDESCRIBE\b|^SHOW \w+$", "A description has two columns without swath.duckdb_names"),
     (r"^SELECT \d+ = '\d+\.\d+'", "A comparison rounds nothing"),
-    (r"^SELECT typeof\( ?json_transform\(", "Quotes a field name that is a keyword"),
-    (r"\b(format|printf)\('[^']*', BLOB\b", "A `BLOB` in `format` or `printf`"),
-    (r"\bprintf\('%''d'", "the flag asks for a thousands separator"),
+    (r"^SELECT typeof\( ?json_transform\(", "A field name that is a keyword is not quoted"),
+    (r"\b(format|printf)\('[^']*', BLOB\b", "A BLOB is decoded as UTF-8, as in a cast"),
+    (r"\bprintf\('%''d'", "The flag asks for a thousands separator, as in C"),
 ]
-DIFFERENCES_PAGE = pathlib.Path(__file__).parents[2] / "docs" / "reference" / "duckdb-differences.md"
 
 
 class Outcome(enum.Enum):
@@ -121,6 +121,6 @@ def judge_answer(example: engines.Example, answer: pyarrow.Table | str | None, i
     if difference is None:
         return Outcome.AGREES, ""
     for pattern, reason in DELIBERATE:
-        if statement.matches(pattern) and reason in DIFFERENCES_PAGE.read_text(encoding="utf-8"):
+        if statement.matches(pattern):
             return Outcome.DELIBERATE, f"{difference}\nreason: {reason}"
     return Outcome.DIFFERS, difference

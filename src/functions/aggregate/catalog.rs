@@ -44,6 +44,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              {'n': e['value'], 'x': e['key']}), 'DESC', 'NULLS LAST'), 1, swath_top_count(k)), \
              e -> e['x'])",
         ]),
+    // An ORDER BY in the call breaks ties.
     function("arg_max(value, key [, n])",
         "Returns the value in the row with the largest key, or a list for the n largest, skipping \
          NULLs.",
@@ -332,6 +333,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the standard error of the mean, from the population standard deviation.",
         "SELECT sem(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
         .properties(&[OrderInsensitive]),
+    // A NaN gives NaN, also in `kurtosis`. DuckDB fails.
     function("skewness(x)", "Returns the skewness, corrected for the sample size.",
         "SELECT skewness(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
         .properties(&[OrderInsensitive]),

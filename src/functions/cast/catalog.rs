@@ -37,6 +37,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("try_cast_to_type(value, reference)",
         "Casts a value to the type of another expression, and returns NULL if that fails.",
         "SELECT try_cast_to_type('abc', 0)"),
+    // Unlike in DuckDB, `pg_typeof` has upper case too, FLOAT is shown as REAL, and a field name
+    // that is a keyword has no quotes.
     function("typeof(value)", "Returns the name of the SQL type of a value.", "SELECT typeof(1.5)")
         .aliases(&["pg_typeof"])
         .macros(&["pg_typeof(x) AS typeof(x)"]),

@@ -4,6 +4,11 @@
 //! except for the timestamps that `timestamp_range` rejects.
 //!
 //! Numbers go through Arrow's kernel first, and only the values that it rejects are examined again.
+//!
+//! An explicit cast reads `2.5` (rounded), `1e3`, `0x1F` and `1_000` as integers, and the time
+//! `24:00:00` as the start of the next day. Intervals, BLOBs and nested values cast back from the
+//! form that CSV output has, and nested values also from DuckDB's form and from JSON. So a map
+//! entry may be `key=value` or `key: value`.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -3,6 +3,8 @@
 //!
 //! Struct fields are matched by name. A field that only the target has is NULL, and one that only
 //! the source has is dropped. Fields without names, as in `row(1, 2)`, are matched by position.
+//!
+//! At least one name must match. In `TRY_CAST`, a key that fails makes its whole map NULL.
 
 use std::sync::Arc;
 

@@ -256,6 +256,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "strftime(a, b) AS swath_by_type(b, 'datetime', strftime_value(b, a), \
              strftime_value(a, b))",
         ]),
+    // `%Z` takes names of the time zone database, and offsets. Abbreviations such as PST, which
+    // DuckDB accepts, are ambiguous.
     function("strptime(string, format)",
         "Parses a timestamp with a % format, or with the first that matches in a list of formats.",
         "SELECT strptime('15/03/2024', '%d/%m/%Y')")

@@ -10,6 +10,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 
 use super::value::too_deep;
 
+/// Limit (Functions): Nesting depth of a document in the JSON operators
 const DEPTH_MAX: usize = 200;
 
 /// Fails if the depth of a document hides the value that `function` looks for. `path` has the

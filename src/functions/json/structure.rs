@@ -10,6 +10,7 @@ use super::value::{Json, excerpt, too_deep};
 use crate::errors::quote_value;
 
 /// The planner and Arrow recurse over types, so these must be much shallower than documents.
+/// Limit (Functions): Nesting depth of the structure in `from_json`
 const TYPE_DEPTH_MAX: usize = 32;
 
 /// The structure of a value.

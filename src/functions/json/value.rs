@@ -13,6 +13,7 @@ use super::scan;
 use crate::errors::invalid_json;
 
 /// The most levels of a document, and the most steps of a path.
+/// Limit (Functions): Nesting depth of a document in JSON functions
 pub(super) const DEPTH_MAX: usize = 1000;
 /// How many characters of a document an error shows.
 const SHOWN_LEN_MAX: usize = 60;

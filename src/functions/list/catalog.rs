@@ -46,6 +46,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_compact(list)", "Removes the NULL elements.",
         "SELECT array_compact([1, NULL, 2])")
         .aliases(&["list_compact"]).properties(&[PicksValue]),
+    // Only NULL lists give NULL, as in PostgreSQL. DuckDB gives `[]`.
     function("array_concat(list, ...)", "Joins lists into one.",
         "SELECT array_concat([1], [2, 3])")
         .generic(&[List])
@@ -110,6 +111,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_histogram([1, 2, 2])")
         .aliases(&["list_histogram"])
         .properties(&[SortsItems]),
+    // A NULL list gives NULL. DuckDB gives `[]` if it is the second.
     function("array_intersect(a, b)", "Returns the distinct non-NULL elements of a that are in b.",
         "SELECT array_intersect([1, 2, 2], [2, 3])")
         .generic(&[List])
@@ -173,6 +175,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_prepend", "list_push_front"]),
     function("array_product(list)", "Multiplies the elements.", "SELECT array_product([2, 3, 4])")
         .aliases(&["list_product"]),
+    // So `array_push_front(NULL, [1])` is `[NULL, 1]`, where DuckDB gives `[[1]]`.
     function("array_push_front(list, element) or array_push_front(element, list)",
         "Adds an element at the start of the more deeply nested argument.",
         "SELECT array_push_front([1, 2], 0)"),
@@ -218,6 +221,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .generic(&[List, Item, Item, Other])
         .aliases(&["list_replace_n"])
         .properties(&[EquatesArguments]),
+    // The list and `fill` get their common type. DuckDB casts `fill`, which can round it.
     function("array_resize(list, length [, fill])",
         "Truncates a list to a length, or pads it with fill (default NULL).",
         "SELECT array_resize([1], 3, 0)")
@@ -273,6 +277,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_subtract"]).properties(&[NeedsDefaultListField]),
     function("array_sum(list)", "Adds up the elements.", "SELECT array_sum([1, 2, 3])")
         .aliases(&["list_sum"]),
+    // As in PostgreSQL and unlike DuckDB, nested lists are flattened, a NULL separator gives NULL,
+    // and a list of only NULLs gives `''`.
     function("array_to_string(list, separator [, null_string])",
         "Joins the elements with a separator; NULLs are skipped unless null_string is given.",
         "SELECT array_to_string([1, NULL, 3], '-')")
@@ -298,6 +304,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_var_samp(list)", "Returns the sample variance of the elements.",
         "SELECT array_var_samp([1, 3])")
         .aliases(&["list_var_samp"]),
+    // Only NULL lists give NULL. DuckDB gives `[]`.
     function("arrays_zip(list, ...)", "Combines lists by position into a list of structs.",
         "SELECT arrays_zip([1, 2], ['a', 'b'])")
         .aliases(&["array_zip", "list_zip"]),

@@ -4,6 +4,8 @@
 //! `swath_break_ties` keeps the type of `x`, and truncates the exact numbers that lie halfway and
 //! must be rounded toward zero. It rounds floating-point numbers completely, because `round` could
 //! scale them differently and miss a tie.
+//!
+//! Scaling can also create a tie: `round_even(0.075::DOUBLE, 2)` is 0.08, and 0.07 in DuckDB.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! Right shift: `x >> n` is 0 if `n` is outside the width of `x`, as in DuckDB. DataFusion would
 //! shift by `n` modulo the width.
+//!
+//! The result has the type of `x`. DuckDB shifts in the type of `n` if that is wider, which differs
+//! for a negative `x`.
 
 use datafusion::arrow::array::{AsArray, Decimal128Array};
 use datafusion::arrow::compute::{binary, cast};

@@ -92,6 +92,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("jaro_similarity(a, b)",
         "Returns the Jaro similarity, from 0 (nothing in common) to 1 (equal).",
         "SELECT jaro_similarity('lamp', 'lump')"),
+    // Two empty strings are equal, and so give 1. DuckDB gives 0.
     function("jaro_winkler_similarity(a, b)",
         "Returns the Jaro-Winkler similarity, from 0 to 1, which favors a common prefix.",
         "SELECT jaro_winkler_similarity('lamp', 'lump')"),
@@ -156,6 +157,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT octet_length('café')")
         .aliases(&["strlen"])
         .macros(&["strlen(x) AS octet_length(x)"]),
+    // A negative count repeats characters, as in PostgreSQL. DuckDB ignores it.
     function("overlay(string PLACING replacement FROM start [FOR count])",
         "Replaces the characters at a position with another string.",
         "SELECT overlay('lamp' PLACING 'u' FROM 2)"),
@@ -222,6 +224,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("sparkline(list)",
         "Draws a list of numbers as a row of small bars, with a gap for NULL.",
         "SELECT sparkline([1, 4, 2, 8])"),
+    // As in PostgreSQL and unlike DuckDB, an empty separator does not split, and n = 0 fails.
     function("split_part(string, separator, n)",
         "Returns the nth part of a split string; a negative n counts from the end.",
         "SELECT split_part('a,b,c', ',', -1)"),
@@ -229,6 +232,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT starts_with('swath', 'sw')")
         .aliases(&["prefix"])
         .macros(&["prefix(x, y) AS starts_with(x, y)"]),
+    // A NULL separator gives NULL. DuckDB gives the whole string.
     function("string_split(string, separator)",
         "Splits a string into a list; an empty separator splits it into characters.",
         "SELECT string_split('a,b', ','), string_split('ab', '')")
@@ -238,6 +242,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "str_split(x, separator) AS split_text(x, separator)",
             "split(x, separator) AS split_text(x, separator)",
         ]),
+    // As in PostgreSQL and unlike DuckDB, a NULL separator splits into characters, and an empty
+    // string gives `[]`.
     function("string_to_array(string, separator [, null_string])",
         "Splits a string into a list in which parts equal to null_string are NULL.",
         "SELECT string_to_array('a,-,c', ',', '-')")

@@ -3,6 +3,10 @@
 //!
 //! Placeholders follow `format` in Python and fmtlib, and `printf` in C. A comma adds thousands
 //! separators.
+//!
+//! Unlike in DuckDB, a DECIMAL is rounded as by `round` and its precision counts decimal places, a
+//! BLOB is decoded as UTF-8, NaN has no sign, and `%x` of -2 is `-2`. As in C, `%'d` asks for
+//! commas and `%.d` for no separator.
 
 use std::sync::Arc;
 
@@ -350,6 +354,7 @@ impl FormatSpec {
 }
 
 /// A larger width or precision is rejected, because it could exhaust the memory.
+/// Limit (Functions): Width or precision in `format` and `printf`
 const WIDTH_MAX: usize = 10_000;
 
 /// Parses the leading digits, or 0 if there are none. Also returns the rest.

@@ -6,6 +6,8 @@
 //! crate accepts is not changed. In both, `\w`, `\d`, `\s` and `\b` follow Unicode.
 //!
 //! Invariant: translating a translation changes nothing, so it can be embedded in another pattern.
+//!
+//! So additions of the crate, such as `(?x)`, work. `\C`, `\p{Cs}` and repeated group names fail.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

@@ -20,6 +20,7 @@ use crate::errors::quote_value;
 /// A compiled pattern can take megabytes.
 const RECENT_MAX: usize = 8;
 /// Fits `\w{1000}`, which has the largest count that RE2 accepts.
+/// Limit (Functions): Size of a compiled regular expression, in MiB
 const SIZE_MAX_MIB: usize = 64;
 /// A fifth of the default limit, because sizes are estimated.
 const SMALL_MAX_BYTES: usize = 2 << 20;

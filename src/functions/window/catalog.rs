@@ -18,6 +18,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the value in the first row of the frame; it is also an aggregate.",
         "SELECT x, first_value(x) OVER (ORDER BY x) FROM range(1, 5) t(x)")
         .properties(&[PicksValue, OrderSensitive, KeepsCanonicalNan]),
+    // The value and the default get their common type, so structs have the fields of both. DuckDB
+    // keeps the type of the value.
     function("lag(x [, offset [, default]])",
         "Returns the value offset rows (default 1) before this row in the partition.",
         "SELECT x, lag(x) OVER (ORDER BY x) FROM range(1, 5) t(x)")

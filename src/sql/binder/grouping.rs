@@ -24,7 +24,8 @@ use super::unnest::plan_unnests;
 use super::{Binder, Interrupt, Result};
 use crate::ast::inspect::{args_of_call, as_identifier, unparenthesized};
 
-/// The most keys in a CUBE, whose grouping sets double with each.
+/// The grouping sets double with each key.
+/// Limit (Queries): Keys in a `CUBE`
 pub(crate) const CUBE_KEYS_MAX: usize = 12;
 const SETS_MAX: usize = 1 << CUBE_KEYS_MAX;
 

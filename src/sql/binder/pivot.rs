@@ -30,7 +30,7 @@ use crate::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, with
 use crate::parser::parse_with;
 use crate::types::logical::LogicalType::Variant;
 
-/// The most combinations of values that become columns.
+/// Limit (Queries): Values of a `PIVOT`, or their combinations for several keys
 const VALUES_MAX: usize = 1000;
 
 impl Binder<'_> {

@@ -191,6 +191,7 @@ struct Binder<'a> {
 }
 
 /// A statement that inlines more views than this is assumed to have a cycle of views.
+/// Limit (Queries): References to views in a statement, including those within views
 const VIEWS_MAX: usize = 1000;
 
 impl VisitorMut for Binder<'_> {

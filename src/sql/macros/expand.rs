@@ -39,6 +39,7 @@ use crate::statement::Statement;
 use crate::statement::table_names::without_main;
 
 /// A statement that needs more expansions than this is assumed to call a recursive macro.
+/// Limit (Queries): Macro expansions in a statement
 const EXPANSIONS_MAX: usize = 10_000;
 /// How deep nested macros are searched for aggregates.
 const NESTING_MAX: usize = 8;

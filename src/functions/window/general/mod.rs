@@ -12,6 +12,8 @@
 //!
 //! `start` and `end` are the offsets of a ROWS or GROUPS frame, and the boundary values of a RANGE
 //! frame, or its constant intervals if the key is a timestamp. What a call does not have is NULL.
+//!
+//! The offset of a RANGE frame is not rounded to the type of the sort key.
 
 mod aggregate;
 mod fill;

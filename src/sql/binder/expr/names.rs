@@ -23,7 +23,8 @@ use crate::statement::table_names::{
 };
 use crate::types::logical::{LogicalType, with_logical_type};
 
-/// The most aliases that one expression may stand for. Each may double the one before it.
+/// Each alias may double the one before it.
+/// Limit (Queries): Aliases that one expression expands to
 const ALIAS_COUNT_MAX: usize = 200;
 
 /// What the references to aliases have expanded to.
