@@ -27,6 +27,7 @@ const PAIRS_MAX: usize = 100;
 const FILES_PER_THREAD_MIN: usize = 256;
 /// A dataset of fewer files is not taken for a table that was split into small parts.
 const PARTS_MIN: usize = 5;
+/// Parts up to these sizes may be equal by chance, if their names differ only in numbers or IDs.
 const SMALL_CSV_DATA_MAX_BYTES: u64 = 1024;
 const SMALL_PARQUET_ROWS_MAX: u64 = 100;
 /// For the formats that repeat or pad their metadata.

@@ -18,11 +18,15 @@ use super::skip::SkipReason;
 use super::{Listing, Skipped};
 use crate::{REQUESTS_MAX, in_parallel};
 
+/// Limit (Reading): Members of a ZIP archive, including those of nested archives
 const MEMBERS_MAX: usize = 200_000;
-/// How many levels of archives there may be, including the outermost.
+/// Limit (Reading): Levels of nested ZIP archives, including the outermost
 const DEPTH_MAX: usize = 3;
+/// Limit (Reading): Expanded size of the members read from one ZIP archive
 const EXPANDED_LEN_MAX_BYTES: u64 = 250_000_000_000;
 /// Tables compress by a factor of 3 to 50; a file of one repeated byte compresses by 1,000.
+///
+/// Limit (Reading): Compression ratio of a ZIP archive that expands to more than 250 MB
 const RATIO_MAX: u64 = 200;
 /// The ratio of a smaller archive is not checked, since reading it takes little time.
 const RATIO_CHECKED_MIN_BYTES: u64 = 250_000_000;

@@ -6,11 +6,15 @@
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_storage::object_store;
 
+/// Limit (Reading): Paths from a brace expansion
 const BRACES_MAX: usize = 100_000;
+/// Limit (Reading): Paths from a brace expansion after a wildcard
 const WALKS_MAX: usize = 5000;
-/// The limit on the total length of the expanded paths.
+/// Limit (Reading): Total length of the paths from a brace expansion
 const BRACES_LEN_MAX_BYTES: usize = 64 << 20;
 /// Four times the maximum length of a path on Linux.
+///
+/// Limit (Reading): Length of a location
 const LOCATION_LEN_MAX_BYTES: usize = 16 << 10;
 
 /// Expands `{a,b}` and `{1..9}` (with leading zeros kept), also nested.

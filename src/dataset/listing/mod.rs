@@ -70,6 +70,8 @@ use super::file_selection::INSPECTED_FILES_MAX;
 use super::transaction::FileTransaction;
 
 /// More files than this in one location are most likely a mistake.
+///
+/// Limit (Reading): Files in one location
 pub(crate) const FILES_MAX: usize = 2_000_000;
 
 /// The name of standard input as a table and as a file.

@@ -2,6 +2,7 @@
 //! `_started_ID` but not `_committed_ID`.
 //!
 //! Such parts are read, with a warning, because a marker can also be lost when files are copied.
+//! The markers are not read, so parts that a later job has replaced get no warning.
 
 use std::collections::HashSet;
 

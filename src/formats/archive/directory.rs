@@ -16,6 +16,8 @@ use crate::source_file::SourceFile;
 /// The directory is read in blocks of this length, each of which is one request to an object store.
 const BLOCK_LEN_BYTES: u64 = 256 * 1024;
 /// Bounds the time and memory that are spent before the members can be counted.
+///
+/// Limit (Reading): Size of the list of members of a ZIP archive
 const DIRECTORY_LEN_MAX_BYTES: u64 = 50_000_000;
 
 /// The contents of an archive. Paths are relative and separated by `/`.

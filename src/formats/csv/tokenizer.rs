@@ -35,6 +35,8 @@ pub(crate) enum Malformed {
 
 /// The maximum number of fields. A field takes 24 times the memory of its delimiter, and no
 /// statement over this many columns could be planned.
+///
+/// Limit (Reading): Fields in a CSV record
 pub(crate) const FIELDS_MAX: usize = 250_000;
 
 /// How an unpaired quote is interpreted.

@@ -15,6 +15,8 @@ use super::range::Position;
 use super::workbook::limit_error;
 
 /// The limit for the values of one sheet, including the delimiters between empty cells.
+///
+/// Limit (Reading): Size of the values of one sheet, as CSV
 pub(super) const TEXT_LEN_MAX_BYTES: usize = 1 << 30;
 const MILLIS_PER_DAY: f64 = 86_400_000.0;
 /// The serial numbers of the years 100 to 9999.

@@ -13,6 +13,8 @@ use super::range::{CellRange, Position};
 use super::sheet::{Sheet, find_cell};
 
 /// The limit for the data cells that the merged ranges of a sheet cover.
+///
+/// Limit (Reading): Merged cells of one sheet that `fill_merged` fills
 const COVERED_CELLS_MAX: usize = 1 << 25;
 
 /// Gives the value of each merged range to its empty cells.

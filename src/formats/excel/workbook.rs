@@ -25,6 +25,8 @@ use crate::compression::Compression;
 use crate::source_file::SourceFile;
 
 /// A workbook is held in memory while it is read.
+///
+/// Limit (Reading): Size of a workbook
 const FILE_LEN_MAX_BYTES: u64 = 512 << 20;
 
 /// An open workbook of any format.

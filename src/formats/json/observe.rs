@@ -19,6 +19,8 @@ use crate::text::type_inference::Evidence;
 /// Deeper values are read as JSON strings.
 const NESTING_MAX: usize = 64;
 /// A file with more distinct top-level keys is rejected, because each key is a column.
+///
+/// Limit (Reading): Distinct top-level keys in a JSON file that is read as columns
 pub(super) const COLUMNS_MAX: usize = 20_000;
 /// The only column of a file whose records are not objects, named as in DuckDB.
 pub(super) const VALUE_COLUMN: &[u8] = b"json";

@@ -18,6 +18,8 @@ use crate::{FileLayout, FormatDetails, FormatOptions};
 
 /// At most this much is inspected without proof that a sample lacks anything. Otherwise a
 /// misspelled name could download a whole bucket.
+///
+/// Limit (Reading): JSON of pipes and remote objects that is searched for a named column
 const SEARCH_LEN_MAX_BYTES: u64 = 1 << 30;
 /// The sample of an object that is read only in part grows to this multiple of what was read.
 const GROWTH_FACTOR: usize = 4;

@@ -14,7 +14,7 @@ use wide::u8x16;
 
 use self::key_predictor::{KeyPredictor, Slot, first_slot};
 
-/// The deepest nesting of objects and arrays that is accepted.
+/// Limit (Reading): Nesting depth of a JSON file that is read as columns
 pub(super) const DEPTH_MAX: usize = 1000;
 
 /// The kind of a JSON value.

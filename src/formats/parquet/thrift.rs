@@ -1,6 +1,6 @@
 //! A reader for the Thrift compact protocol, in which footers and page headers are encoded.
 
-/// The maximum nesting depth of groups. A list takes two levels.
+/// Limit (Reading): Nesting depth of a Parquet schema, in which a list counts as two levels
 pub(super) const DEPTH_MAX: usize = 500;
 const TRUE: u8 = 1;
 pub(super) const FALSE: u8 = 2;

@@ -24,6 +24,8 @@ const MARK: &str = "swath:variant";
 /// The fields that the struct may have.
 pub(super) const PARTS: [&str; 3] = ["metadata", "value", "typed_value"];
 /// The library validates and copies values recursively.
+///
+/// Limit (Reading): Nesting depth of a `VARIANT` value in a Parquet file
 const DEPTH_MAX: usize = 128;
 
 /// The note for a column that contains VARIANT values.

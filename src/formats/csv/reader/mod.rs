@@ -50,6 +50,8 @@ use crate::{ReadRequest, Wanted};
 
 const BUFFER_LEN_BYTES: usize = 256 * 1024;
 /// The default maximum record length. A longer record most likely has an unclosed quote.
+///
+/// Limit (Reading): Length of a CSV record or JSON object; `max_line_size` changes it
 pub const RECORD_LEN_MAX_BYTES: usize = 64 * 1024 * 1024;
 /// A batch ends after this much input, even if few rows have passed the prefilter.
 const BATCH_TEXT_LEN_MAX_BYTES: u64 = 16 * 1024 * 1024;

@@ -1,6 +1,8 @@
 //! Needless quotes, by which the CSV writer marks a data row that looks like a total or a remark.
 //!
-//! They mean nothing in a file that quotes all of its strings.
+//! They mean nothing in a file that quotes all of its strings. The writer also quotes a header that
+//! looks like data, and a number of a total whose label needs quotes anyway. A small result is
+//! marked only if a row would be lost.
 
 use serde::{Deserialize, Serialize};
 use swath_common::table_words::total_label;

@@ -20,6 +20,8 @@ use super::number_format::NumberFormat;
 use super::range::{CellRange, Position};
 
 /// The limit for all members of a workbook's ZIP container together.
+///
+/// Limit (Reading): Expanded size of a workbook
 pub(super) const EXPANDED_LEN_MAX_BYTES: u64 = 2 << 30;
 
 /// What is known about the cells of one sheet besides their values.
