@@ -11,6 +11,280 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! The library prints only for a COPY to stdout and in a cluster executor, and uses the allocator
+//! of your program. Apart from the temporary directory, HTTP proxies and trusted certificates, it
+//! takes configuration from environment variables only if you ask.
+//!
+//! # Features
+//!
+//! | Feature | Provides | Crates that it adds |
+//! |---|---|--:|
+//! | `cloud` | Object stores and HTTP | 71 |
+//! | `cluster` | The cluster client, scheduler and executor | 74 |
+//! | `delta` | Delta Lake tables; implies `cloud` | 90 |
+//! | `excel` | Reading and writing Excel workbooks | 13 |
+//! | `iceberg` | Reading Iceberg tables and REST catalogs; implies `cloud` | 95 |
+//! | `server` | `swath::server`, for PostgreSQL and Flight SQL clients | 67 |
+//! | `shell` | The `swath` binary | 63 |
+//!
+//! All are enabled by default. Features share crates: on Linux, `cargo tree` lists 304 without
+//! features and 544 with all. `examples/lean` is a crate that uses none.
+//!
+//! # Compatibility
+//!
+//! The crate re-exports `arrow`, `chrono`, `datafusion` and `object_store`, so you need not match
+//! their versions. All 0.1 releases are compatible, including the major versions of those crates.
+//! That excludes the wording of messages, and what this documentation does not show. Enums such as
+//! [`ErrorCode`] gain variants, so a `match` needs a default arm.
+//!
+//! # Examples
+//!
+//! `docs/guide/use-rust.md` covers queries, parameters, typed rows and errors. The directory
+//! `examples` has whole programs.
+//!
+//! ## Configuration
+//!
+//! [`EngineBuilder`] sets limits, the sandbox, caches, credentials and defaults.
+//!
+//! ```rust
+//! use std::time::Duration;
+//!
+//! fn main() -> swath::Result<()> {
+//!     let engine = swath::Engine::builder()
+//!         .memory("1GB")?
+//!         .threads(2)
+//!         .timeout(Duration::from_secs(60))
+//!         .csv_option("delim", "|")?
+//!         .build()?;
+//!     assert_eq!(engine.query("FROM 'testdata/traps/pipes.txt'")?.row_count(), 2);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Catalogs and transactions
+//!
+//! A catalog is a directory that keeps tables between runs. A [`Transaction`] rolls back when it is
+//! dropped without a commit.
+//!
+//! ```rust
+//! use swath::{Engine, TransactionStatus};
+//!
+//! fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let directory = tempfile::tempdir()?;
+//!     let engine = Engine::builder().catalog(directory.path()).build()?;
+//!     engine.query("CREATE TABLE stock (item VARCHAR PRIMARY KEY, amount INTEGER)")?;
+//!
+//!     let session = engine.session();
+//!     let transaction = session.transaction()?;
+//!     transaction.query("INSERT INTO stock VALUES ('pen', 10), ('ink', 4)")?;
+//!     assert_eq!(session.transaction_status(), TransactionStatus::Changed);
+//!     assert_eq!(engine.query("FROM stock")?.row_count(), 0);
+//!     transaction.commit()?;
+//!
+//!     let later = Engine::builder().catalog(directory.path()).build()?;
+//!     assert_eq!(later.query("FROM stock")?.row_count(), 2);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Sessions
+//!
+//! Each [`Session`] has its own registered tables.
+//!
+//! ```rust
+//! fn main() -> swath::Result<()> {
+//!     let engine = swath::Engine::open()?;
+//!     let session = engine.session();
+//!     session.register("sales", "testdata/sales")?;
+//!
+//!     let regions = session.query("SELECT DISTINCT region FROM sales")?;
+//!     session.register_batches("regions", regions.batches().to_vec())?;
+//!     assert_eq!(session.query("FROM regions")?.row_count(), 4);
+//!     assert!(engine.query("FROM regions").is_err());
+//!     Ok(())
+//! }
+//! ```
+//!
+//! [`SessionOptions`] restrict what it may do.
+//!
+//! ```rust
+//! fn main() -> swath::Result<()> {
+//!     let options = swath::SessionOptions::default().read_only(true).memory_bytes(100_000_000);
+//!     let session = swath::Engine::open()?.session_with(options.restricted(true));
+//!     let refusal = session.query("COPY (SELECT 1) TO 'one.csv'").err();
+//!     assert_eq!(refusal.map(|error| error.code()), Some(swath::ErrorCode::ReadOnlySession));
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Arrow
+//!
+//! A stream can become a `RecordBatchReader`, and a reader can become a table.
+//!
+//! ```rust
+//! fn main() -> swath::Result<()> {
+//!     let engine = swath::Engine::open()?;
+//!     let reader = engine.query_stream("FROM range(10)")?.into_reader();
+//!     engine.default_session().register_reader("numbers", reader)?;
+//!     assert_eq!(engine.query("SELECT count(*) FROM numbers")?.scalar::<u64>()?, 10);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! Any statement can read registered batches, and a parameter can be a location.
+//!
+//! ```rust
+//! use std::sync::Arc;
+//! use swath::arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
+//! use swath::params;
+//!
+//! fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let ids: ArrayRef = Arc::new(Int64Array::from(vec![1, 2]));
+//!     let names: ArrayRef = Arc::new(StringArray::from(vec!["pen", "ink"]));
+//!     let batch = RecordBatch::try_from_iter([("id", ids), ("name", names)])?;
+//!
+//!     let session = swath::Engine::open()?.session();
+//!     session.register_batches("new_items", vec![batch])?;
+//!     let directory = tempfile::tempdir()?;
+//!     let table = directory.path().join("items").display().to_string();
+//!     let values = params! { "table" => table, "name" => "pad" };
+//!
+//!     session.query_with("COPY new_items TO $table (FORMAT delta, APPEND)", &values)?;
+//!     session.query_with("INSERT INTO $table VALUES (3, $name)", &values)?;
+//!     assert_eq!(session.query_with("FROM $table", &values)?.row_count(), 3);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Positional parameters
+//!
+//! Their values are given in order.
+//!
+//! ```rust
+//! use swath::{params, positional_params};
+//!
+//! fn main() -> swath::Result<()> {
+//!     let engine = swath::Engine::open()?;
+//!     let sql = "SELECT value FROM 'queries/seeds/pairs.csv' WHERE id = $key";
+//!     assert_eq!(engine.query_with(sql, &params! { "key" => 2 })?.row_count(), 4);
+//!
+//!     let sql = "FROM read_csv(?) WHERE id IN ? LIMIT ?";
+//!     let values = positional_params!["queries/seeds/pairs.csv", vec![1, 2], 3];
+//!     assert_eq!(engine.query_with(sql, &values)?.row_count(), 3);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Writing results
+//!
+//! A result can be written in any [`OutputFormat`].
+//!
+//! ```rust
+//! use swath::OutputFormat;
+//!
+//! fn main() -> swath::Result<()> {
+//!     let stream = swath::Engine::open()?.query_stream("SELECT 1 AS id, 'a,b' AS name")?;
+//!     let mut csv = Vec::new();
+//!     let report = stream.write_to(&mut csv, OutputFormat::Csv)?;
+//!     assert_eq!(csv, b"id,name\n1,\"a,b\"\n");
+//!     assert_eq!(report.row_count, 1);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Describing a statement
+//!
+//! [`Session::describe`] gives the schema and the parameters without running the statement.
+//!
+//! ```rust
+//! use swath::{Handle, Params, params};
+//!
+//! fn main() -> swath::Result<()> {
+//!     let session = swath::Engine::open()?.session();
+//!     let statement = session.parse("FROM 'queries/seeds/pairs.csv' WHERE id = $key")?.remove(0);
+//!     let description = session.describe(&statement, &Params::new())?;
+//!     assert_eq!(description.parameters()[0].name, "key");
+//!     assert_eq!(description.schema().field(1).name(), "value");
+//!
+//!     let statement = statement.with_expected_schema(description.schema().clone());
+//!     let stream = session.run(&statement, &params! { "key" => 2 }, &Handle::default())?;
+//!     assert_eq!(stream.schema(), description.schema());
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Functions
+//!
+//! Closures can be scalar and aggregate functions.
+//!
+//! ```rust
+//! fn main() -> swath::Result<()> {
+//!     let session = swath::Engine::open()?.session();
+//!     session.register_function("from_radix", |digits: &str, radix: u32| {
+//!         i64::from_str_radix(digits, radix)
+//!     })?;
+//!     session.register_aggregate(
+//!         "sum_of_squares",
+//!         || 0.0,
+//!         |sum: &mut f64, value: f64| *sum += value * value,
+//!         |sum, other| *sum += other,
+//!         |sum| *sum,
+//!     )?;
+//!     println!("{}", session.query("SELECT sum_of_squares(from_radix('ff', 16))")?);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Async
+//!
+//! The async methods work on any runtime, because the engine has its own threads. Dropping a future
+//! cancels its statement.
+//!
+//! ```rust
+//! use futures::TryStreamExt;
+//!
+//! #[tokio::main]
+//! async fn main() -> swath::Result<()> {
+//!     let engine = swath::Engine::open()?;
+//!     println!("{}", engine.query_async("SELECT count(*) FROM 'testdata/sales'").await?);
+//!
+//!     let stream = engine.query_stream_async("FROM 'testdata/sales'").await?;
+//!     let mut batches = std::pin::pin!(stream.into_stream());
+//!     while let Some(batch) = batches.try_next().await? {
+//!         println!("{} rows", batch.num_rows());
+//!     }
+//!     Ok(())
+//! }
+//! ```
+//!
+//! ## Cancellation and progress
+//!
+//! A [`Handle`] works from any thread.
+//!
+//! ```rust
+//! use std::{thread, time::Duration};
+//! use swath::{AnswerStream, Engine, ErrorCode, Handle, Params};
+//!
+//! fn main() -> swath::Result<()> {
+//!     let engine = Engine::open()?;
+//!     let handle = Handle::default();
+//!     let monitor = handle.clone();
+//!     thread::spawn(move || {
+//!         thread::sleep(Duration::from_millis(200));
+//!         if let Some(progress) = monitor.progress() {
+//!             println!("{} of {} tasks done", progress.tasks_done, progress.task_count);
+//!         }
+//!         monitor.cancel();
+//!     });
+//!
+//!     let sql = "SELECT sum(x % 7) FROM range(1000000000000) t(x)";
+//!     let stream = engine.default_session().query_stream(sql, &Params::new(), &handle);
+//!     let error = stream.and_then(AnswerStream::collect_all).unwrap_err();
+//!     assert_eq!(error.code(), ErrorCode::QueryCanceled);
+//!     Ok(())
+//! }
+//! ```
 
 #[cfg(feature = "shell")]
 #[doc(hidden)]

@@ -69,6 +69,9 @@ class Connection(Exports):
 
         `params` is a sequence for `?` and `$1`, or a mapping for `$name`. A write has taken effect
         when this returns; a large query continues as its rows are read.
+
+        A `dict` value is a STRUCT, so it must be non-empty and have string keys. An `int` or `Decimal` has at most 38
+        digits.
         """
         last = self._last_cursor()._state.execution
         if last and not last.has_ended:
@@ -82,6 +85,8 @@ class Connection(Exports):
         """A lazy relation, which later SQL can name by its variable. Nothing runs until it is read.
 
         A statement that only changes a setting runs at once, and gives a relation without rows.
+
+        Writes are refused; use `sql`. SET, USE, INSTALL, LOAD and a PRAGMA without a result count as settings.
         """
         session = self._open_session()
         with with_sql(query):
@@ -137,7 +142,25 @@ class Connection(Exports):
         return self._last_cursor().fetchmany(size)
 
     def register(self, name: str, frame: object) -> None:
-        """Makes a data frame or a relation a read-only table of this connection, replacing an earlier one."""
+        """Makes a data frame or a relation a read-only table of this connection, replacing an earlier one.
+
+        Unlike a variable, it can be used in views, macros, prepared statements and the SQL functions `query` and
+        `query_table`. These rules apply to both:
+
+        A statement converts the columns of a pandas or Polars frame that it uses. Unused pandas columns of objects
+        other than strings also take time. Without pyarrow, a pandas frame is converted whole, which is slow.
+
+        Lazy frames and datasets are read in batches by each scan. Comparisons with integers, strings and dates can skip
+        the partitions of a dataset. What Polars and pyarrow buffer does not count against `memory`. A stream is first
+        read to its end, beyond 16 MiB into a temporary file.
+
+        In pandas, NaN is NULL, unless an `ArrowDtype` or nullable float column holds it as a value. Periods and UUID
+        objects are strings. Categories that are not ordered strings are read as their values. A named index level that
+        differs from a column of the same name is skipped, with a note. The type of a column of objects depends on all
+        of its values, and a mixture that no type holds is an error if the statement uses the column.
+
+        Results and relations keep ENUM, JSON and UUID, and pyarrow's JSON and UUID columns have these types.
+        """
         session, source = self._open_session(), self._to_input(name, frame)
         with self._lock:
             self.unregister(name)
@@ -175,6 +198,12 @@ class Connection(Exports):
         side_effects: bool = False,
     ) -> None:
         """Makes a Python function a scalar function of this connection, replacing an earlier one.
+
+        Some types, such as `Decimal`, `UUID` and `dict`, need SQL names. JSON, UUID and ENUM are treated as VARCHAR.
+        Floating-point results are rounded to their type, except in map keys. A dictionary is a MAP or a STRUCT. A MAP
+        result needs pyarrow, as does a STRUCT whose keys are not in the declared order.
+
+        Outside `try(...)`, an exception fails the statement. Ctrl-C usually stops it after the current call.
 
         Args:
             argument_types: SQL type names or Python types; by default, the function's annotations.
@@ -403,6 +432,12 @@ def connect(
     variables: bool = True,
 ) -> Connection:
     """Starts an engine and returns a DB-API 2.0 connection to it.
+
+    Connections to ":memory:name" also share settings, registered frames and functions, and cannot start a transaction.
+    They must have the same options, apart from `variables` and `progress`.
+
+    `config` also takes DuckDB's `access_mode`. With `read_only`, temporary views and registered frames still work.
+    Progress appears after two seconds. Up to eight concurrent statements get `threads` threads each.
 
     Args:
         catalog: The directory that stores tables, views and macros. By default they are in memory.

@@ -24,6 +24,9 @@ class Relation(Rows):
     """A query with its parameters, and with the frames and relations that it named when it was made.
 
     Each method runs it again, on the files and tables as they are then.
+
+    `len` runs a count, also as part of `list`. A relation of another connection, or one with DESCRIBE, SUMMARIZE or
+    SHOW, is run to its end by each statement that names it, or once by `register`.
     """
 
     __module__ = "swath"

@@ -33,6 +33,8 @@ class Result(Rows):
     Iteration, `batches` and `__arrow_c_stream__` run in bounded memory, so they use up a result of
     more than 100,000 rows. `len` and SQL that names the result keep all rows, in a temporary file
     if there are many; nothing uses the result up after that.
+
+    `list` and writing a file also keep the rows. Beyond 16 MiB, the file is in `spill_dir`. An empty result is true.
     """
 
     __module__ = "swath"

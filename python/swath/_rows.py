@@ -45,6 +45,9 @@ class Exports(abc.ABC):
 
         With `categories`, an ENUM has ordered categories, not strings. By default, only one that has the
         categories of a pandas frame in the query does.
+
+        A decimal column holds `Decimal` objects if a value could lose digits, the scale is above 22 or the precision is
+        above 38.
         """
         labels = map(_logical.to_labels, self._logical_types())
         known = self._frame_categories() if categories is None else []
@@ -58,7 +61,11 @@ class Exports(abc.ABC):
     def pl(self, *, lazy: Literal[True]) -> polars.LazyFrame: ...
 
     def pl(self, *, lazy: bool = False) -> Any:
-        """The rows as a Polars DataFrame, or as a LazyFrame over one."""
+        """The rows as a Polars DataFrame, or as a LazyFrame over one.
+
+        It fails for decimals wider than 38 digits, and for intervals that are nested or have months or nanoseconds,
+        other than differences of timestamps.
+        """
         return _export.to_polars(self._read_all(), lazy)
 
     def arrow(self) -> pyarrow.Table:
@@ -66,11 +73,19 @@ class Exports(abc.ABC):
         return _export.to_arrow(self._read_all(large_strings=True))
 
     def fetchall(self) -> list[Row]:
-        """The rows as tuples of Python values."""
+        """The rows as tuples of Python values.
+
+        A result includes the rows that were already fetched. A MAP with nested keys is a list of pairs, and a
+        difference of timestamps is always a `timedelta`. It fails for a date outside the years 1 to 9999, and warns if
+        it drops nanoseconds.
+        """
         return _values.rows(self._read_all())
 
     def fetchnumpy(self) -> dict[str, Any]:
-        """A NumPy array for each column name. A column with a NULL is a masked array."""
+        """A NumPy array for each column name. A column with a NULL is a masked array.
+
+        It needs pyarrow.
+        """
         return _export.to_numpy(self._read_all(large_strings=True))
 
     def to_arrow_reader(self, batch_size: int = 1_000_000) -> pyarrow.RecordBatchReader:

@@ -1,4 +1,8 @@
-"""`DataFrame.to_sql` on a plain connection, to which pandas sends the SQL of SQLite."""
+"""`DataFrame.to_sql` on a plain connection, to which pandas sends the SQL of SQLite.
+
+Integers, floats and booleans get 64-bit columns. `CREATE TABLE t AS FROM frame` keeps booleans, decimals and time
+zones, and is faster.
+"""
 
 from __future__ import annotations
 

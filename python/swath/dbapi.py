@@ -2,6 +2,9 @@
 
 Unlike with `swath.connect`, the count of a write is not a result set, closing twice is an error,
 and `executemany` inserts rows in batches.
+
+A batch has up to about a million values. The count of a write is in `rowcount`, and the exceptions are also attributes
+of a connection.
 """
 
 from __future__ import annotations

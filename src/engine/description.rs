@@ -61,6 +61,10 @@ impl Session {
     /// Files are inspected as for a query, and subqueries that the plan depends on are evaluated,
     /// such as the values of a PIVOT.
     ///
+    /// The type of a parameter without a value is inferred from a context such as `id = $key`. The
+    /// schema can change when the statement runs, for example if a value far down in a CSV file
+    /// widens its column. [`Statement::with_expected_schema`] makes a query fail instead.
+    ///
     /// # Errors
     /// When the query in the statement cannot be planned, or reads a pipe.
     pub fn describe(&self, statement: &Statement, params: &Params) -> Result<Description> {

@@ -17,6 +17,9 @@ use super::session::Session;
 /// Runs SQL over files. It is `Clone + Send + Sync`, has its own runtime, and also works inside
 /// another one.
 ///
+/// Clones share the default session, and so its transaction. Give each thread or task its own
+/// [`Engine::session`].
+///
 /// ```
 /// # use swath_engine as swath;
 /// # fn main() -> swath::Result<()> {

@@ -20,6 +20,8 @@ use super::session::Session;
 use super::statements::effect::Effect;
 
 /// Bounds the depth and the size of a syntax tree that the parser has not seen as a whole.
+///
+/// Limit (Queries): Lazy relations that one relation is built from
 const QUERIES_MAX: usize = 100;
 
 impl Session {

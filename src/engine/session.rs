@@ -40,6 +40,13 @@ use super::statements::effect::{Effect, effect_of};
 use super::watch::Watch;
 
 /// Tables, views and settings that persist between statements. Cheap to clone.
+///
+/// A session has its own settings and temporary objects, and shares the catalog, threads, memory
+/// limit and caches of its engine.
+///
+/// Its clones share one transaction. A blocking write that joins the transaction of another thread
+/// gets the note `shared_transaction`. `BEGIN` and `COMMIT` wait for the running writes of the
+/// session, and `ROLLBACK` cancels them.
 #[derive(Clone)]
 pub struct Session {
     /// Dropped before the engine, whose files it may still hold.
@@ -150,6 +157,10 @@ impl Session {
     }
 
     /// [`Session::query_with`] for async code. Dropping the future cancels the statement.
+    ///
+    /// A dropped write fails its transaction. Outside a transaction, a write that has begun to
+    /// commit completes, and any other changes nothing. To have both a result and a handle, start a
+    /// stream and call [`AnswerStream::collect_async`].
     ///
     /// # Errors
     /// As [`Session::query_with`].
@@ -450,6 +461,8 @@ impl Session {
     }
 
     /// What a statement would change if it ran now.
+    ///
+    /// `nextval` counts as a read.
     pub fn effect(&self, statement: &Statement) -> Effect {
         effect_of(&self.catalog, &statement.parsed)
     }

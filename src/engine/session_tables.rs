@@ -83,6 +83,8 @@ impl Session {
 
     /// Gives a location a name, as `CREATE TEMP VIEW name AS SELECT * FROM 'location'` does.
     ///
+    /// It replaces a temporary view of that name.
+    ///
     /// # Errors
     /// When the location cannot be read.
     pub fn register(&self, name: &str, location: &str) -> Result<()> {
@@ -134,6 +136,8 @@ impl Session {
     }
 
     /// Removes a registered table, if there is one of that name.
+    ///
+    /// For a view, such as one from [`Session::register`], run `DROP VIEW`.
     pub fn deregister(&self, name: &str) {
         if let Ok(Some(table)) = self.catalog.context().deregister_table(TableReference::bare(name))
         {

@@ -9,6 +9,10 @@ use super::results::answer::Answer;
 use super::session::Session;
 
 /// An open transaction; see [`Session::transaction`]. It has the methods of its session.
+///
+/// [`Transaction::commit`] and [`Transaction::rollback`] block. In async code, run `COMMIT` with
+/// [`Session::query_async`]. After the error code `SerializationFailure`, run the transaction
+/// again.
 #[derive(Debug)]
 #[must_use = "the transaction is rolled back when this is dropped"]
 pub struct Transaction {

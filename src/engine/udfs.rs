@@ -28,6 +28,13 @@ impl Session {
     /// The result is NULL where an argument is NULL, unless the closure takes an `Option` there. If
     /// it returns an error or panics, the statement fails with [`ErrorCode::FunctionFailed`].
     ///
+    /// The closure can have up to four arguments. Inside `TRY`, its failure gives NULL.
+    ///
+    /// These rules apply to all registered functions. Names are case-insensitive, and most built-in
+    /// names are reserved; later releases will not reserve more. The functions run locally, even on
+    /// a cluster. A session that has registered one uses neither the aggregate cache nor the stored
+    /// results of materialized views.
+    ///
     /// # Errors
     /// When a built-in function has that name.
     pub fn register_function<Types: 'static>(
@@ -77,6 +84,9 @@ impl Session {
     /// with `init` and adds values with `update`. `merge` combines the states of tasks, in any
     /// order, and `finish` gives the result. NULLs are skipped unless `update` takes an `Option`.
     ///
+    /// The state must serialize and deserialize with `postcard`. The function does not support
+    /// `ORDER BY` in its call, `DISTINCT` beside other aggregates, or a sliding window frame.
+    ///
     /// # Errors
     /// When a built-in function has that name.
     pub fn register_aggregate<S: AggregateState, A: FunctionArgument, R: FunctionResult>(
@@ -119,6 +129,8 @@ impl Session {
     }
 
     /// Registers a DataFusion scalar function.
+    ///
+    /// Unlike the other methods, it does not check whether the name is reserved.
     pub fn register_udf(&self, function: ScalarUDF) {
         self.catalog.record_udf();
         self.catalog.context().register_udf(match lower_case_alias(function.name()) {

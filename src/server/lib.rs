@@ -104,6 +104,8 @@ impl ServerBuilder {
 
     /// Commits each statement when it ends, even between `BEGIN` and `COMMIT`. An error then does
     /// not end the block, and a `ROLLBACK` after a write fails.
+    ///
+    /// It does not affect Flight SQL.
     #[must_use]
     pub fn autocommit(mut self, is_on: bool) -> Self {
         self.autocommits = is_on;
@@ -120,6 +122,8 @@ impl ServerBuilder {
 
     /// Offers the transaction calls of Flight SQL. A client that turns autocommit off, as ADBC for
     /// Python does by default, must then commit its changes.
+    ///
+    /// Their isolation level is `READ COMMITTED`.
     #[must_use]
     pub fn flight_transactions(mut self, is_on: bool) -> Self {
         self.has_flight_transactions = is_on;
@@ -149,6 +153,11 @@ impl ServerBuilder {
     }
 
     /// Requires TLS for all connections, with a certificate chain and a private key in PEM format.
+    ///
+    /// The key must be RSA of 2,048 to 4,096 bits, P-256, P-384 or Ed25519. SCRAM offers channel
+    /// binding unless the certificate is signed with Ed25519 or Ed448. If it is signed with
+    /// SHA-224, SHA-3, or RSA-PSS and a hash other than SHA-256, clients need
+    /// `channel_binding=disable`.
     ///
     /// # Errors
     /// When either is invalid, or they do not belong together.

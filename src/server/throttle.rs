@@ -12,9 +12,11 @@ use parking_lot::Mutex;
 use super::Limits;
 use super::client::Login;
 
+/// Attempts are delayed once there have been more failures in a row than this.
 const FREE_FAILURES: u32 = 3;
 const DELAY_STEP: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(2);
+/// This long without a failure ends the delay, as a successful login does.
 const FORGET_AFTER: Duration = Duration::from_secs(10 * 60);
 const RECORDS_MAX: usize = 4096;
 

@@ -2,6 +2,9 @@
 
 A connection begins the transaction with its first write. Until it ends, the others read the committed
 state, and their writes wait. The engine says what each statement does, and detects lost updates.
+
+For that check, every statement that can update or remove rows counts as a change, including DROP TABLE, ALTER TABLE and
+an overwrite of files.
 """
 
 from __future__ import annotations

@@ -64,6 +64,20 @@ class ExecutionContext(DefaultExecutionContext):
 
 
 class SwathDialect(ReflectingDialect):
+    """The dialect of `swath://` URLs. The shared `swath.Connection` is `connection.connection.driver_connection`.
+
+    `read_only`, `config` and `storage_options` can only be passed in `connect_args`. Statements can name files and
+    the caller's data frames. Inserts are usually batched; updates and deletes of objects run one statement for each
+    row. Dividing `Numeric` values gives 20 decimal places.
+
+    The sequence of an autoincrement key has a name such as `pets__id__seq`. Inserting an explicit key does not
+    advance it. Dropping a reflected table keeps it if the key is not an integer or names its own `Sequence`.
+
+    The inspector reports schemas, tables, views, sequences, columns, defaults, comments, primary keys, unique
+    constraints and checks. A reflected JSON column gives strings, and a STRUCT or MAP column the values of
+    `fetchall`.
+    """
+
     name = "swath"
     driver = "swath"
 

@@ -253,6 +253,8 @@ impl Drop for AnswerStream {
 }
 
 /// A whole result in memory. It displays as a table.
+///
+/// The table has up to 40 rows; [`Answer::write_to`] writes all of them.
 #[derive(Debug, Clone)]
 pub struct Answer {
     schema: SchemaRef,
@@ -286,7 +288,7 @@ impl Answer {
     }
 
     /// The number of rows that an INSERT, UPDATE, DELETE, MERGE, TRUNCATE or COPY wrote or changed.
-    /// `None` for other statements, and for a COPY that returns statistics.
+    /// `None` for other statements, with RETURNING, and for a COPY that returns statistics.
     pub fn rows_affected(&self) -> Option<u64> {
         if self.origin.gives_count { self.scalar().ok() } else { None }
     }

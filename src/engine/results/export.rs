@@ -64,6 +64,8 @@ impl AnswerStream {
     /// Writes the rest of the stream, and flushes `out`. The table formats hold all rows in
     /// memory to align them; the others do not.
     ///
+    /// For files, prefer COPY, which has options and leaves no files when it fails.
+    ///
     /// # Errors
     /// When the statement or the output fails. What was written until then is incomplete.
     pub fn write_to(self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {

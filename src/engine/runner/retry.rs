@@ -26,12 +26,12 @@ use crate::runtime::cancel::Cancellation;
 use crate::runtime::executor::Executor;
 use crate::runtime::planning_timeout::PlanningTimer;
 
-/// How often a statement is retried because an inferred type was too narrow.
+/// Limit (Reading): Restarts of a statement because an inferred type was too narrow
 const WIDENINGS_MAX: usize = 200;
 
-/// How often a statement is retried because files changed under it or a cluster lost its job.
+/// Limit (Reading): Restarts of a statement because files changed or a cluster lost its job
 const CHANGES_MAX: usize = 5;
-/// How often a write is retried because another one committed first.
+/// Limit (Writing): Retries of a write because another one committed first
 const CONFLICTS_MAX: usize = 100;
 /// The longest wait before such a retry.
 const BACKOFF_MAX_MS: u64 = 500;

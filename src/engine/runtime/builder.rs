@@ -311,6 +311,10 @@ impl EngineBuilder {
     /// Makes each data file and each subdirectory with data files in this directory a table. Its
     /// name is the file name in lower case, without the extension unless two names would then be
     /// equal. Other tables and views of the same name hide it.
+    ///
+    /// These are not tables: `.txt` files, archives, subdirectories without a data file among their
+    /// first 10,000 entries, and names that start with `_`, contain one of `*?[{'`, or differ only
+    /// in case.
     #[must_use]
     pub fn table_directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.table_directory = Some(directory.into());

@@ -21,6 +21,8 @@ use super::shared::Inner;
 const RELEASE_DELAY: Duration = Duration::from_millis(20);
 
 /// Cancels a statement and reports its progress, from any thread. Cheap to clone.
+///
+/// A canceled handle stays canceled. Dropping an unfinished stream or future cancels its handle.
 #[derive(Clone)]
 pub struct Handle(Arc<HandleState>);
 

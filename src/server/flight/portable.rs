@@ -1,4 +1,6 @@
 //! Conversion of results to the Arrow types that every client can read.
+//!
+//! String and binary views become plain strings and binary values, and dictionaries their values.
 
 use std::sync::Arc;
 

@@ -1,6 +1,9 @@
 //! Portals: statements with bound parameters, and their execution.
 //!
 //! Invariant: rows have the types that were announced for them, or the statement fails first.
+//!
+//! The exception is an integer column that widens up to BIGINT in a statement with parameters. That
+//! fails only at a value that does not fit, with SQLSTATE 22003.
 
 use std::sync::Arc;
 
@@ -19,7 +22,7 @@ use crate::error::{ClientError, Result, sqlstate};
 use crate::limits::CURSORS_MAX;
 use crate::log::LogEntry;
 
-/// The most portals of a connection, including those that have ended.
+/// Limit (Server): Portals of one connection, including those that have ended
 const PORTALS_MAX: usize = 10_000;
 
 /// Together they can hold as much as this many of the largest messages.

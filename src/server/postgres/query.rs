@@ -1,4 +1,6 @@
 //! A statement that the engine runs, with its parameters in the order of the protocol.
+//!
+//! A name that is a variable of the session is not a parameter.
 
 use std::sync::OnceLock;
 
@@ -17,6 +19,7 @@ use crate::error::{ClientError, Result, sqlstate};
 /// The protocol counts parameters in 16 bits.
 const PARAMETERS_MAX: usize = u16::MAX as usize;
 
+/// Limit (Server): Statements in one query string
 const STATEMENTS_MAX: usize = 10_000;
 
 /// The text of one message from the client.

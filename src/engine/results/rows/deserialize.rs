@@ -20,6 +20,10 @@ impl<'a> Row<'a> {
     /// and strings can be enum variants. Dates and times are passed as ISO 8601 strings. A JSON
     /// value is parsed, unless it is read as a string.
     ///
+    /// By default, a struct ignores extra columns, and an `Option` field without a column is
+    /// `None`. The types of chrono need its `serde` feature. `TimeDelta` and `ScalarValue` can be
+    /// read only with [`Row::get`].
+    ///
     /// # Errors
     /// When a required field has no column, or cannot hold its value.
     pub fn deserialize<T: Deserialize<'a>>(&self) -> Result<T> {

@@ -35,6 +35,9 @@ use super::ValueRef;
 /// | `Vec<T>` | Lists |
 /// | `Option<T>` | NULL, and what `T` reads |
 /// | `ScalarValue` | Any value, including NULL |
+///
+/// An integer must also fit `i128`. `f64` reads every DECIMAL of up to 15 digits. To allow
+/// rounding, cast in the query. Implement this trait to read your own types.
 pub trait FromSql<'a>: Sized {
     /// Converts a value. An implementation for another type starts from [`ValueRef::get`].
     ///

@@ -3,6 +3,11 @@
 //! A query that reads only system tables is translated to swath's dialect and runs in a second,
 //! read-only session. That session gets the tables, views and functions that the query names.
 //! Users' queries are never translated.
+//!
+//! `pg_catalog` does not list functions, constraints other than keys, defaults, comments,
+//! dependencies or sizes. Temporary tables are listed in the schema in which they were created, and
+//! only for their own connection. In `information_schema`, a materialized view is a view, and
+//! `views.definition` has the whole statement.
 
 mod activity;
 mod definitions;

@@ -1,4 +1,8 @@
 //! The options of COPY.
+//!
+//! They are those of PostgreSQL 15, without `WHERE`. `ENCODING` can be `UTF8`, `LATIN1`, `LATIN2`,
+//! `LATIN9`, or `WIN1250` to `WIN1258`, but only `UTF8` with `binary`. A delimiter, quote or escape
+//! must be a tab, a space or ASCII punctuation.
 
 use std::borrow::Cow;
 

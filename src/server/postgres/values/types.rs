@@ -1,4 +1,6 @@
 //! The PostgreSQL type of each Arrow type, and the description of result columns.
+//!
+//! In a query of the system catalog, UINTEGER is `oid`.
 
 use std::fmt;
 
