@@ -29,6 +29,7 @@ pub const ABANDONED_AGE: std::time::Duration = std::time::Duration::from_secs(7 
 /// How many prefixes above an object are checked. Each costs one request per format.
 const PREFIXES_MAX: usize = 8;
 /// The same for a read, which is more frequent and less harmful. Partitions do not count.
+/// Tables on web servers are not detected.
 const READ_PREFIXES_MAX: usize = 4;
 /// For how many locations of a read the prefixes are checked concurrently.
 const SEARCHES_MAX: usize = 16;

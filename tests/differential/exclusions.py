@@ -48,7 +48,7 @@ DIFFERENCES = [
     (STATISTICS, "abs(number($*)) > 1e6"),
     ("fill", "has_type($1, 'DATE|TIMESTAMP_M?S')"),
 
-    # docs/reference/duckdb-differences.md lists these.
+    # docs/reference/duckdb-differences.md or a comment at the function lists these.
     ("sum|wavg", "abs(number($*)) > 1e16"),
     ("list_sum", "abs(number($0)) > 9e18"),
     ("corr|regr_slope", "isnan($0)"),

@@ -6,7 +6,9 @@
 //!
 //! Globs prune at once. Filters are known only after planning, which needs a schema, so a deferred
 //! walk lists the first and the last branch and leaves the other directories to the scans (see
-//! `dataset::unlisted`).
+//! `dataset::unlisted`). A LIMIT of up to 100,000 rows inspects only that sample and the files that
+//! it needs. DESCRIBE, an unknown name, or an alias that a column of another file could hide makes
+//! all files be inspected.
 
 use std::collections::HashSet;
 use std::sync::Arc;

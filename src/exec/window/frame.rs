@@ -2,6 +2,9 @@
 //!
 //! The starts and ends of the frames only decrease where an offset depends on the calendar: at a
 //! few month ends and clock changes. Sliding aggregates then start over.
+//!
+//! A RANGE frame needs its whole partition in memory if its offset has months, or days in a zone
+//! other than UTC, or if it is over nanosecond timestamps and extends to the end where NULLs sort.
 
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::compute::kernels::numeric::{add, sub};

@@ -67,7 +67,7 @@ fn parse_definition(parser: &mut Parser<'_>) -> Checked<SecretAction> {
     let or_replace = parser.parse_keywords(&[OR, REPLACE]);
     if parser.parse_one_of_keywords(&[PERSISTENT, TEMP, TEMPORARY]) == Some(PERSISTENT) {
         let hint = "omit PERSISTENT; for credentials that last, set AWS_PROFILE or the variables \
-                    of docs/object-stores.md#credentials";
+                    of docs/reference/object-stores.md#credentials";
         return refuse(Error::unsupported("a persistent secret").hint(hint), start);
     }
     parser.expect_keyword_is(SECRET)?;
