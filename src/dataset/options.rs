@@ -904,6 +904,10 @@ mod tests {
     #[test]
     fn the_manual_lists_every_read_option() {
         let header = ["Option", "Value", "Formats", "Default", "Description", "Aliases"];
-        check_section("docs/reference/options.md", "read-options", &table(header, OPTIONS.iter().map(row)));
+        check_section(
+            "docs/reference/options.md",
+            "read-options",
+            &table(header, OPTIONS.iter().map(row)),
+        );
     }
 }

@@ -10,7 +10,7 @@ pub(super) const PREPARED_STATEMENTS_MAX: usize = 1000;
 /// Limit (Server): Open cursors or unread results of one connection
 pub(super) const CURSORS_MAX: usize = 32;
 
-/// Limit (Server): Bytes in the name of a prepared statement, a cursor or a savepoint
+/// Limit (Server): Length of the name of a prepared statement, a cursor or a savepoint
 pub(super) const NAME_BYTES_MAX: usize = 1024;
 
 /// The connections that administrators may have beyond [`Limits::connections`].

@@ -31,7 +31,7 @@ use crate::runtime::shared::Inner;
 ///
 /// Limit (Server): Temporary views, macros, variables and prepared statements of a session
 const DEFINITIONS_MAX: usize = 1000;
-/// Limit (Server): Bytes in the temporary definitions of a session
+/// Limit (Server): Size of the temporary definitions of a session
 pub(super) const DEFINITION_BYTES_MAX: usize = 8_000_000;
 
 pub(crate) struct SessionCatalog {

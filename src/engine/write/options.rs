@@ -316,6 +316,10 @@ mod tests {
         let rows = super::OPTION_DOCS.map(|(name, value, description)| {
             [format!("`{}`", format!("{name} {value}").trim()), description.to_string()]
         });
-        check_section("docs/reference/options.md", "copy-options", &table(["Option", "Description"], rows));
+        check_section(
+            "docs/reference/options.md",
+            "copy-options",
+            &table(["Option", "Description"], rows),
+        );
     }
 }

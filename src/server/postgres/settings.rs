@@ -33,7 +33,7 @@ const MESSAGE_LEVELS: &[&str] = &[
     "error",
 ];
 
-/// Limit (Server): Bytes in the value of a PostgreSQL setting
+/// Limit (Server): Length of the value of a PostgreSQL setting
 const VALUE_BYTES_MAX: usize = 1024;
 
 /// The parameters whose values are sent to the client whenever they change.

@@ -14,7 +14,6 @@ use super::connection::Connection;
 use super::settings::{DEFAULT_ISOLATION, DEFAULT_READ_ONLY, ISOLATION, READ_ONLY, Settings};
 use crate::error::{ClientError, Result, sqlstate};
 
-/// Limit (Server): Savepoints in one transaction of a PostgreSQL client
 const SAVEPOINTS_MAX: usize = 1000;
 
 #[derive(Debug)]

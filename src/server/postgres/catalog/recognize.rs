@@ -20,7 +20,7 @@ use crate::postgres::values::types;
 
 /// A longer text is not taken for a catalog query. This bounds the depth of its tree.
 ///
-/// Limit (Server): Bytes in a query of `pg_catalog`
+/// Limit (Server): Length of a query of `pg_catalog`
 const SQL_BYTES_MAX: usize = 32 << 10;
 
 /// The tables of `information_schema` that the engine has itself.
