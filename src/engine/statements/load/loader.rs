@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Field;
+use datafusion::arrow::datatypes::{Field, Schema};
 use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
@@ -341,6 +341,28 @@ impl Loader {
             planner.executor.notes.add_tagged(NoteKind::NotWritten, NoteTag::Routine, message);
         }
         Ok(())
+    }
+
+    /// Names the new columns that are strings for lack of values, which makes later numbers strings.
+    pub(super) fn report_empty_columns(&self, planner: &Planner<'_>, written: &Schema) {
+        let Some(dataset) = &self.selection.dataset else { return };
+        let is_new_string = |name: &str| {
+            written.field_with_name(name).is_ok_and(|it| it.data_type().is_string())
+                && !planner.expected_columns.iter().any(|it| it.name().eq_ignore_ascii_case(name))
+        };
+        let columns = dataset.schema.fields().iter().enumerate().filter(|(idx, field)| {
+            dataset.columns.get(*idx).is_some_and(|it| it.has_no_values)
+                && is_new_string(field.name())
+        });
+        let names = Vec::from_iter(columns.map(|(_, field)| format!("`{}`", field.name())));
+        if !names.is_empty() {
+            let message = format!(
+                "no values in {}; stored as VARCHAR, as later numbers and dates there will be; for \
+                 other types, declare them with CREATE TABLE before the first load",
+                format_first(names.into_iter(), 5)
+            );
+            planner.executor.notes.add_tagged(NoteKind::Widened, NoteTag::Routine, message);
+        }
     }
 
     pub(super) fn report_outcome(&self, planner: &Planner<'_>, row_count: u64) {

@@ -129,6 +129,7 @@ async fn load_files(
     let (loader, write) = loader.plan(planner, columns, make_plan).await?;
     let Some(mut write) = write else { return finish_empty(planner, &loader).await };
     write.target.add_new_columns(&write.schema)?;
+    loader.report_empty_columns(planner, &write.schema);
     write.target.set_load(loader.to_load());
     let staged = write.stage(planner).await.map_err(|error| loader.name_files(error))?;
     loader.prepare_commit(planner).await?;
