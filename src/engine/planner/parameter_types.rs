@@ -141,11 +141,11 @@ fn record_common_types(
             let mut expect = |expr: &LogicalExpr, of: &DataType| record_value(types, expr, of);
             match expr {
                 LogicalExpr::Not(operand) => expect(operand, &DataType::Boolean),
-                LogicalExpr::BinaryExpr(BinaryExpr { left, op, right }) => {
-                    if op.is_logic_operator() || op.supports_propagation() {
-                        expect(left, &type_of(right));
-                        expect(right, &type_of(left));
-                    }
+                LogicalExpr::BinaryExpr(BinaryExpr { left, op, right })
+                    if op.is_logic_operator() || op.supports_propagation() =>
+                {
+                    expect(left, &type_of(right));
+                    expect(right, &type_of(left));
                 }
                 LogicalExpr::Case(case) => {
                     let compared = case.expr.as_deref().map_or(DataType::Boolean, type_of);
@@ -182,14 +182,19 @@ fn alternatives(expr: &LogicalExpr) -> Vec<&LogicalExpr> {
 /// Gives a type to the parameters that can be the value of a column of a plan.
 fn record_column(types: &mut ParameterTypes, plan: &LogicalPlan, index: usize, to: &DataType) {
     match plan {
-        LogicalPlan::Projection(it) => match &it.expr[index].clone().unalias_nested().data {
-            LogicalExpr::Column(column) => {
-                if let Some(index) = it.input.schema().maybe_index_of_column(column) {
-                    record_column(types, &it.input, index, to);
-                }
+        LogicalPlan::Projection(it) => {
+            let (expr, input) = (it.expr[index].clone().unalias_nested().data, it.input.schema());
+            // A set operation casts a column without a type to the type of the other side.
+            let is_untyped = |expr: &LogicalExpr| expr.get_type(input).is_ok_and(|it| it.is_null());
+            let (expr, to) = match &expr {
+                LogicalExpr::Cast(it) if is_untyped(&it.expr) => (&*it.expr, it.field.data_type()),
+                other => (other, to),
+            };
+            match expr.try_as_col().and_then(|column| input.maybe_index_of_column(column)) {
+                Some(index) => record_column(types, &it.input, index, to),
+                None => record_value(types, expr, to),
             }
-            other => record_value(types, other, to),
-        },
+        }
         LogicalPlan::Values(it) => {
             it.values.iter().for_each(|row| record_value(types, &row[index], to))
         }

@@ -105,7 +105,7 @@ def test_strict_mode_infers_the_types_of_more_parameters(serve, tmp_path, is_str
         "SELECT ARRAY[v, $1] FROM t": ["int4"],
         "UPDATE t SET v = coalesce($1, v), day = coalesce($2, day) WHERE id = $3": ["int4", "date", "int4"],
         "INSERT INTO t (id, day) SELECT $1, $2": ["int4", "date"],
-        "INSERT INTO t (id, v) VALUES ($1, coalesce($2, 0))": ["int4", "int4"],
+        "INSERT INTO t (id, v) VALUES ($1, coalesce($2, 0))": ["int4", "int8"],
         "INSERT INTO t (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET v = $2": ["int4", "int4"],
         "INSERT INTO t (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET v = t.v + $2": ["int4", "int4"],
         "MERGE INTO t USING (SELECT 1 AS id) s ON t.id = s.id WHEN MATCHED THEN UPDATE SET day = $1": ["date"],
