@@ -62,8 +62,7 @@ pub(super) fn open(
 
 /// A name that is easy to type: `model_output` for `hub/model-output`.
 fn choose_name(location: &str, taken: &[String]) -> String {
-    let resolved =
-        matches!(Path::new(location).file_name(), None).then(|| canonicalize(location).ok());
+    let resolved = Path::new(location).file_name().is_none().then(|| canonicalize(location).ok());
     let base = stem(resolved.flatten().as_deref().and_then(Path::to_str).unwrap_or(location));
     let base = base.replace(|letter: char| !letter.is_alphanumeric(), "_");
     let numbered = (2..).map(|number| format!("{base}_{number}"));

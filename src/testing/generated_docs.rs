@@ -1,7 +1,7 @@
 //! Keeps the generated sections of the manual in sync with the code.
 //!
 //! A section lies between `<!-- begin generated NAME -->` and `<!-- end generated NAME -->`.
-//! `SWATH_UPDATE_DOCS=1 cargo test --lib` rewrites the sections that differ.
+//! `SWATH_UPDATE_DOCS=1 cargo test` rewrites the sections that differ.
 
 /// Fails unless the section `name` of a page is as expected. `path` starts at the repository.
 pub fn check_section(path: &str, name: &str, expected: &str) {
@@ -17,7 +17,7 @@ pub fn check_section(path: &str, name: &str, expected: &str) {
     if std::env::var_os("SWATH_UPDATE_DOCS").is_some() {
         std::fs::write(file, current).expect("the page is writable");
     } else {
-        assert!(page == current, "{path} is out of date: run SWATH_UPDATE_DOCS=1 cargo test --lib");
+        assert!(page == current, "{path} is out of date: run SWATH_UPDATE_DOCS=1 cargo test");
     }
 }
 

@@ -11,9 +11,11 @@ use std::sync::Arc;
 use object_store::ObjectStoreExt;
 use object_store::memory::InMemory;
 
-/// The path of a file of the repository. Cargo runs a unit test in the directory of its crate.
+/// The path of a file of the repository. Cargo runs a test in the directory of its crate, which is
+/// the root or a directory of `src`.
 pub fn repository_path(path: &str) -> PathBuf {
-    Path::new("../..").join(path)
+    let is_root = Path::new("Cargo.lock").exists();
+    Path::new(if is_root { "." } else { "../.." }).join(path)
 }
 
 /// An in-memory store with these objects.

@@ -18,8 +18,8 @@ pub(super) fn try_cast_hint(target: &str) -> String {
 pub(super) fn hint_cast(error: Error, value: &str, target: &str) -> Error {
     let is_integer = INTEGER_TYPES.contains(&target);
     if is_usual_null_word(value) {
-        let hint =
-            "in files this value is read as NULL unless nullstr is set; test it with x IS NOT NULL";
+        let hint = "among the numbers or dates of a file this value is read as NULL by default; \
+                    test it with x IS NOT NULL";
         return error.hint(hint).hint(try_cast_hint(target));
     }
     if target == "DATE" && !date_formats(value).is_empty() {
