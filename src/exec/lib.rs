@@ -56,6 +56,8 @@ pub mod spill;
 pub mod spool;
 #[warn(missing_docs, reason = "`swath` re-exports from it")]
 pub mod stage_graph;
+#[cfg(test)]
+mod testing;
 pub mod unnest;
 pub mod unpivot;
 pub mod window;

@@ -48,6 +48,8 @@ mod rule;
 mod shortcuts;
 mod size_checks;
 pub mod synthetic_scan;
+#[cfg(test)]
+mod testing;
 pub mod thresholds;
 pub mod trace;
 mod tree;

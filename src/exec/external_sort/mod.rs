@@ -11,6 +11,8 @@ mod merge_exec;
 mod permutation;
 mod run;
 mod sorter;
+#[cfg(test)]
+mod tests;
 mod top_n;
 
 use std::fmt;

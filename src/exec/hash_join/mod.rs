@@ -19,6 +19,8 @@ mod probe;
 mod secondary;
 mod spill;
 mod task;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 use std::sync::Arc;

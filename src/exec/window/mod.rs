@@ -33,6 +33,8 @@ mod sorted_runs;
 mod spill;
 mod streaming;
 mod task;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 use std::sync::Arc;

@@ -648,3 +648,6 @@ fn unsupported_in_subquery(what: &str) -> DataFusionError {
         .hint("compute it for all rows in the FROM clause, and join on the correlated columns")
         .into()
 }
+
+#[cfg(test)]
+mod tests;

@@ -360,3 +360,6 @@ impl Extractor<'_> {
         Ok(Some(scan))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -684,3 +684,6 @@ impl CostModel {
 fn crosses(left: Set, right: Set, one: Set, other: Set) -> bool {
     (left & !one == 0 && right & !other == 0) || (left & !other == 0 && right & !one == 0)
 }
+
+#[cfg(test)]
+mod tests;

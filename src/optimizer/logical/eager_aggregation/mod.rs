@@ -262,3 +262,6 @@ fn insert(
         }
     }))
 }
+
+#[cfg(test)]
+mod tests;
