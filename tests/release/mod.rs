@@ -8,6 +8,7 @@ use std::process::{Command, Output, Stdio};
 
 use crate::support::{isolated_swath, scratch_copy};
 
+mod acdc59b9;
 mod api;
 mod cli;
 mod e084418;
@@ -41,4 +42,33 @@ fn stdout(dir: &Path, args: &[&str]) -> String {
     let output = run(dir, args);
     assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim_end().to_string()
+}
+
+/// The rows that a script prints as CSV, separated by `|`, or the code of its error.
+fn outcome(dir: &Path, sql: &str) -> String {
+    let args = ["--catalog", "catalog", "--notes", "json", "--format", "csv", "--no-header", sql];
+    let output = run(dir, &args);
+    if output.status.success() {
+        return String::from_utf8_lossy(&output.stdout).trim_end().replace('\n', "|");
+    }
+    let reports = json_lines(&output.stderr);
+    let code = reports.iter().find_map(|report| report["error_code"].as_str());
+    code.expect("an error code").to_string()
+}
+
+fn json_lines(bytes: &[u8]) -> Vec<serde_json::Value> {
+    let text = String::from_utf8_lossy(bytes);
+    text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+}
+
+/// Checks the [`outcome`] of each script in order, once for each table, whose name replaces
+/// `$table`. Each table gets its own copy of the fixtures.
+fn check_scripts(fixtures: &str, tables: &[&str], steps: &[(&str, &str)]) {
+    for table in tables {
+        let fixtures = scratch_copy(fixtures);
+        for (sql, expected) in steps {
+            let sql = sql.replace("$table", table);
+            assert_eq!(outcome(fixtures.path(), &sql), *expected, "{sql}");
+        }
+    }
 }

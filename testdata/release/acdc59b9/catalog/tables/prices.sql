@@ -1,0 +1,3 @@
+CREATE TABLE "Prices" (
+    "Ticker" VARCHAR
+);

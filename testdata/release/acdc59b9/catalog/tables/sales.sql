@@ -1,0 +1,11 @@
+CREATE TABLE sales (
+    "id" BIGINT,
+    amount BIGINT,
+    shop VARCHAR,
+    "source" VARCHAR
+);
+-- loaded: 2c~Jt9gFUAAAAAAAAAAeQHCFkAAAAAAAAAA
+-- loaded: 3~0FkEjRGWYgjcq49ZP9gVFj3NF-YSqoGzuNsDpq0dVlDzBGQmQwtA2OPkBz-8RnfMuCyR8JnpzO6Z6Znp17d2QSb7ccLcq49ZP9gVFmCcAsYtTU3RAQAAAAFWeQ9zMQ7p6P56SZBZRbcRxLzF7Uve1DANlq6zhyAotSd9MYk0gFrjR7JBxrxGd8y4LJHwmenJ6pnpmelLKYxe6zC90v56SZBZRbcRHWQa6aYeu3oBAAAAAQ
+-- loaded: 3~0FkEjRGWYgjcq49ZP9gVFj2Nc4C3I_jlLbmWFJDgrQp8EUccIhwdMOPkBz-8RnfMuCyR8JnpzO6Z6Znp17d2QSb7ccLcq49ZP9gVFi8vyd5i_k3RAgAAAAE
+-- data: sales-01a2e131f4c4759093f219fd57ebaea8.parquet
+-- data: sales-01a2e131f4ca7101a3aad163339a84dc.parquet

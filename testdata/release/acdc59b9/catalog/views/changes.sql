@@ -1,0 +1,1 @@
+CREATE VIEW changes AS FROM diff(sales, (FROM sales WHERE id = 1), key => 'id');
