@@ -13,6 +13,7 @@ mod operators;
 mod planning;
 mod project;
 mod release;
+mod rounds;
 /// The server, with clients in Rust. `.ci/server-clients` runs those in other languages.
 mod server;
 /// The sqllogictest files, under several settings.
@@ -23,3 +24,7 @@ mod support;
 mod tables;
 mod workarounds;
 mod writing;
+
+/// The system's allocator would take a tenth of the time of the tests.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

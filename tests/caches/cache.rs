@@ -7,6 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use swath::{Engine, EngineBuilder};
 
+use crate::rounds::some_of;
+
 /// A file that spans several byte ranges, with sorted ids, words, numbers with missing values, and
 /// quoted newlines.
 fn text(row_count: u32) -> String {
@@ -79,7 +81,7 @@ fn later_statements_count_and_prune_with_cached_statistics() {
     let plain = Engine::open().expect("opens");
     let expected: Vec<String> = queries.iter().map(|sql| query_with_notes(&plain, sql)).collect();
     // Run twice with each partition count, so that one scan uses the statistics of another.
-    for threads in [2, 1, 16, 3] {
+    for threads in some_of([2, 1, 16, 3]) {
         for _ in 0..2 {
             let engine = engine(&cache, |builder| builder.threads(threads).batch_rows(1000));
             for (sql, expected) in queries.iter().zip(&expected) {

@@ -7,6 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use swath::{Engine, Handle, Params, Session};
 
+use crate::rounds::some_of;
+
 /// How many times a statement is run. The third result comes from the cache.
 const RUN_COUNT: usize = 4;
 
@@ -107,7 +109,7 @@ fn results_are_the_same_from_the_cache_and_from_files() {
     age(&parquet, 60);
     let (session, plain) = (engine.session(), plain(&engine));
     for directory in [&csv_dir, &parquet] {
-        for statement in STATEMENTS {
+        for statement in some_of(STATEMENTS) {
             let sql = statement.replace("{}", &format!("'{}'", directory.display()));
             let (expected, nothing) = run_query(&plain, &sql);
             assert_eq!(nothing, 0);

@@ -9,6 +9,7 @@ use rand::{Rng, SeedableRng};
 use swath::{Engine, Handle, Params, Session};
 
 use super::reuse::{rows, settle, write_csv};
+use crate::rounds::some_of;
 
 /// Each query, and the reason why it is recomputed if it is not incremental. `$d` is the directory.
 const VIEWS: [(&str, Option<&str>); 13] = [
@@ -96,7 +97,7 @@ fn views_equal_their_queries_while_files_are_added_changed_and_removed() {
     let session = engine.default_session();
     let queries = create_views(session, dir.path());
     let mut present: Vec<u32> = (0..4).collect();
-    for step in 0..24 {
+    for step in some_of(0..24) {
         let (chosen, seed) = (random.random_range(0..present.len()), random.random_range(1..9000));
         match random.random_range(0..7) {
             0 | 1 => {

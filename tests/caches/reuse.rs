@@ -7,6 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use swath::{Engine, EngineBuilder, Handle, Params, Session};
 
+use crate::rounds::{is_long, some_of};
+
 /// Writes a CSV file that is old enough to be cached.
 pub(crate) fn write_csv(path: &Path, seed: u32, row_count: u32) {
     let mut text = String::from("key,number,half,flag,day,text\n");
@@ -144,17 +146,18 @@ fn results_are_the_same_with_and_without_reuse() {
     for (idx, step) in steps.iter().enumerate() {
         step();
         // A short run checks the first four changes together.
-        if (1..4).contains(&idx) && !crate::formats::oracle::is_long() {
+        if (1..4).contains(&idx) && !is_long() {
             continue;
         }
         settle();
         let plain = engine(|builder| builder.threads(2));
+        let queries = Vec::from_iter(some_of(build_queries(&data)));
         let mut reused_total = 0;
         for round in 0..2 {
             let reusing = engine(|builder| builder.threads(1 + round).reuse(&store));
-            for sql in build_queries(&data) {
-                let (expected, _) = rows(plain.default_session(), &sql);
-                let (found, reused) = rows(reusing.default_session(), &sql);
+            for sql in &queries {
+                let (expected, _) = rows(plain.default_session(), sql);
+                let (found, reused) = rows(reusing.default_session(), sql);
                 if !sql.contains("random()") {
                     assert_eq!(found, expected, "step {idx}, round {round}: {sql}");
                 }
@@ -166,7 +169,8 @@ fn results_are_the_same_with_and_without_reuse() {
                 reused_total += reused;
             }
         }
-        assert!(reused_total > 100, "step {idx}: {reused_total} reused");
+        let share = queries.len() as f64 / build_queries(&data).len() as f64;
+        assert!(reused_total as f64 > 100.0 * share, "step {idx}: {reused_total} reused");
     }
 }
 
@@ -495,7 +499,7 @@ fn every_part_of_a_cached_aggregate_is_in_its_key() {
         "SELECT sum(list_sum(list_transform([x, n], y -> y + 2))) FROM $t",
         "SELECT sum(x * 1.5) FROM $t WHERE upper(s) || r LIKE '%Bab%' OR s LIKE '%a%'",
     ];
-    for is_pushed_down in [false, true] {
+    for is_pushed_down in some_of([false, true]) {
         let reusing = engine(|builder| builder.threads(2).reuse(dir.path().join("cache")));
         let set = format!("SET datafusion.execution.parquet.pushdown_filters = {is_pushed_down}");
         reusing.query(&set).expect("a setting");

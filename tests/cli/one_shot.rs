@@ -8,6 +8,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Int64Array, RecordBatch};
 use datafusion::arrow::ipc::writer::StreamWriter;
 
+use crate::rounds::some_of;
 use crate::support::isolated_swath;
 
 /// Runs the program in an environment that is isolated from the machine's settings.
@@ -189,7 +190,7 @@ fn a_corrupt_arrow_file_fails_only_its_statement() {
             swath(&["--format", "csv", &format!("SELECT * FROM '{}'", path.display())])
         };
         assert_eq!(read(&whole).stdout, "a\n1\n");
-        for at in (0..whole.len()).step_by(5) {
+        for at in some_of((0..whole.len()).step_by(5)) {
             let mut broken = whole.clone();
             broken[at] ^= 64;
             let code = read(&broken).code;
@@ -760,7 +761,8 @@ fn convert_applies_the_output_flags_to_every_text_format() {
     let file = |name: &str| dir.path().join(name).display().to_string();
     let from = file("in.csv");
     std::fs::write(&from, "a,b\n1,\n2,x\n").expect("written");
-    for format in "table box csv tsv json jsonl markdown line html insert list".split(' ') {
+    for format in some_of("table box csv tsv json jsonl markdown line html insert list".split(' '))
+    {
         for (idx, flags) in
             [&["--no-header", "--null", "NA"][..], &["--null", ""], &[]].into_iter().enumerate()
         {

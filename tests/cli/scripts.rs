@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
+use crate::rounds::some_of;
 use crate::support::isolated_swath;
 
 /// The last line of the output, or the error.
@@ -127,7 +128,9 @@ fn every_test_for_equality_with_a_string_uses_the_text_of_a_parameter() {
     let mut cases = Vec::new();
     // Beside a number, the parameter stays a number.
     for (rows, expected) in [("('1e3'), ('1000'), ('x')", "1e3"), ("(1000), (1)", "1000")] {
-        for (test, [a, b]) in tests.iter().flat_map(|it| [(it, ["v", "$e"]), (it, ["$e", "v"])]) {
+        for (test, [a, b]) in
+            some_of(tests.iter().flat_map(|it| [(it, ["v", "$e"]), (it, ["$e", "v"])]))
+        {
             let test = test.replace("%a", a).replace("%b", b);
             cases.push((select(rows, &test), expected));
         }

@@ -4,6 +4,8 @@ use std::process::Command;
 
 use rexpect::session::{PtySession, spawn_command};
 
+use crate::rounds::some_of;
+
 fn shell(state: &std::path::Path, terminal: &str, timeout_ms: u64) -> PtySession {
     shell_with(state, terminal, timeout_ms, &[("COLUMNS", "100"), ("LINES", "50")])
 }
@@ -452,7 +454,7 @@ fn uncolored(text: &str) -> String {
 #[test]
 fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
     for (width, vertical) in [("80", true), ("200", false)] {
-        for (terminal, plain) in [("dumb", true), ("xterm", true), ("xterm", false)] {
+        for (terminal, plain) in some_of([("dumb", true), ("xterm", true), ("xterm", false)]) {
             let state = tempfile::tempdir().expect("dir");
             let mut environment = vec![("COLUMNS", width), ("LINES", "500")];
             environment.extend(plain.then_some(("NO_COLOR", "1")));
@@ -611,7 +613,7 @@ fn in_terminals(
     session: impl Fn(&mut Terminal) + Sync,
 ) {
     let (prepare, session) = (&prepare, &session);
-    for width in [80, 200] {
+    for width in some_of([80, 200]) {
         std::thread::scope(|scope| {
             for &mode in modes {
                 let run = move || {
@@ -712,7 +714,7 @@ fn input_is_highlighted_to_suit_the_background() {
         ("'shut'", "'shut'", ["92", "32"]),
     ];
     let (black, white) = ("rgb:0000/0000/0000", "rgb:ffff/ffff/ffff");
-    for (idx, (ink, paper)) in [(white, black), (black, white)].into_iter().enumerate() {
+    for (idx, (ink, paper)) in some_of([(white, black), (black, white)].into_iter().enumerate()) {
         let state = tempfile::tempdir().expect("dir");
         let command = command(state.path(), "xterm");
         let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
@@ -921,7 +923,7 @@ fn limits_stop_the_statement_and_not_the_shell() {
             "error: statement timed out…--timeout",
         ),
     ];
-    for &(flag, sql, rejection) in LIMITS {
+    for &(flag, sql, rejection) in some_of(LIMITS) {
         let limited = |command: &mut Command| {
             command.arg(flag);
         };

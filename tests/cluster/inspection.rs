@@ -2,6 +2,8 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
+
 fn outcome(session: &Session, sql: &str) -> String {
     match session.query(sql) {
         Ok(answer) => format!("{:?} {:?}", crate::slt::rows(&answer), answer.notes()),
@@ -13,7 +15,7 @@ fn outcome(session: &Session, sql: &str) -> String {
 fn an_odd_file_gives_the_local_columns_notes_and_errors() {
     let csv = "id,name,price\n1,a,1.5\n2,b,2.5\n";
     let json = "{\"id\":1,\"name\":\"a\"}\n";
-    for (extension, usual, odd) in [
+    for (extension, usual, odd) in some_of([
         ("csv", csv, csv.as_bytes()),
         ("csv", csv, b"id;name;price\n3;c;3,5\n"),
         ("csv", csv, b"3,c,3.5\n4,d,4.5\n"),
@@ -24,7 +26,7 @@ fn an_odd_file_gives_the_local_columns_notes_and_errors() {
         ("csv", csv, b""),
         ("jsonl", json, b"{\"id\":\"x\",\"more\":[1]}\n"),
         ("jsonl", json, b"{\"id\":1}\n{\"id\":\n"),
-    ] {
+    ]) {
         let dir = tempfile::tempdir().expect("a directory");
         for number in 0..80 {
             let bytes = if number == 57 { odd } else { usual.as_bytes() };

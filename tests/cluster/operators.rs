@@ -3,6 +3,8 @@
 use swath::{Engine, NoteKind, Session};
 use tempfile::TempDir;
 
+use crate::rounds::some_of;
+
 /// Parquet files, a local session and one on the cluster.
 struct Fixture {
     dir: TempDir,
@@ -62,7 +64,7 @@ const WINDOW: &str =
 #[test]
 fn stages_give_the_local_rows_in_the_local_order() {
     let fixture = Fixture::new();
-    for sql in [
+    for sql in some_of([
         JOIN,
         WINDOW,
         "WITH d AS (SELECT k, row_number() OVER (PARTITION BY g ORDER BY p) AS n FROM 'DIR/a') SELECT count(DISTINCT k) FROM (FROM d WHERE n = 1 UNION ALL FROM d WHERE n > 1)",
@@ -75,7 +77,7 @@ fn stages_give_the_local_rows_in_the_local_order() {
         "SELECT count(*), count(k), count(n) FROM 'DIR/a' FULL JOIN 'DIR/b.parquet' USING (g)",
         "SELECT count(*) FROM (SELECT g FROM 'DIR/a' WHERE k > 9 UNION ALL SELECT g FROM 'DIR/b.parquet' WHERE n > 1)",
         "SELECT n, sum(m) FROM (SELECT k, max(p) AS m FROM 'DIR/a' GROUP BY k) JOIN 'DIR/b.parquet' ON k = g GROUP BY n ORDER BY n",
-    ] {
+    ]) {
         fixture.check(sql);
     }
 }
@@ -99,7 +101,7 @@ fn a_stage_does_not_rely_on_the_join_keys_of_an_earlier_one() {
         let sql = format!("SET datafusion.optimizer.hash_join_single_partition_{setting} = 0");
         fixture.cluster.query(&sql).expect(&sql);
     }
-    for join in ["INNER", "LEFT", "RIGHT", "FULL"] {
+    for join in some_of(["INNER", "LEFT", "RIGHT", "FULL"]) {
         let sql = format!(
             "SELECT n, count(*), max(y.s), max(z.s) FROM 'DIR/a' x JOIN 'DIR/b.parquet' b ON x.k = b.g \
              LEFT JOIN 'DIR/a' y ON x.k = y.g {join} JOIN 'DIR/a' z ON b.g = z.k GROUP BY n ORDER BY n"
@@ -113,13 +115,13 @@ fn a_stage_does_not_rely_on_the_join_keys_of_an_earlier_one() {
 #[test]
 fn operators_above_a_join_of_one_partition_see_all_its_rows() {
     let fixture = Fixture::new();
-    for join in ["INNER", "LEFT", "RIGHT", "FULL"] {
+    for join in some_of(["INNER", "LEFT", "RIGHT", "FULL"]) {
         let joined = format!("'DIR/b.parquet' x {join} JOIN 'DIR/b.parquet' y ON x.g = y.g * 3");
-        for above in [
+        for above in some_of([
             format!("SELECT x.n AS g, sum(y.g) AS v FROM {joined} GROUP BY x.n, y.n"),
             format!("SELECT DISTINCT x.n AS g, y.n AS v FROM {joined}"),
             format!("SELECT x.g, sum(y.g) OVER (PARTITION BY x.n) AS v FROM {joined}"),
-        ] {
+        ]) {
             let counts = "(SELECT g, count(*) AS c FROM 'DIR/a' GROUP BY g)";
             fixture.check(&format!(
                 "SELECT count(*), sum(v), sum(c) FROM ({above}) FULL JOIN {counts} USING (g)"
@@ -141,9 +143,10 @@ fn a_union_with_more_partitions_adds_no_exchange_to_a_stage() {
         "SELECT max(n) FROM (SELECT count(*) AS n FROM 'DIR/a' GROUP BY g)",
         "SELECT sum(n) FROM (SELECT rank() OVER (PARTITION BY g ORDER BY k) AS n FROM 'DIR/a')",
     ] {
-        for sql in
-            [format!("{narrow} UNION ALL {wide} ORDER BY 1"), format!("SELECT ({narrow}), {wide}")]
-        {
+        for sql in some_of([
+            format!("{narrow} UNION ALL {wide} ORDER BY 1"),
+            format!("SELECT ({narrow}), {wide}"),
+        ]) {
             let stages = fixture.explain("STAGES", &sql);
             assert!(!stages.contains("Exchange: hash"), "{stages}");
             fixture.check(&sql);
@@ -196,7 +199,7 @@ fn a_join_without_keys_gives_unmatched_rows_once() {
     let copy = "COPY (SELECT n - 3 AS x FROM range(6) t(n)) TO 'DIR/c.parquet'";
     fixture.local.query(&fixture.in_dir(copy)).expect("written");
     for kind in ["LEFT", "FULL", "SEMI", "ANTI"] {
-        for condition in ["k - x = 0", "k < x", "k = x OR k * 2 = x"] {
+        for condition in some_of(["k - x = 0", "k < x", "k = x OR k * 2 = x"]) {
             fixture.check(&format!(
                 "SELECT count(*), sum(x) FROM 'DIR/c.parquet' {kind} JOIN 'DIR/a' ON {condition}"
             ));
@@ -214,7 +217,9 @@ fn few_keys_filter_the_other_input_before_its_shuffle() {
         let join = |rows: &str, condition: &str| {
             format!("SELECT count(*), sum(c.k) FROM {rows} c {kind} JOIN 'DIR/a' a ON {condition}")
         };
-        for more in ["", "AND c.p = a.p", "AND c.p + 1 = a.p", "AND c.p < a.g", "AND c.k = a.g"] {
+        for more in
+            some_of(["", "AND c.p = a.p", "AND c.p + 1 = a.p", "AND c.p < a.g", "AND c.k = a.g"])
+        {
             let sql = join("'DIR/c.parquet'", &format!("c.k = a.k {more}"));
             assert!(is_filtered(&sql), "{sql}");
             fixture.check(&sql);
@@ -259,7 +264,8 @@ fn several_distinct_aggregates_are_spread_over_all_tasks() {
     let fixture = Fixture::new();
     for (keys, group_by) in [("", ""), ("p, ", "GROUP BY p ORDER BY p")] {
         for filter in ["", "WHERE k % 2 = 5", "WHERE g IS NULL"] {
-            for others in ["", ", count(*), sum(k), min(s), avg(g) FILTER (k > 9), sum(DISTINCT g)"]
+            for others in
+                some_of(["", ", count(*), sum(k), min(s), avg(g) FILTER (k > 9), sum(DISTINCT g)"])
             {
                 fixture.check(&format!(
                     "SELECT {keys}count(DISTINCT g), count(DISTINCT s) FILTER (k % 3 = 0){others} \
@@ -276,12 +282,12 @@ fn several_distinct_aggregates_are_spread_over_all_tasks() {
 #[test]
 fn a_shared_cte_is_an_earlier_job() {
     let fixture = Fixture::new();
-    for rest in [
+    for rest in some_of([
         "SELECT count(*) FROM t a JOIN t b USING (k)",
         "SELECT count(*) FROM (FROM t EXCEPT FROM t)",
         "SELECT count(*) FROM t WHERE k IN (SELECT k FROM t) AND p <= (SELECT max(p) FROM t)",
         ", u AS MATERIALIZED (SELECT k FROM t JOIN 'DIR/a' USING (k)) SELECT count(*) FROM u, u v, t WHERE u.k = v.k AND v.k = t.k",
-    ] {
+    ]) {
         let sql = format!("WITH t AS (SELECT k, p FROM 'DIR/a' ORDER BY p LIMIT 50) {rest}");
         fixture.check(&sql);
         let stages = fixture.explain("STAGES", &sql);
@@ -330,10 +336,10 @@ fn aggregates_that_the_optimizer_divides_run_on_executors() {
     let fixture = Fixture::new();
     fixture.cluster.query("SET swath.threshold_divisor = 1000").expect("a setting");
     for call in ["sum(k)", "count(s)", "avg(k::DECIMAL(9, 2))", "max(s)", "sum(k) FILTER (p = 1)"] {
-        for rest in [
+        for rest in some_of([
             "FROM 'DIR/a' JOIN 'DIR/b.parquet' USING (g) GROUP BY n ORDER BY n",
             "FROM 'DIR/a' GROUP BY CUBE (p, g) ORDER BY grouping(p, g), p, g",
-        ] {
+        ]) {
             fixture.check(&format!("SELECT {call} {rest}"));
         }
     }

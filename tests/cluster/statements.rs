@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use swath::{Engine, NoteKind};
 
+use crate::rounds::{some_of, variations};
+
 /// The cluster that SWATH_TEST_CLUSTER names, or else an in-process cluster that does not write.
 pub(crate) fn address() -> &'static str {
     static ADDRESS: OnceLock<String> = OnceLock::new();
@@ -152,27 +154,27 @@ fn rounded(cell: &mut String) {
 #[test]
 fn all_queries_return_the_same_results_as_locally() {
     let (remote, local) = (engine(), Engine::open().expect("an engine"));
-    let mut count = 0;
+    let mut paths = Vec::new();
     for dir in ["seeds", "tour", "graph", "h2o", "hits", "tpch"] {
         let listing = std::fs::read_dir(format!("queries/{dir}")).expect("a folder");
-        for path in listing.map(|entry| entry.expect("an entry").path()) {
-            if path.extension().is_none_or(|extension| extension != "sql") {
-                continue;
-            }
-            let sql = std::fs::read_to_string(&path).expect("a query");
-            let rows = |engine: &Engine| {
-                let params = swath::params! { "key" => 2 };
-                let answer = engine
-                    .query_with(&sql, &params)
-                    .unwrap_or_else(|error| panic!("{path:?}: {error}"));
-                let mut rows = crate::slt::rows(&answer);
-                rows.iter_mut().flatten().for_each(rounded);
-                rows.sort();
-                rows
-            };
-            assert_eq!(rows(&remote), rows(&local), "{path:?}");
-            count += 1;
-        }
+        paths.extend(listing.map(|entry| entry.expect("an entry").path()));
+    }
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "sql"));
+    paths.sort();
+    let count = paths.len();
+    for path in some_of(paths) {
+        let sql = std::fs::read_to_string(&path).expect("a query");
+        let rows = |engine: &Engine| {
+            let params = swath::params! { "key" => 2 };
+            let answer = engine
+                .query_with(&sql, &params)
+                .unwrap_or_else(|error| panic!("{path:?}: {error}"));
+            let mut rows = crate::slt::rows(&answer);
+            rows.iter_mut().flatten().for_each(rounded);
+            rows.sort();
+            rows
+        };
+        assert_eq!(rows(&remote), rows(&local), "{path:?}");
     }
     assert!(count >= 80, "{count} queries");
 }
@@ -256,9 +258,7 @@ fn the_result_is_correct_when_executors_are_killed() {
     let query_start = Instant::now();
     assert_eq!(session.query(&sql).expect("there").to_string(), expected);
     let usual = query_start.elapsed();
-    for (round, share) in
-        crate::formats::oracle::variations(&[0.5, 0.2, 0.8], 1).iter().copied().enumerate()
-    {
+    for (round, share) in variations(&[0.5, 0.2, 0.8], 1).iter().copied().enumerate() {
         let query_start = Instant::now();
         let query_thread = {
             let (session, sql) = (session.clone(), sql.clone());

@@ -8,6 +8,7 @@ use swath::{Engine, NoteKind, Session};
 use tempfile::TempDir;
 
 use super::statements::{Part, many_rows};
+use crate::rounds::some_of;
 use crate::stores::objects::with_store;
 
 const STORE: &str = "s3://test/executors";
@@ -97,8 +98,8 @@ fn file_names(directory: &Path) -> Vec<PathBuf> {
 #[test]
 fn every_kind_of_write_gives_the_local_rows() {
     let fixture = Fixture::new();
-    for format in ["parquet", "csv", "delta"] {
-        for is_in_store in [false, true] {
+    for format in some_of(["parquet", "csv", "delta"]) {
+        for is_in_store in some_of([false, true]) {
             let place = if is_in_store { Fixture::url } else { Fixture::path };
             let targets = ["here", "there"].map(|it| place(&fixture, &format!("{it}-{format}")));
             let copy = |rows: &str, mode: &str| {
@@ -129,11 +130,11 @@ fn every_kind_of_write_gives_the_local_rows() {
 #[test]
 fn a_load_adds_each_file_once() {
     let fixture = Fixture::new();
-    for (format, place) in [
+    for (format, place) in some_of([
         ("parquet", Fixture::path as fn(&Fixture, &str) -> String),
         ("delta", Fixture::path),
         ("delta", Fixture::url),
-    ] {
+    ]) {
         let targets = ["here", "there"].map(|it| place(&fixture, &format!("{it}-{format}")));
         let load = |rows: &str| {
             format!("COPY INTO 'OUT' FROM (FROM 'SRC' {rows}) (FORMAT {format}, PARTITION_BY (p))")
@@ -157,7 +158,7 @@ fn a_failed_write_leaves_no_file() {
     let fixture = Fixture::new();
     let failing = "SELECT * REPLACE (CAST(if(k = 5999, s, '1') AS BIGINT) AS k) FROM 'SRC'";
     for format in ["parquet", "delta"] {
-        for target in [fixture.path(format), fixture.url(format)] {
+        for target in some_of([fixture.path(format), fixture.url(format)]) {
             let copy = |rows: &str| {
                 let sql =
                     format!("COPY ({rows}) TO 'OUT' (FORMAT {format}, PARTITION_BY (p), APPEND)");

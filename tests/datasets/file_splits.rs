@@ -7,6 +7,7 @@ use std::path::Path;
 use swath::Engine;
 
 use crate::formats::oracle::Random;
+use crate::rounds::numbered;
 
 /// The number of seeds for each test. `SWATH_SEEDS=1000` runs more cases.
 const SEED_COUNT: u64 = 24;
@@ -157,11 +158,9 @@ fn columns(engine: &Engine, table: &str) -> Vec<String> {
 /// Compares one plain file with other ways to store the same rows. Each seed uses one mix of
 /// formats.
 fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
-    let seed_count =
-        std::env::var("SWATH_SEEDS").map_or(SEED_COUNT, |n| n.parse().expect("a count"));
     let (engine, root) = crate::stores::objects::private_store();
     let mut differences = Vec::new();
-    for seed in 0..seed_count {
+    for seed in numbered("SWATH_SEEDS", SEED_COUNT) {
         let random = &mut Random(seed);
         let formats = mixes[seed as usize % mixes.len()];
         let rows = random_rows(kinds, random);

@@ -2,6 +2,7 @@
 
 use swath::Engine;
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 use crate::support::with_slashes;
 
@@ -37,14 +38,14 @@ fn bundled_files_give_the_rows_of_their_table() {
     );
     for (name, format) in [("parquet", "parquet, COMPRESSION uncompressed"), ("csv", "csv")] {
         it.run(&format!("COPY t TO '$d/{name}' (FORMAT {format}, PARTITION_BY (k))"));
-        for sql in [
+        for sql in some_of([
             "SELECT count(*), min(id), max(k) FROM $t",
             "SELECT count(*), sum(id) FROM $t WHERE n > 1 OR k = 700",
             "SELECT k, sum(id) FROM $t GROUP BY k ORDER BY k",
             "FROM $t ORDER BY n DESC, id % 1000 DESC, id LIMIT 9",
             "SELECT id FROM $t ORDER BY id DESC LIMIT 3",
             "SELECT sum(k) FROM $t JOIN range(1900, 1990, 7) ON id = range",
-        ] {
+        ]) {
             let found = it.text(&sql.replace("$t", &format!("'$d/{name}'")));
             assert_eq!(found, it.text(&sql.replace("$t", "t")), "{name}: {sql}");
         }
@@ -72,7 +73,7 @@ fn a_column_that_drifts_leaves_pruning_on() {
         let plan = it.text(&format!("EXPLAIN SELECT id, v FROM '$d' WHERE {filter}"));
         assert!(plan.contains("1 of 2 files"), "{old}, {filter}: {plan}");
         it.run("CREATE TABLE t AS FROM '$d'");
-        for filter in [filter, &format!("NOT ({filter})"), "v IS NULL", "true"] {
+        for filter in some_of([filter, &format!("NOT ({filter})"), "v IS NULL", "true"]) {
             let sql = format!("SELECT count(*), count(v), min(v), max(v) FROM $t WHERE {filter}");
             assert_eq!(
                 it.text(&sql.replace("$t", "'$d'")),
@@ -85,7 +86,7 @@ fn a_column_that_drifts_leaves_pruning_on() {
 
 #[test]
 fn a_stored_key_warns_only_if_it_hides_other_values() {
-    for format in ["parquet", "csv", "json"] {
+    for format in some_of(["parquet", "csv", "json"]) {
         for (key, values, differs) in [
             ("7", "(7), (7), (NULL)", false),
             ("7", "(7), (8)", true),

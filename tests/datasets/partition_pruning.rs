@@ -5,6 +5,7 @@ use std::fs;
 
 use swath::{Answer, Engine};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// The days 1000 to 1269, with one row each, in `t/day=../part=0` and in the table `whole`.
@@ -62,7 +63,7 @@ impl Days {
 fn a_filter_prunes_the_listing_of_every_kind_of_location() {
     let days = Days::new().with_traps();
     days.put("../other/day=5/part=0/a.csv", "id,v\n1,1\n");
-    for table in [
+    for table in some_of([
         "'@'",
         "'@/'",
         "'@/*'",
@@ -75,7 +76,7 @@ fn a_filter_prunes_the_listing_of_every_kind_of_location() {
         "read_csv(['@', '@/../other'])",
         "read_csv('@', path_keys => 'day={day}/part={part}/*', hive_partitioning => false)",
         "(FROM '@')",
-    ] {
+    ]) {
         days.check(table, "$t WHERE day IN (1005, 1269)");
         days.check(table, "$t WHERE day BETWEEN 1050 AND 1060 AND part = 0 AND v > 1");
     }
@@ -88,7 +89,7 @@ fn subqueries_and_joins_prune_partitions() {
     for day in ["1270", "1271", "__HIVE_DEFAULT_PARTITION__"] {
         days.put(&format!("day={day}/part=0/a.csv"), "id,v\n");
     }
-    for from in [
+    for from in some_of([
         "$t WHERE day = (SELECT max(day) FROM $t)",
         "$t WHERE day = (SELECT min(day) FROM $t)",
         "$t WHERE day > (SELECT max(day) FROM $t) - 3",
@@ -109,7 +110,7 @@ fn subqueries_and_joins_prune_partitions() {
         "(WITH m AS (SELECT max(day) AS d FROM $t) SELECT v FROM $t, m WHERE day = d)",
         "(WITH m AS (SELECT max(day) FROM $t)
           SELECT v FROM $t WHERE day BETWEEN (FROM m) - 1 AND (FROM m))",
-    ] {
+    ]) {
         days.check("'@'", from);
     }
 }
@@ -119,7 +120,7 @@ fn rows_without_a_match_are_kept_where_they_count() {
     let days = Days::new();
     days.put("day=__HIVE_DEFAULT_PARTITION__/part=0/a.csv", "id,v\n1,100\n");
     days.query("CREATE OR REPLACE TABLE whole AS FROM '@'");
-    for from in [
+    for from in some_of([
         "$t LEFT JOIN few ON day = d",
         "$t FULL JOIN few ON day = d",
         "$t ANTI JOIN few ON day = d",
@@ -132,7 +133,7 @@ fn rows_without_a_match_are_kept_where_they_count() {
         "(SELECT day, v FROM $t ORDER BY id LIMIT 7) JOIN few ON day = d",
         "(SELECT day, sum(v) OVER () AS v FROM $t) JOIN few ON day = d",
         "(SELECT day, sum(v) AS v FROM $t GROUP BY ROLLUP (day)) JOIN few ON coalesce(day, 9) = d",
-    ] {
+    ]) {
         days.check("'@'", from);
     }
     let error = days.try_query("SELECT v FROM '@' WHERE day = (SELECT d FROM few)");

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use crate::formats::oracle::{is_long, variations};
+use crate::rounds::{is_long, some_of, variations};
 use swath::{Engine, ErrorKind, Handle, Params, Place};
 
 fn engine(threads: usize) -> Engine {
@@ -153,7 +153,7 @@ fn malformed_parquet_is_an_error_and_never_a_panic() {
     let engine = engine(2);
     let mut errors = 0;
     // Corrupts every byte of the footer and many of the others, one at a time.
-    for position in 0..good.len() {
+    for position in some_of(0..good.len()) {
         for &value in variations(&[0xff, 0x00, 0x7f], 1) {
             let mut bad = good.clone();
             bad[position] = value;
@@ -165,7 +165,7 @@ fn malformed_parquet_is_an_error_and_never_a_panic() {
             }
         }
     }
-    for len in 0..good.len() {
+    for len in some_of(0..good.len()) {
         fs::write(&path, &good[..len]).expect("write");
         let sql = format!("SELECT * FROM '{}'", path.display());
         assert!(engine.query(&sql).is_err(), "{len} of {} bytes", good.len());
@@ -226,14 +226,14 @@ fn operators_that_exceed_the_memory_limit_spill_to_disk() {
     };
     let (small, large) = (open("64MB"), open("2GB"));
     let numbers = "SELECT value AS id, repeat(CAST(value AS VARCHAR), 8) AS text FROM generate_series(1, 1000000)";
-    for sql in [
+    for sql in some_of([
         format!(
             "SELECT count(*), max(r) FROM (SELECT row_number() OVER (ORDER BY text, id) AS r FROM ({numbers}) t) s"
         ),
         format!(
             "SELECT count(*), sum(n) FROM (SELECT text, count(*) AS n FROM ({numbers}) t GROUP BY text) s"
         ),
-    ] {
+    ]) {
         let handle = Handle::default();
         let session = small.default_session();
         let found = session
@@ -263,7 +263,7 @@ fn a_limit_returns_the_same_rows_for_any_number_of_partitions() {
         fs::write(dir.path().join(format!("{file}.csv")), text).expect("written");
     }
     let path = dir.path().display();
-    for (filter, ids) in [("id % 90 = 89", "89 179 269"), ("id > 290", "291 292 293")] {
+    for (filter, ids) in some_of([("id % 90 = 89", "89 179 269"), ("id > 290", "291 292 293")]) {
         let sql = format!("SELECT id FROM '{path}' WHERE {filter} LIMIT 3");
         for &threads in variations(&[5, 1, 2, 5, 5], 1) {
             let found = engine(threads).query(&sql).expect("answers").to_string();
@@ -271,7 +271,7 @@ fn a_limit_returns_the_same_rows_for_any_number_of_partitions() {
             assert_eq!(found.join(" "), ids, "{threads}");
         }
     }
-    for keys in ["", "GROUP BY id % 2 ORDER BY 2"] {
+    for keys in some_of(["", "GROUP BY id % 2 ORDER BY 2"]) {
         let sql =
             format!("SELECT list(id), first(id), last(id) FROM '{path}' WHERE id % 33 = 0 {keys}");
         let rows = |threads| crate::slt::rows(&engine(threads).query(&sql).expect("answers"));
@@ -299,7 +299,7 @@ fn deterministic_result(setting: &str, sql: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn a_limit_takes_the_smallest_keys_of_groups_that_tie() {
-    for sql in [
+    for sql in some_of([
         "SELECT k, count(*) FROM t GROUP BY k LIMIT 2",
         "SELECT k AS key, count(*) AS n FROM t GROUP BY ALL HAVING n < 9 ORDER BY n DESC LIMIT 2",
         "SELECT k, max(1) AS m FROM t GROUP BY k ORDER BY m DESC LIMIT 2",
@@ -307,7 +307,7 @@ fn a_limit_takes_the_smallest_keys_of_groups_that_tie() {
         "WITH g AS (SELECT k, count(*) AS n FROM t GROUP BY ROLLUP (k)) FROM g ORDER BY n LIMIT 2",
         "SELECT k, 1 FROM t WHERE k IN (SELECT k FROM t GROUP BY k ORDER BY count(*) LIMIT 2) ORDER BY k",
         "CREATE TABLE g AS SELECT k, count(*) FROM t GROUP BY k LIMIT 2; FROM g ORDER BY k",
-    ] {
+    ]) {
         assert_eq!(deterministic_result("", sql), [["0", "1"], ["1009", "1"]], "{sql}");
     }
 }
@@ -321,7 +321,7 @@ fn sums_of_different_doubles_are_deterministic() {
 #[test]
 fn results_that_sql_leaves_undefined_are_repeatable_on_request() {
     let setting = "SET swath.repeatable = on;";
-    for (sql, has_tasks) in [
+    for (sql, has_tasks) in some_of([
         ("SELECT k % 99, sum(x) FROM t GROUP BY 1", true),
         ("SELECT a.v FROM t a JOIN t b USING (k) ORDER BY k % 2 LIMIT 9", true),
         ("SELECT DISTINCT k::VARCHAR FROM t LIMIT 3", false),
@@ -333,7 +333,7 @@ fn results_that_sql_leaves_undefined_are_repeatable_on_request() {
         ),
         ("SELECT sum(v) FROM t WHERE k IN (SELECT k FROM t GROUP BY k LIMIT 5)", false),
         ("SELECT [k % 99], count(*) FROM t GROUP BY 1", false),
-    ] {
+    ]) {
         deterministic_result(setting, sql);
         let view = "CREATE VIEW t AS SELECT value AS k, value AS v, value AS x FROM range(40000)";
         let stages = engine(7).query(&format!("{setting} {view}; EXPLAIN STAGES {sql}"));
@@ -351,7 +351,7 @@ fn joins_and_sorts_have_a_low_memory_fallback() {
     let numbers = |factor: u32| {
         format!("SELECT value * {factor} % 1000003 AS k FROM generate_series(1, 1000000) t(value)")
     };
-    for sql in [
+    for sql in some_of([
         "SELECT value FROM generate_series(1, 1000000) t(value) ORDER BY value % 1000, value"
             .to_string(),
         format!(
@@ -363,7 +363,7 @@ fn joins_and_sorts_have_a_low_memory_fallback() {
         "SELECT count(*), sum(value) FROM (SELECT value FROM generate_series(1, 1000000) t(value) \
          ORDER BY value % 1000, value LIMIT 900000) t"
             .to_string(),
-    ] {
+    ]) {
         let found = small.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
         assert_eq!(found.to_string(), large.query(&sql).expect("answers").to_string());
     }
@@ -378,7 +378,7 @@ fn medians_lists_and_long_strings_spill_to_disk() {
             "(SELECT value AS v, nullif(value * 7919 % 1000003 - 400000, 7) AS x FROM range({count})) t"
         )
     };
-    for sql in [
+    for sql in some_of([
         format!("SELECT median(x), quantile_cont(x / 3, 0.31), count(*) FROM {}", rows(600_000)),
         format!(
             "SELECT v % 2, median(x::DECIMAL(12,2)) FROM {} GROUP BY 1 ORDER BY 1",
@@ -393,7 +393,7 @@ fn medians_lists_and_long_strings_spill_to_disk() {
             "SELECT sum(v * (n % 7)) FROM (SELECT v, row_number() OVER (ORDER BY lpad(x::VARCHAR, 200, '.') DESC, v) AS n FROM {}) s",
             rows(450_000)
         ),
-    ] {
+    ]) {
         let found = small.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
         assert_eq!(found.to_string(), engine(2).query(&sql).expect("answers").to_string(), "{sql}");
     }
@@ -600,7 +600,7 @@ fn short_pathological_statements_are_errors() {
     };
     let twice = |n| format!(", t{} AS (FROM t{n} UNION ALL FROM t{n})", n + 1);
     let twice: String = (0..80).map(twice).collect();
-    for (sql, expected) in [
+    for (sql, expected) in some_of([
         (nested("CAST(", "1 +", " AS INT)", 60), "expected AS"),
         (nested("POSITION(", "1 +", ")", 60), "has a syntax error"),
         (nested("CAST(", "1", " AS INT)", 1000), "levels deep"),
@@ -622,7 +622,7 @@ fn short_pathological_statements_are_errors() {
         (format!("FROM '{}'", "{a,b}".repeat(3000)), "too many paths"),
         ("FROM 'testdata/regions/**/?/part-{88824..04}/*.csv'".to_string(), "too many paths"),
         (format!("FROM '{}'", "{".repeat(100_000)), "longer than"),
-    ] {
+    ]) {
         let error = engine(1).query(&sql).expect_err(&sql[..40]);
         assert!(error.message().contains(expected), "{}: {}", &sql[..40], error.message());
     }

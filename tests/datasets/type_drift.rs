@@ -4,6 +4,7 @@ use std::fs;
 
 use swath::{Engine, ErrorCode};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 use crate::support::{isolated_swath, with_slashes};
 
@@ -133,7 +134,7 @@ fn a_timestamp_beyond_nanoseconds_names_its_file_and_column() {
 
 #[test]
 fn widening_is_a_warning_only_if_values_may_change() {
-    for (values, warns) in [
+    for (values, warns) in some_of([
         (["1::INTEGER", "2::BIGINT"], false),
         (["1.5::REAL", "2.5::DOUBLE"], false),
         (["1.5::DECIMAL(4,1)", "2::BIGINT"], false),
@@ -144,7 +145,7 @@ fn widening_is_a_warning_only_if_values_may_change() {
         (["[9007199254740993]", "[2.5::DOUBLE]"], true),
         (["1", "'a'"], true),
         (["TIMESTAMP '2024-01-01'", "TIMESTAMPTZ '2024-01-01'"], true),
-    ] {
+    ]) {
         assert_eq!(Table::of_values(&values).warns("FROM @"), warns, "{values:?}");
     }
     for (extension, parts, warns) in [

@@ -6,6 +6,8 @@ use std::process::Command;
 
 use swath::Engine;
 
+use crate::rounds::some_of;
+
 const FORMATS: &[&str] = if cfg!(feature = "delta") { &["csv", "delta"] } else { &["csv"] };
 
 /// A directory, written as `@` in statements, with two partitions in `in`.
@@ -87,7 +89,7 @@ fn the_hint_for_a_missing_directory_runs_in_the_system_shell() {
 #[test]
 fn partition_values_that_a_file_system_confuses_are_never_merged() {
     for format in FORMATS {
-        for (one, other) in [("a", "A"), ("ä", "Ä"), ("\u{e9}", "e\u{301}")] {
+        for (one, other) in some_of([("a", "A"), ("ä", "Ä"), ("\u{e9}", "e\u{301}")]) {
             for (stored, written, mode) in [
                 ("z", vec![one, other], "APPEND"),
                 (one, vec![other], "APPEND"),

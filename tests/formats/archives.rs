@@ -8,6 +8,8 @@ use swath::{Engine, EngineBuilder, ErrorCode, NoteKind};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
+use crate::rounds::some_of;
+
 /// Offsets of fields in the local header and in the directory entry of a member.
 const FLAGS: (usize, usize) = (6, 8);
 const METHOD: (usize, usize) = (8, 10);
@@ -61,7 +63,7 @@ fn check(builder: EngineBuilder, archive: &[u8], expected: &str) -> Option<Error
 
 #[test]
 fn members_are_read_from_memory_from_a_temporary_file_and_as_a_stream() {
-    for count in [10, 100_000, 360_000] {
+    for count in some_of([10, 100_000, 360_000]) {
         let total = count * (count - 1) / 2;
         let archive = numbers(count);
         assert_eq!(check(Engine::builder().threads(4), &archive, &total.to_string()), None);
@@ -104,7 +106,7 @@ fn a_file_replaces_a_member_only_if_it_has_the_same_content() {
     let row_count = 68_000;
     let rows = |n: u64| format!("n,s\n{}", format!("{n},{}\n", "x".repeat(997)).repeat(row_count));
     let archive = zip_with(CompressionMethod::STORE, &[("a.csv", rows(1).as_bytes())]);
-    for (beside, expected) in [(1, row_count), (2, 3 * row_count)] {
+    for (beside, expected) in some_of([(1, row_count), (2, 3 * row_count)]) {
         let dir = tempfile::tempdir().expect("a directory");
         fs::write(dir.path().join("t.zip"), &archive).expect("written");
         fs::write(dir.path().join("a.csv"), rows(beside)).expect("written");
@@ -137,7 +139,7 @@ fn stdin_is_read_again_under_each_of_its_names() {
     let row = |n: u32| if n == 300_000 { "a,zz\n".to_string() } else { format!("a,{n}\n") };
     let text = format!("k,x\n{}", (0..900_000).map(row).collect::<String>());
     let archive = zip_with(CompressionMethod::STORE, &[("a.csv", text.as_bytes())]);
-    for name in ["stdin", "'-'", "'/dev/stdin'"] {
+    for name in some_of(["stdin", "'-'", "'/dev/stdin'"]) {
         let count = |input: &[u8]| {
             let builder = Engine::builder().stdin(Cursor::new(input.to_vec()));
             builder.build().expect("an engine").query(&format!("SELECT count(x) FROM {name}"))

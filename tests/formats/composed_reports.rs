@@ -7,6 +7,7 @@ use swath::Engine;
 
 use super::oracle::Random;
 use super::reader_hints::Reading;
+use crate::rounds::numbered;
 
 /// `SWATH_SEEDS=10000` runs more cases.
 const SEED_COUNT: u64 = 300;
@@ -154,10 +155,8 @@ impl Report {
 fn each_report_gives_its_table_or_a_hint_that_does() {
     let engine = Engine::builder().threads(1).build().expect("an engine");
     let dir = tempfile::tempdir().expect("a directory");
-    let seed_count =
-        std::env::var("SWATH_SEEDS").map_or(SEED_COUNT, |it| it.parse().expect("a number"));
     let mut faults = Vec::new();
-    for seed in 0..seed_count {
+    for seed in numbered("SWATH_SEEDS", SEED_COUNT) {
         let report = Report::compose(&mut Random(seed));
         let text = report.to_csv(seed % 3 == 1);
         let path =

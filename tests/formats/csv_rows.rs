@@ -1,7 +1,6 @@
 //! Random tables whose words look like titles, units, totals and footnotes keep every row, and the
 //! same tables lose exactly the totals and footers that are added to them.
 
-use std::ops::Range;
 use std::path::Path;
 
 use datafusion::arrow::array::Array;
@@ -10,6 +9,7 @@ use swath::Engine;
 
 use super::oracle::Random;
 use crate::cli::one_shot::swath;
+use crate::rounds::{numbered, some_of};
 
 /// The number of seeds for each test. `SWATH_SEEDS=10000` runs more cases.
 const SEED_COUNT: u64 = 100;
@@ -35,8 +35,8 @@ struct Table {
     rows: Vec<Row>,
 }
 
-fn seeds() -> Range<u64> {
-    0..std::env::var("SWATH_SEEDS").map_or(SEED_COUNT, |count| count.parse().expect("a number"))
+fn seeds() -> Vec<u64> {
+    numbered("SWATH_SEEDS", SEED_COUNT)
 }
 
 fn pick(random: &mut Random, list: &str) -> String {
@@ -217,7 +217,7 @@ fn a_header_that_looks_like_its_rows_reads_back_as_the_header() {
         ("'x' AS x, i AS y", false),
     ];
     for (idx, (columns, is_quoted)) in cases.into_iter().enumerate() {
-        for (row_count, extension) in [(5, "csv"), (5, "tsv"), (40_000, "csv")] {
+        for (row_count, extension) in some_of([(5, "csv"), (5, "tsv"), (40_000, "csv")]) {
             let path = dir.path().join(format!("{idx}-{row_count}.{extension}"));
             let (query, file) =
                 (format!("SELECT {columns} FROM range({row_count}) t(i)"), path.display());

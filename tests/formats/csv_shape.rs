@@ -4,6 +4,7 @@ use std::io::Write;
 use std::path::Path;
 
 use crate::cli::one_shot::{Run, swath, swath_with_input};
+use crate::rounds::some_of;
 
 fn query(sql: &str) -> Run {
     let run = swath(&["--format", "csv", sql]);
@@ -50,7 +51,7 @@ fn totals_are_skipped() {
 
 #[test]
 fn rows_that_may_be_data_are_kept() {
-    for (text, note) in [
+    for (text, note) in some_of([
         ("company,n/Shell,300/BP,200/Total,180", "to skip it: skip_footer => 1"),
         ("company,n/Shell,300/Total,180/BP,200", ""),
         ("title,year/Alien,1979/Up,2009/Total Recall,1990", ""),
@@ -77,7 +78,7 @@ fn rows_that_may_be_data_are_kept() {
         ("product name/iPhone 12/Pixel 7", ""),
         ("apple/banana/cherry", "header => false"),
         ("a,b", "no rows"),
-    ] {
+    ]) {
         check(&[(text, text, note)]);
     }
 }
@@ -126,12 +127,12 @@ fn first_lines_and_comments() {
 
 #[test]
 fn no_single_cell_decides_on_the_header() {
-    for (text, note) in [
+    for (text, note) in some_of([
         ("id,k,n,360/1,a,5,3/2,b,6,4", "header => false"),
         ("id,k,1,2,3,n/7,a,71,80,64,215/8,b,55,61,70,186", ""),
         ("k,n,25%,50%/a,10,1,2/b,12,2,3", ""),
         ("k,n,m/MA,(D),(D)/NY,120,5400/TX,98,4100", ""),
-    ] {
+    ]) {
         check(&[(text, text, note)]);
     }
     check(&[
@@ -357,7 +358,7 @@ fn the_end_of_a_long_file_is_found_wherever_the_file_is() {
 fn each_total_of_a_long_file_is_checked() {
     let dir = tempfile::tempdir().expect("dir");
     let rows = "S,y,3\n".repeat(20_000);
-    for (text, expected) in [
+    for (text, expected) in some_of([
         (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}Total Wine,,44\nS,y,1\n"), "20004,60075"),
         (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}y Total,,60000\nS,z,1\n"), "20003,60031"),
         (format!("{rows}Total,,60000\n"), "20000,60000"),
@@ -365,7 +366,7 @@ fn each_total_of_a_long_file_is_checked() {
         (format!("Total,,60000\n{rows}"), "20000,60000"),
         (format!("Total,,90000\n{rows}"), "20001,150000"),
         (format!("# a\n{rows}# b\n#A0,y,5\n"), "20001,60005"),
-    ] {
+    ]) {
         let first = if text.starts_with('#') { "# palette\n" } else { "" };
         let text = format!("{first}shop,city,n\n{text}");
         let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());

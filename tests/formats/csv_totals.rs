@@ -6,6 +6,7 @@ use swath::Engine;
 
 use super::oracle::Random;
 use crate::cli::one_shot::swath_with_input;
+use crate::rounds::some_of;
 
 /// The first row of a result, and its notes.
 fn query(engine: &Engine, sql: &str) -> (String, Vec<String>) {
@@ -40,7 +41,7 @@ fn a_subtotal_that_no_sample_shows_is_skipped() {
         encoder.write_all(text.as_bytes()).expect("compressed");
         let compressed = encoder.finish().expect("compressed");
         let is_skipped = expected.starts_with("24001");
-        for (extension, bytes) in [("csv", text.as_bytes()), ("csv.gz", &compressed[..])] {
+        for (extension, bytes) in some_of([("csv", text.as_bytes()), ("csv.gz", &compressed[..])]) {
             let path = dir.path().join(format!("{idx}.{extension}")).display().to_string();
             std::fs::write(&path, bytes).expect("written");
             let (found, notes) = query(&engine, &format!("SELECT count(*), sum(n) FROM '{path}'"));

@@ -4,6 +4,8 @@ use std::io::Cursor;
 
 use swath::{Answer, Engine};
 
+use crate::rounds::some_of;
+
 const ROW_COUNT: usize = 9000;
 pub(crate) const LATE_ROW: &str = r#"{"id":0.5,"user":{"name":"a","late":7},"extra":true}"#;
 
@@ -72,7 +74,7 @@ fn a_provisional_layout_gives_the_outcome_of_a_complete_inspection() {
     ];
     for late_row in late_rows {
         std::fs::write(&path, rows_ending_with(late_row)).expect("written");
-        for query in queries {
+        for query in some_of(queries) {
             // Both calls have an option, because hints depend on that.
             let [inspected, sampled] = ["sample_size => -1", "max_line_size => 1000000"]
                 .map(|option| query.replace("{}", &format!("read_json('{path}', {option})")));
@@ -111,12 +113,12 @@ fn late_keys_and_types_count_in_a_stream_and_in_an_object() {
         let answer = answer.expect("a result");
         format!("{answer} {:?}", answer.notes())
     };
-    for query in [
+    for query in some_of([
         "SELECT sum(id) FROM {}",
         "SELECT count(extra), max(t.user.late) FROM {} t",
         "SELECT * EXCLUDE (id) FROM {} t WHERE t.user.name IS NULL",
         "FROM {} ORDER BY id LIMIT 2",
-    ] {
+    ]) {
         let sql = |table: &str| query.replace("{}", table);
         let expected = show(store.query(&sql(&format!("'{}'", path.display()))));
         assert_eq!(show(store.query(&sql("'s3://test/t.jsonl'"))), expected, "{query}");

@@ -9,6 +9,8 @@ use datafusion::arrow::array::AsArray;
 use datafusion::arrow::util::display::array_value_to_string;
 use swath::{Engine, ErrorKind};
 
+use crate::rounds::numbered;
+
 /// A fixed sequence of pseudo-random numbers (SplitMix64).
 pub(crate) struct Random(pub(crate) u64);
 
@@ -69,17 +71,7 @@ fn read_by_arrow(bytes: &[u8], delimiter: u8, names: &[String]) -> Vec<Vec<Strin
 
 /// The number of cases to try. SWATH_FUZZ_ROUNDS increases it.
 pub(crate) fn rounds() -> u32 {
-    std::env::var("SWATH_FUZZ_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(200)
-}
-
-/// Whether slow tests run in full, as they do in `fuzz/all`.
-pub(crate) fn is_long() -> bool {
-    std::env::var_os("SWATH_LONG_TESTS").is_some()
-}
-
-/// All of the variations in a long run, and otherwise the first `short_len`.
-pub(crate) fn variations<T>(all: &[T], short_len: usize) -> &[T] {
-    if is_long() { all } else { &all[..short_len] }
+    numbered("SWATH_FUZZ_ROUNDS", 200).len() as u32
 }
 
 /// The seed of the sequence, which is fixed unless more rounds are requested.
@@ -242,7 +234,7 @@ fn arbitrary_bytes_give_rows_or_an_error() {
         read_count += usize::from(outcomes[0].starts_with('['));
         assert_eq!(outcomes[0], outcomes[1], "{:?}", String::from_utf8_lossy(&bytes));
     }
-    assert!(read_count > 50, "{read_count} files were read");
+    assert!(read_count * 5 > rounds() as usize, "{read_count} files were read");
 }
 
 /// Parsed numbers are bit-identical to those of the standard library.

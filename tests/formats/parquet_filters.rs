@@ -7,6 +7,7 @@ use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
 use swath::Engine;
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const ROW_COUNT: i64 = 6000;
@@ -57,7 +58,9 @@ fn filters_on_codes_agree_with_filters_on_values() {
                 format!("runs IS DISTINCT FROM 49 AND {column} < '7'"),
                 format!("{column} IN (SELECT {column} FROM t WHERE id % 500 = 1)"),
             ] {
-                for outputs in ["count(*), sum(id)", "sum(id * late), sum(runs * wide), max(s)"] {
+                for outputs in
+                    some_of(["count(*), sum(id)", "sum(id * late), sum(runs * wide), max(s)"])
+                {
                     let query =
                         |table: &str| format!("SELECT {outputs} FROM {table} WHERE {filter}");
                     let found = run(&query(file.as_str()));

@@ -18,6 +18,7 @@ use parquet::file::statistics::{Statistics, ValueStatistics};
 use parquet::file::writer::TrackedWrite;
 use swath::{Engine, EngineBuilder};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const GROUP_ROWS: i64 = 12;
@@ -218,7 +219,7 @@ fn check(builder: EngineBuilder, seeds: std::ops::Range<u64>) {
         let sql = format!("WITH t AS (FROM '{}') {sql}", directory.display());
         rows(&engine.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
     };
-    for seed in seeds {
+    for seed in some_of(seeds) {
         let mut random = Random(seed);
         let directories = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
         let [plain, damaged] = [directories[0].path(), directories[1].path()];

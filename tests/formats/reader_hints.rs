@@ -68,16 +68,15 @@ impl Reading {
     }
 }
 
-/// The CSV files of the repository, and the larger set of cases if it is in a sibling directory.
-#[expect(clippy::print_stderr, reason = "says which files are skipped")]
+/// The CSV files of the repository, and the larger set of cases if that is present.
 fn cases() -> Vec<PathBuf> {
     let list =
-        |dir: &str| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path());
-    let mut files: Vec<PathBuf> = list("testdata/traps").chain(list("testdata/shape")).collect();
-    if !Path::new("../shared/cases").is_dir() {
-        eprintln!("skipped: ../shared/cases is absent");
+        |dir: &Path| std::fs::read_dir(dir).expect("a directory").flatten().map(|it| it.path());
+    let mut files = Vec::from_iter(list(Path::new("testdata/traps")));
+    files.extend(list(Path::new("testdata/shape")));
+    if let Some(cases) = swath_testing::outside_data("cases") {
+        files.extend(list(&cases).map(|case| case.join("data.csv")));
     }
-    files.extend(list("../shared/cases").map(|case| case.join("data.csv")));
     files.retain(|path| path.is_file() && path.extension().is_some_and(|it| it == "csv"));
     files.sort();
     files

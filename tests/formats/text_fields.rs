@@ -3,6 +3,8 @@
 use swath::{Answer, Engine, NoteKind};
 use tempfile::TempDir;
 
+use crate::rounds::some_of;
+
 const FORMATS: &[&str] = &[
     "csv",
     "jsonl",
@@ -148,13 +150,15 @@ fn for_each_assignment(
     check: impl Fn(&str, &str, &Result<String, String>, &str) -> bool,
 ) {
     let mut failures = Vec::new();
-    for (sql, &table) in ASSIGNMENTS.iter().flat_map(|sql| TABLES.iter().map(move |it| (sql, it))) {
+    for (sql, &table) in
+        some_of(ASSIGNMENTS.iter().flat_map(|sql| TABLES.iter().map(move |it| (sql, it))))
+    {
         let (is_named, has_key) =
             (matches!(table, Table::Memory | Table::Catalog), sql.contains("ON CONFLICT"));
         if has_key && !is_named || sql.starts_with("COPY INTO") && is_named {
             continue;
         }
-        for format in FORMATS {
+        for format in some_of(FORMATS) {
             let fixture = Fixture::new(table, has_key, format, &[row]);
             let outcome = fixture.rounding(sql);
             let values = fixture.rows("SELECT code, qty, amount::VARCHAR FROM $t WHERE qty <> 0");
@@ -213,8 +217,10 @@ fn fields_that_do_not_fit_are_errors_with_their_position() {
 #[test]
 fn fields_are_compared_as_strings_with_varchar_columns() {
     let mut failures = Vec::new();
-    for (sql, &table) in COMPARISONS.iter().flat_map(|sql| TABLES.iter().map(move |it| (sql, it))) {
-        for format in FORMATS {
+    for (sql, &table) in
+        some_of(COMPARISONS.iter().flat_map(|sql| TABLES.iter().map(move |it| (sql, it))))
+    {
+        for format in some_of(FORMATS) {
             let found = Fixture::new(table, false, format, &[["9", "737", "0", "0"]]).rows(sql);
             if found != "1" {
                 failures.push(format!("{sql} ({format}, {table:?}): {found}"));
@@ -299,7 +305,7 @@ fn only_groups_that_are_matched_with_strings_keep_spellings_apart() {
         "code FROM $f JOIN u ON code = s GROUP BY code",
         "code FROM $f QUALIFY row_number() OVER (PARTITION BY code) = 1",
     ] {
-        for (query, count) in [
+        for (query, count) in some_of([
             ("FROM g", 1),
             ("SELECT code, code || '' FROM g", 1),
             ("SELECT code, code IN (FROM u) FROM g", 1),
@@ -312,7 +318,7 @@ fn only_groups_that_are_matched_with_strings_keep_spellings_apart() {
             ("FROM g WHERE EXISTS (FROM u WHERE s = code)", 2),
             ("FROM u INTERSECT FROM g", 2),
             ("FROM u UNION ALL FROM g", 4),
-        ] {
+        ]) {
             let sql = format!("WITH g AS (SELECT {groups}) {query}");
             assert_eq!(crate::slt::rows(&fixture.run(&sql).expect(&sql)).len(), count, "{sql}");
         }

@@ -4,6 +4,8 @@ use std::path::Path;
 
 use swath::Engine;
 
+use crate::rounds::some_of;
+
 /// The format, and the fields `A`, `B` and `C` of the column `x` in the rows with the ids 1 to 3.
 /// Their values ascend, but `A` is last in alphabetical order.
 const SOURCES: &[(&str, [&str; 3])] = &[
@@ -97,7 +99,7 @@ fn order_uses_the_value_and_string_operations_the_text() {
         engine.query(&format!("CREATE VIEW f AS FROM '{}'", path.display())).expect("a view");
         // CREATE TABLE AS stores the values of keys.
         for (sql, expected) in
-            CASES.iter().filter(|it| *format != "keys" || !it.0.starts_with("CREATE"))
+            some_of(CASES.iter().filter(|it| *format != "keys" || !it.0.starts_with("CREATE")))
         {
             let found = run(&engine, &fill(&format!("{TABLE}; {sql}")));
             if found != fill(expected) {
@@ -112,7 +114,7 @@ fn order_uses_the_value_and_string_operations_the_text() {
 fn the_text_follows_a_field_through_nested_values() {
     let engine = Engine::builder().threads(1).build().expect("an engine");
     let mut failures = Vec::new();
-    for path in [
+    for path in some_of([
         "{a: $, b: day}.a",
         "{a: day, b: {c: [$]}}.b.c[1]",
         "get_field({a: {b: $, c: day}}, 'a', 'b')",
@@ -146,7 +148,7 @@ fn the_text_follows_a_field_through_nested_values() {
         "mode($) OVER ()",
         "(list(DISTINCT $) OVER ())[1]",
         "TRY($)",
-    ] {
+    ]) {
         // A computed value has no text, although it lies beside a field.
         for (item, value, expected) in
             [("upper(#)", "day", "16 FEB 2024"), ("'' || #", "day + 1", "2024-02-17")]

@@ -9,7 +9,6 @@ import pyarrow.parquet as pq
 import pytest
 
 PROGRAM = os.path.abspath(os.environ.get("SWATH_PROGRAM", "target/debug/swath"))
-CORPORA = pathlib.Path(__file__).resolve().parents[3] / "shared" / "corpora"
 # swath decodes the first itself, and leaves the second to DataFusion.
 CODECS = ["snappy", "brotli"]
 # How many random tables each test builds, and from which seed on.
@@ -67,6 +66,8 @@ def swath(tmp_path):
 
 
 def corpus(name):
-    if not (CORPORA / name).exists():
-        pytest.skip(f"../shared/corpora/{name} is absent")
-    return CORPORA / name
+    root = os.environ.get("SWATH_TEST_DATA")
+    path = root and pathlib.Path(root, "corpora", name).resolve()
+    if not path or not path.exists():
+        pytest.skip(f"$SWATH_TEST_DATA/corpora/{name} is absent")
+    return path

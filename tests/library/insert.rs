@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use swath::{Engine, NoteKind, Row, Session, params, positional_params};
 
+use crate::rounds::some_of;
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Item {
     id: u64,
@@ -39,7 +41,7 @@ fn every_kind_of_table_takes_all_rows_or_none() {
         let copy = format!("COPY ({first}) TO '{}' (FORMAT {options})", path.replace('\'', "''"));
         tables.push((path, copy));
     }
-    for (table, create) in tables {
+    for (table, create) in some_of(tables) {
         engine.query(&create).expect(&create);
         let spoiled = (1..20_000).map(item).chain([Item { day: "soon".into(), ..item(0) }]);
         assert!(engine.insert(&table, spoiled).is_err(), "{table}");

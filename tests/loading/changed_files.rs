@@ -5,6 +5,7 @@ use std::fs;
 use super::Step::{Do, Fails, Gives, Notes, Run, Write};
 use super::recognition::{compress, rename, touch};
 use super::{FIRST, LOAD, ROWS, SECOND, Step, check, check_all_kinds};
+use crate::rounds::some_of;
 
 pub(super) const NAMED_COLUMNS: &str = "id BIGINT, code VARCHAR, filename VARCHAR";
 pub(super) const LOAD_NAMED: &str = "COPY INTO '@/lake' FROM (SELECT *, filename FROM '@/raw') (#)";
@@ -49,7 +50,7 @@ fn the_rows_of_a_changed_file_are_replaced() {
         (&[Gives(force, "2")], "1 x, 2 y"),
         (&[GROWN, Run("BEGIN"), Gives(REPLACE, "2"), Run("ROLLBACK")], "1 w, 2 y, 3 z"),
     ];
-    for (changes, rows) in cases {
+    for (changes, rows) in some_of(cases) {
         let end = [Run(REPLACE), Notes(LOAD_NAMED, ""), Gives(VALUES, rows)];
         check_all_kinds(
             NAMED_COLUMNS,

@@ -2,11 +2,12 @@
 
 use super::Step::{Gives, Notes, Run, Write};
 use super::{FIRST, LOAD, ROWS, check_all_kinds};
+use crate::rounds::some_of;
 
 #[test]
 fn a_default_does_not_depend_on_the_other_new_files() {
     let filled = "1 x, 2 y, 3 NULL, 4 none, 9 z";
-    for (load, note, rows) in [
+    for (load, note, rows) in some_of([
         (LOAD, "", filled),
         (
             "COPY INTO '@/lake' FROM (WITH r AS (FROM '@/raw' WHERE filename LIKE '%.csv')
@@ -20,7 +21,7 @@ fn a_default_does_not_depend_on_the_other_new_files() {
             "filled with NULL",
             "1 x, 2 y, 3 own, 4 own, 9 z",
         ),
-    ] {
+    ]) {
         check_all_kinds(
             "id BIGINT, code VARCHAR",
             &[

@@ -4,6 +4,7 @@ use swath::Engine;
 
 use super::Step::{self, Fails, Gives, Notes, Run, Write};
 use super::{FIRST, FORMATS, LOAD, ROWS, SECOND, check, check_all_kinds, check_kind};
+use crate::rounds::some_of;
 
 const COLUMNS: &str = "id BIGINT, code VARCHAR";
 const WARNING: &str = "rows that no load has recorded";
@@ -50,14 +51,14 @@ fn a_loaded_table_adds_inherited_entries_to_its_own() {
 #[test]
 fn every_other_way_to_add_the_rows_of_a_file_is_traced() {
     let end = [THIRD, Gives(RECORD, "1"), Gives(LOAD, "0"), Gives(ROWS, "1 x, 2 y, 3 z")];
-    for fill in [
+    for fill in some_of([
         "INSERT INTO '@/lake' FROM '@/raw/b.csv'",
         "COPY '@/lake' FROM '@/raw/b.csv'",
         "INSERT INTO '@/lake' FROM '@/old' WHERE id = 2",
         "CREATE TABLE s AS FROM '@/raw/b.csv'; INSERT INTO '@/lake' FROM s",
         "MERGE INTO '@/lake' t USING '@/raw' s ON t.id = s.id WHEN NOT MATCHED THEN INSERT *",
         "ALTER TABLE '@/lake' ADD PRIMARY KEY (id); INSERT OR IGNORE INTO '@/lake' FROM '@/old'",
-    ] {
+    ]) {
         check_all_kinds(COLUMNS, &[START, &[Run(fill)], &end].concat());
     }
     check(

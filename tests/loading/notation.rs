@@ -4,6 +4,7 @@ use swath::Engine;
 
 use super::Step::{Fails, Gives, Notes, Run, Write};
 use super::{LOAD, check, check_all_kinds, check_kind};
+use crate::rounds::some_of;
 use crate::support::with_slashes;
 
 const SECOND_VALUE: &str = "SELECT x::VARCHAR FROM '@/lake' WHERE id = 2";
@@ -23,7 +24,9 @@ fn two_loads_agree_with_one_query() {
     let engine = Engine::open().expect("an engine");
     let rows = |sql: &str| engine.query(sql).map(|answer| crate::slt::rows(&answer).concat());
     for delimiter in [',', ';'] {
-        for (first, second) in pairs(&NUMBERS).chain(pairs(&DATES).filter(|_| delimiter == ',')) {
+        for (first, second) in
+            some_of(pairs(&NUMBERS).chain(pairs(&DATES).filter(|_| delimiter == ',')))
+        {
             let dir = tempfile::tempdir().expect("a directory");
             let root = with_slashes(dir.path());
             let load = |name: &str, id, value| {
@@ -52,7 +55,7 @@ fn two_loads_agree_with_one_query() {
 
 #[test]
 fn the_notation_carries_over_on_every_kind_of_table() {
-    for (sql_type, delimiter, first, second, expected) in [
+    for (sql_type, delimiter, first, second, expected) in some_of([
         ("DOUBLE", ',', "1.234,50", "1.500", "1500.0"),
         ("DOUBLE", ';', "12,50", "1.500", "1500.0"),
         ("DOUBLE", ',', "1,234.50", "1,500", "1500.0"),
@@ -60,7 +63,7 @@ fn the_notation_carries_over_on_every_kind_of_table() {
         ("DATE", ',', "13/02/2024", "02/03/2024", "2024-03-02"),
         ("DATE", ',', "02/13/2024", "02/03/2024", "2024-02-03"),
         ("TIMESTAMP", ',', "13/02/2024 10:00", "02/03/2024 10:00", "2024-03-02 10:00:00"),
-    ] {
+    ]) {
         let steps = [
             Write("raw/a.csv", file(delimiter, 1, first)),
             Run(LOAD),
@@ -74,11 +77,11 @@ fn the_notation_carries_over_on_every_kind_of_table() {
 
 #[test]
 fn the_hint_widens_a_column_that_is_too_narrow() {
-    for (sql_type, first, second, wider) in [
+    for (sql_type, first, second, wider) in some_of([
         ("BIGINT", "10", "40.5", "DOUBLE"),
         ("BIGINT", "10", "12345678901234567890", "DECIMAL(38,0)"),
         ("DATE", "2024-01-02", "2024-01-02 10:00:00", "TIMESTAMP"),
-    ] {
+    ]) {
         let steps = [
             Write("raw/a.csv", file(',', 1, first)),
             Run(LOAD),

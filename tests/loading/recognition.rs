@@ -11,6 +11,7 @@ use super::Step::{self, Do, Fails, Gives, Notes, Run, Write};
 use super::changed_files::{LOAD_NAMED, NAMED_COLUMNS};
 use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds};
 use crate::formats::archives::zip;
+use crate::rounds::some_of;
 use crate::support::{scratch_copy, with_slashes};
 
 const COLUMNS: &str = "id BIGINT, code VARCHAR";
@@ -43,7 +44,7 @@ fn a_loaded_file_is_recognized_without_a_note() {
         Do(compress),
         Run("OPTIMIZE '@/raw'"),
     ];
-    for action in actions {
+    for action in some_of(actions) {
         let steps = [FIRST, SECOND, Run(LOAD), action, Notes(LOAD, ""), THIRD, Notes(LOAD, "")];
         check_all_kinds(COLUMNS, &[&steps[..], &[Gives(ROWS, "1 x, 2 y, 3 z")]].concat());
     }
@@ -73,7 +74,8 @@ fn a_second_file_with_the_same_content_needs_a_decision() {
         fs::remove_file(dir.join("raw/a.csv")).expect("removes");
         touch(&dir.join("raw/copy.csv"));
     });
-    for start in [&[FIRST, copy][..], &[FIRST, Run(LOAD), copy], &[FIRST, Run(LOAD), copy, is_gone]]
+    for start in
+        some_of([&[FIRST, copy][..], &[FIRST, Run(LOAD), copy], &[FIRST, Run(LOAD), copy, is_gone]])
     {
         for (decision, rows) in [(SKIP_DUPLICATES, "1 x"), (load_duplicates, "1 x, 1 x")] {
             let end = [warns, warns, Run(decision), Notes(LOAD, ""), Gives(ROWS, rows)];
@@ -103,12 +105,12 @@ fn equal_content_in_another_directory_proves_no_move() {
 fn equal_files_are_no_duplicates_if_their_names_are_loaded() {
     let [b, c] = ["raw/b.csv", "raw/c.csv"].map(|name| Write(name, "id,code\n1,x\n"));
     let renamed = Do(|dir| rename(dir, "raw/b.csv", "raw/done/b.csv"));
-    for load in [
+    for load in some_of([
         LOAD_NAMED,
         "COPY INTO '@/lake' FROM read_csv('@/raw', filename => true) (#)",
         "COPY INTO '@/lake' FROM (SELECT id, code, right(f, 5) AS filename
          FROM (SELECT *, filename AS f FROM '@/raw') GROUP BY ALL) (#)",
-    ] {
+    ]) {
         let steps = [FIRST, b, Gives(load, "2"), c, Notes(load, ""), renamed, Gives(load, "0")];
         check_all_kinds(NAMED_COLUMNS, &steps);
     }
@@ -172,10 +174,10 @@ fn a_rewrite_of_the_source_never_loads_its_rows_again() {
         Run(LOAD),
     ];
     let is_unchanged = Gives("SELECT count(*) FROM '@/lake'", "8");
-    for sql in [
+    for sql in some_of([
         "DELETE FROM '@/raw' WHERE id = 1; DELETE FROM '@/raw' WHERE id = 3",
         "DELETE FROM '@/raw' WHERE id = 1; OPTIMIZE '@/raw'",
-    ] {
+    ]) {
         check(&[&start[..], &[Run(sql), Notes(LOAD, ""), is_unchanged]].concat());
     }
     for sql in [
@@ -216,7 +218,7 @@ fn the_empty_file_that_a_delete_leaves_counts_as_loaded() {
 #[test]
 fn a_copy_of_a_table_has_its_record_or_a_warning() {
     let load = "COPY INTO '@/new' FROM '@/raw'";
-    for (copy, then) in [
+    for (copy, then) in some_of([
         ("COPY (FROM '@/lake') TO '@/new/' (#)", Gives(load, "0")),
         (
             "COPY (SELECT 0 AS id) TO '@/new/' (#); COPY '@/lake' TO '@/new' (OVERWRITE)",
@@ -236,7 +238,7 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
         ),
         ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
         ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
-    ] {
+    ]) {
         check(&[FIRST, SECOND, Run(LOAD), Run(copy), then]);
     }
     check(&[

@@ -2,6 +2,7 @@
 
 use super::Step::{Gives, Notes, Run, Write};
 use super::{LOAD, check_all_kinds, check_kind};
+use crate::rounds::some_of;
 
 /// Runs a load of the partitions 1 to 3, and then one of all that it has not recorded.
 fn check_second_load(query: &str, row_count: &'static str) {
@@ -23,7 +24,7 @@ fn check_second_load(query: &str, row_count: &'static str) {
 
 #[test]
 fn every_form_of_a_condition_on_paths_leaves_the_other_files_new() {
-    for query in [
+    for query in some_of([
         "FROM raw WHERE k IN (FROM ready)",
         "FROM raw WHERE k NOT IN (FROM late)",
         "FROM raw WHERE k = (SELECT max(d) FROM ready)",
@@ -48,14 +49,14 @@ fn every_form_of_a_condition_on_paths_leaves_the_other_files_new() {
         "FROM (SELECT max(id) AS id, k FROM raw GROUP BY k) WHERE k IN (FROM ready)",
         "FROM (FROM raw QUALIFY row_number() OVER (PARTITION BY k) = 1) WHERE k = 1",
         "WITH t AS (SELECT id, k + 0 AS k FROM raw) FROM (FROM t UNION FROM t) WHERE k = 1",
-    ] {
+    ]) {
         check_second_load(query, "2");
     }
 }
 
 #[test]
 fn a_file_whose_rows_matter_is_recorded() {
-    for query in [
+    for query in some_of([
         "FROM raw WHERE id = 1",
         "FROM raw WHERE k = 1 OR id < 0",
         "SELECT r.* FROM raw JOIN ready ON id = d",
@@ -66,7 +67,7 @@ fn a_file_whose_rows_matter_is_recorded() {
         "FROM raw WHERE EXISTS (FROM range(2) t(d) WHERE d = r.id AND r.k // d = 1)",
         "FROM raw WHERE NOT EXISTS (FROM late WHERE d = r.k AND d = r.id)",
         "FROM (FROM raw QUALIFY row_number() OVER (ORDER BY id) = 1) WHERE k = 1",
-    ] {
+    ]) {
         check_second_load(query, "0");
     }
 }

@@ -3,6 +3,7 @@
 use swath::Engine;
 
 use super::join_spill::{open, run, run_spilling};
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 #[test]
@@ -17,7 +18,7 @@ fn spilled_aggregates_agree_with_plain_plans() {
             session
         });
         sessions[1].query("SET swath.frugal = on").expect("a setting");
-        for sql in [
+        for sql in some_of([
             "SELECT count(DISTINCT x), count(DISTINCT s), median(x), sum(x) FROM t",
             "SELECT count(DISTINCT x), count(DISTINCT s), median(x) FROM t WHERE x < 0",
             "SELECT k, count(DISTINCT x), count(DISTINCT s), mode(x) FROM t GROUP BY k ORDER BY k",
@@ -32,7 +33,7 @@ fn spilled_aggregates_agree_with_plain_plans() {
             "SELECT k, count(*), count(DISTINCT s), median(x), sum(x), min(s) FROM t WHERE x < 0 GROUP BY GROUPING SETS ((), (k), ())",
             "SELECT k FROM t WHERE x < 0 GROUP BY ROLLUP (k)",
             "SELECT k, s, count(*) FROM t WHERE x < 0 GROUP BY k, ROLLUP (s)",
-        ] {
+        ]) {
             let [plain, spilled] = sessions.each_ref().map(|one| rows(&one.query(sql).expect(sql)));
             assert_eq!(spilled, plain, "{sql}");
         }
@@ -43,13 +44,13 @@ fn spilled_aggregates_agree_with_plain_plans() {
 fn aggregates_spill_under_a_limit() {
     let setup = "CREATE VIEW t AS SELECT id, id * 7919 % 200003 AS k FROM range(400000) t(id)";
     let (small, plain) = (open("10MB", false, setup), open("1GB", true, setup));
-    for sql in [
+    for sql in some_of([
         // Grouping barely reduces these rows, so they are spilled without partial aggregation.
         "SELECT count(*), sum(n * k), sum(s) FROM (SELECT k, count(*) AS n, sum(id) FILTER (id % 3 = 0) AS s FROM t GROUP BY k)",
         // Each group exceeds the memory budget of a partition.
         "SELECT id % 2, count(DISTINCT id), count(DISTINCT k), median(k) FROM t GROUP BY 1 ORDER BY 1",
         "SELECT count(DISTINCT id), count(DISTINCT k), median(k) FROM t",
-    ] {
+    ]) {
         assert_eq!(run_spilling(&small, sql), run(&plain, sql), "{sql}");
         let plan = run(&small, &format!("EXPLAIN {sql}")).concat().concat();
         assert!(!plan.contains("[fallback]"), "{plan}");

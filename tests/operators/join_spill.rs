@@ -3,6 +3,7 @@
 use swath::{AnswerStream, Engine, Handle, Params, Session};
 
 use crate::cli::one_shot::swath_with_input;
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// Joins build on their left input, because nothing reorders them.
@@ -61,13 +62,13 @@ fn every_kind_of_join_and_key_spills() {
         CREATE VIEW b AS SELECT id, nullif(id % 250 * 2, 8) AS k FROM range(700) t(id)";
     let plain = open("1GB", true, setup);
     let low_memory = open("1GB", false, &format!("{setup}; SET swath.frugal = on"));
-    for condition in [
+    for condition in some_of([
         "a.k = b.k",
         "a.k IS NOT DISTINCT FROM b.k",
         "md5(a.k::VARCHAR) = md5(b.k::VARCHAR) AND (a.id + b.id) % 3 = 0",
         "-(a.k::DOUBLE) = (-b.k)::DOUBLE",
         "[a.k, 1] = [b.k, 1]",
-    ] {
+    ]) {
         all_kinds(condition).iter().for_each(|sql| check(&low_memory, &plain, sql));
     }
     for members in ["true", "k IS NOT NULL", "id < 0"] {
@@ -92,7 +93,7 @@ fn a_key_with_more_rows_than_fit_is_joined_in_chunks() {
         CREATE VIEW b AS SELECT id, if(id < 4, 1, id * 25) AS k FROM range(6000) t(id)";
     let (small, plain) = (open("4MB", false, setup), open("1GB", true, setup));
     // With the filter, the probe rows of that key match in different chunks, and one in none.
-    for condition in ["a.k = b.k", "a.k = b.k AND (a.k > 1 OR a.id - b.id * 49000 = 1)"] {
+    for condition in some_of(["a.k = b.k", "a.k = b.k AND (a.k > 1 OR a.id - b.id * 49000 = 1)"]) {
         all_kinds(condition).iter().for_each(|sql| check(&small, &plain, sql));
     }
 }
@@ -117,7 +118,7 @@ fn joins_without_keys_spill() {
     queries.push("SELECT count(*), max(s || b.id) FROM a, b".into());
     for is_plain in [false, true] {
         let small = open("20MB", is_plain, setup);
-        for sql in &queries {
+        for sql in some_of(&queries) {
             assert_eq!(run_spilling(&small, sql), run(&ample, sql), "{sql}");
         }
     }

@@ -3,6 +3,7 @@
 
 use swath::{Engine, EngineBuilder, NoteKind, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// Enough rows that every phase runs in parallel. `k` is unique, and `few` has ties and NULLs.
@@ -31,7 +32,7 @@ fn parallel_phases_agree_with_the_plain_plan() {
     ] {
         let sql = format!("WITH t AS NOT MATERIALIZED {INPUT} {sql}");
         let expected = query(&plain, &sql);
-        for session in &sessions {
+        for session in some_of(&sessions) {
             assert_eq!(query(session, &sql), expected, "{sql}");
         }
     }
@@ -43,12 +44,12 @@ fn one_row_group_is_split_for_expensive_functions() {
     let file = format!("'{}'", directory.path().join("t.parquet").display());
     let one = open(Engine::builder().threads(1));
     query(&one, &format!("COPY (SELECT *, sha1(s) FROM {INPUT} LIMIT 60000) TO {file}"));
-    for (sql, is_divided) in [
+    for (sql, is_divided) in some_of([
         ("SELECT k, file_row_number FROM # WHERE md5(s) LIKE '0%'", true),
         ("SELECT few, regexp_replace(s, '1+', '') FROM #", true),
         ("SELECT count(*), max(md5(s)) FROM # WHERE few > 9", true),
         ("SELECT k FROM # WHERE s LIKE '%77%'", false),
-    ] {
+    ]) {
         // An engine caches the columns that it reads again, once the file is old enough.
         let many = open(Engine::builder().threads(7));
         query(&many, "SET swath.trace = on");

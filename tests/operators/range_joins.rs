@@ -2,6 +2,7 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// Pseudo-random rows with NULLs, ties, a few long intervals, and extreme values.
@@ -96,13 +97,14 @@ const CONDITIONS: &[&str] = &[
 fn every_join_type_matches_the_plain_plan() {
     let sessions = sessions();
     for condition in CONDITIONS {
-        for (a, b) in [("large", "small"), ("small", "large")] {
-            for kind in ["INNER", "LEFT", "FULL"] {
+        for (a, b) in some_of([("large", "small"), ("small", "large")]) {
+            for kind in some_of(["INNER", "LEFT", "FULL"]) {
                 let join = format!("{a} a {kind} JOIN {b} b ON {condition}");
                 check(&sessions, &format!("SELECT {CHECKSUM} FROM {join}"));
             }
             let exists = format!("EXISTS (SELECT 1 FROM {b} b WHERE {condition})");
-            for filter in [exists.clone(), format!("NOT {exists}"), format!("a.y = 1 OR {exists}")]
+            for filter in
+                some_of([exists.clone(), format!("NOT {exists}"), format!("a.y = 1 OR {exists}")])
             {
                 check(&sessions, &format!("SELECT count(*), sum(id) FROM {a} a WHERE {filter}"));
             }
@@ -115,7 +117,7 @@ fn asof_joins_match_the_plain_plan() {
     let sessions = sessions();
     for (op, column) in [(">=", "x"), (">", "f"), ("<=", "s"), ("<", "e"), (">=", "wide")] {
         for (a, b) in [("large", "small"), ("small", "large")] {
-            for (kind, key) in [("", ""), ("LEFT", ""), ("LEFT", "a.k = b.k AND")] {
+            for (kind, key) in some_of([("", ""), ("LEFT", ""), ("LEFT", "a.k = b.k AND")]) {
                 // Any row of a tie may be chosen, so only the matched value is compared.
                 let sql = format!(
                     "SELECT a.id, b.{column}::VARCHAR IN ('0.0', '-0.0') OR b.{column} = a.{column},
@@ -194,7 +196,7 @@ fn large_inputs_are_joined_within_a_memory_limit() {
     let table =
         |step: u32| format!("(SELECT value % 2 AS k, value * {step} AS x FROM range(300000))");
     let (a, b) = (table(3), table(2));
-    for (join, expected) in [
+    for (join, expected) in some_of([
         (format!("{a} a ASOF LEFT JOIN {b} b ON a.k = b.k AND a.x > b.x"), "300000|299999"),
         (
             format!("{a} a ASOF LEFT JOIN {b} b ON [a.k, NULL] = [b.k, NULL] AND a.x > b.x"),
@@ -205,7 +207,7 @@ fn large_inputs_are_joined_within_a_memory_limit() {
             "300000|299999",
         ),
         (format!("{a} a FULL JOIN {b} b ON a.x >= b.x AND a.x < b.x + 2"), "400000|300000"),
-    ] {
+    ]) {
         let found = run(&session, &format!("SELECT count(*), count(b.x) FROM {join}"));
         assert_eq!(found[0].join("|"), expected, "{join}");
     }

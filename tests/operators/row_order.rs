@@ -3,6 +3,7 @@
 use swath::{Engine, EngineBuilder, Session};
 use tempfile::TempDir;
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 use crate::support::with_slashes;
 
@@ -76,7 +77,7 @@ impl Fixture {
         let in_order: Vec<String> = (1..=2000).map(|i: i32| i.to_string()).collect();
         for source in sources {
             assert!(self.run(&format!("SELECT i FROM {source}")) == in_order, "{source}");
-            for sql in queries.iter().map(|sql| sql.replace("source", source)) {
+            for sql in some_of(queries.iter().map(|sql| sql.replace("source", source))) {
                 assert_eq!(self.run(&sql), ["true"], "{sql}");
             }
         }

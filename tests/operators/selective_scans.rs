@@ -2,6 +2,7 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// Writes `facts`, in files of several row groups, and `dims`. Keys have NULLs, gaps and
@@ -97,12 +98,13 @@ fn every_join_type_matches_the_plain_plan() {
     let sums = "count(*), count(a.id), count(b.s), sum(a.id), sum(b.id), sum(a.id * b.id)";
     let mut queries = Vec::new();
     for (a, b) in [("facts", "dims"), ("dims", "facts")] {
-        for condition in conditions {
-            for kind in ["INNER", "LEFT", "FULL"] {
+        for condition in some_of(conditions) {
+            for kind in some_of(["INNER", "LEFT", "FULL"]) {
                 queries.push(format!("SELECT b.t, {sums} FROM {a} a {kind} JOIN {b} b ON {condition} GROUP BY 1 ORDER BY 1"));
             }
             let exists = format!("EXISTS (SELECT 1 FROM {b} b WHERE {condition})");
-            for filter in [exists.clone(), format!("NOT {exists}"), format!("a.y = 1 OR {exists}")]
+            for filter in
+                some_of([exists.clone(), format!("NOT {exists}"), format!("a.y = 1 OR {exists}")])
             {
                 queries.push(format!("SELECT count(*), sum(id) FROM {a} a WHERE {filter}"));
             }

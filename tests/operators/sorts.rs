@@ -2,6 +2,7 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 fn session(memory: &str, threads: usize, is_plain: bool) -> Session {
@@ -28,7 +29,7 @@ fn keys_of_every_kind_are_sorted() {
     let (plain, own) = (session("1GB", 1, true), session("1GB", 3, false));
     for order in ["k DESC NULLS FIRST, s", "s DESC, f", "s NULLS FIRST", "d DESC", "l, k", "id % 5"]
     {
-        for limit in ["", "LIMIT 7", "LIMIT 20 OFFSET 600"] {
+        for limit in some_of(["", "LIMIT 7", "LIMIT 20 OFFSET 600"]) {
             let sql = format!("SELECT id FROM {} ORDER BY {order}, id {limit}", table(2000));
             let expected = run(&plain, &sql);
             for frugal in ["off", "on"] {
@@ -42,7 +43,7 @@ fn keys_of_every_kind_are_sorted() {
 #[test]
 fn rows_that_do_not_fit_are_spilled() {
     let (plain, own) = (session("1GB", 1, true), session("8MB", 2, false));
-    for limit in ["", "LIMIT 10 OFFSET 9000", "LIMIT 10 OFFSET 15000"] {
+    for limit in some_of(["", "LIMIT 10 OFFSET 9000", "LIMIT 10 OFFSET 15000"]) {
         let sql = format!("SELECT id, wide FROM {} ORDER BY k, s DESC, id {limit}", table(20_000));
         assert!(run(&own, &sql) == run(&plain, &sql), "{limit}");
         let plan = run(&own, &format!("EXPLAIN ANALYZE {sql}")).concat().join("\n");

@@ -3,6 +3,7 @@
 use swath::Engine;
 
 use super::join_spill::{open, run, run_spilling};
+use crate::rounds::some_of;
 
 /// Among unique keys, 50 recur throughout with equal counts. A few others, one of them NULL, are
 /// frequent only at the start or only at the end.
@@ -25,7 +26,7 @@ fn top_groups_agree_with_plain_plans() {
         session.query(SKEWED).expect("a view");
         session
     });
-    for sql in [
+    for sql in some_of([
         TOP,
         "SELECT avg(id), k::VARCHAR AS s, k % 2 AS r, count(*) AS n, max(id) FROM t GROUP BY s, r ORDER BY n DESC, s DESC LIMIT 4 OFFSET 5",
         // The last groups tie with all unique keys.
@@ -38,7 +39,7 @@ fn top_groups_agree_with_plain_plans() {
         "SELECT k, count(*) AS n FROM t GROUP BY k ORDER BY n, k DESC LIMIT 3",
         "SELECT k, count(*) AS n FROM t GROUP BY k HAVING n < 9 ORDER BY n DESC, k DESC LIMIT 3",
         "SELECT k, count(*), max(id) AS n FROM t GROUP BY k ORDER BY n DESC LIMIT 3",
-    ] {
+    ]) {
         let expected = run(&plain, sql);
         sessions.iter().for_each(|session| assert_eq!(run(session, sql), expected, "{sql}"));
     }
@@ -48,7 +49,7 @@ fn top_groups_agree_with_plain_plans() {
 fn top_groups_survive_a_lack_of_memory() {
     let expected = run(&open("1GB", true, SKEWED), TOP);
     assert_eq!(run_spilling(&open("10MB", false, SKEWED), TOP), expected);
-    for limit in ["20MB", "26MB", "32MB"] {
+    for limit in some_of(["20MB", "26MB", "32MB"]) {
         assert_eq!(run(&open(limit, false, SKEWED), TOP), expected, "{limit}");
     }
 }

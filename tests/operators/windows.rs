@@ -3,6 +3,7 @@
 use swath::{Engine, EngineBuilder, Session};
 
 use crate::formats::oracle::{Random, rounds, seed};
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// `id` is unique. All other columns have NULLs and ties, and some have extreme values.
@@ -175,7 +176,9 @@ fn first_rows_of_groups_match_the_plain_plan() {
     let others = [session(Engine::builder().threads(3).batch_rows(37), 500)];
     let mut random = Random(seed(42));
     for key in SORT_KEYS {
-        for (function, further) in [("row_number", ""), ("row_number", ", id"), ("rank", "")] {
+        for (function, further) in
+            some_of([("row_number", ""), ("row_number", ", id"), ("rank", "")])
+        {
             let (direction, count) = (pick(&mut random, DIRECTIONS), 1 + random.below(4));
             let sql = format!(
                 "SELECT many, {key} AS k,

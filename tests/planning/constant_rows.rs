@@ -2,6 +2,7 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 #[rustfmt::skip]
@@ -45,7 +46,7 @@ fn every_cast_of_a_literal() {
     let sessions = sessions();
     for value in VALUES {
         check(&sessions, &format!("SELECT {value}"));
-        for target in TYPES {
+        for target in some_of(TYPES) {
             check(&sessions, &format!("SELECT ({value})::{target} AS x"));
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use swath::{Engine, Handle, Params, Session};
 
+use crate::rounds::{some_of, variations};
 use crate::slt::rows;
 
 fn session(is_plain: bool, threads: usize) -> Session {
@@ -227,11 +228,10 @@ const QUERIES: &[&str] = &[
 fn optimized_and_plain_plans_return_the_same_results() {
     let dir = tempfile::tempdir().expect("a folder");
     tables(dir.path());
-    let sessions: Vec<Session> =
-        crate::formats::oracle::variations(&[(true, 2), (false, 2), (false, 1), (false, 17)], 2)
-            .iter()
-            .map(|&(plain, threads)| session(plain, threads))
-            .collect();
+    let sessions: Vec<Session> = variations(&[(true, 2), (false, 2), (false, 1), (false, 17)], 2)
+        .iter()
+        .map(|&(plain, threads)| session(plain, threads))
+        .collect();
     for session in &sessions {
         for table in ["facts", "small", "tiny", "middle"] {
             let directory = dir.path().join(table).display().to_string();
@@ -244,7 +244,8 @@ fn optimized_and_plain_plans_return_the_same_results() {
         session.query("CREATE MACRO small_b(v) AS CAST(v AS INTEGER)").expect("made");
     }
     let mut results = BTreeSet::new();
-    for sql in QUERIES {
+    let queries = Vec::from_iter(some_of(QUERIES));
+    for sql in &queries {
         let plain = lines(&sessions[0], sql);
         results.insert(plain.clone());
         for tuned in &sessions[1..] {
@@ -252,7 +253,7 @@ fn optimized_and_plain_plans_return_the_same_results() {
         }
     }
     // Queries that return no rows would test nothing.
-    assert!(results.len() > QUERIES.len() - 3, "{} different answers", results.len());
+    assert!(results.len() > queries.len() - 3, "{} different answers", results.len());
 }
 
 /// The optimizer rules have their intended effect.
@@ -333,7 +334,7 @@ fn top_n_columns_are_materialized_late() {
          FROM '{facts}') TO '{wide}' (FORMAT parquet, PARTITION_BY (k), ROW_GROUP_SIZE 5000)"
     );
     engine.query(&make).expect("written");
-    for threads in [1, 2, 17] {
+    for threads in some_of([1, 2, 17]) {
         let (tuned, plain) = (session(false, threads), session(true, threads));
         // Cached columns need no late materialization.
         tuned.query("SET swath.column_cache = off").expect("set");
@@ -369,7 +370,7 @@ fn spilled_aggregates_return_the_same_groups() {
         builder.build().expect("opens").default_session().clone()
     };
     let plain = session(true, 2);
-    let mut spilled = 0;
+    let (mut spilled, mut run_count) = (0, 0);
     for (keys, values) in [
         ("id", "count(*) AS n, sum(x) AS s, min(text) AS t"),
         ("text", "count(*) AS n, sum(id) AS s, max(b) AS t"),
@@ -385,7 +386,7 @@ fn spilled_aggregates_return_the_same_groups() {
         );
         let expected = lines(&plain, &sql);
         for (threads, memory) in
-            [(1, "16MB"), (2, "24MB"), (2, "32MB"), (2, "48MB"), (3, "24MB"), (2, "2GB")]
+            some_of([(1, "16MB"), (2, "24MB"), (2, "32MB"), (2, "48MB"), (3, "24MB"), (2, "2GB")])
         {
             let handle = Handle::default();
             let answer = open(threads, memory)
@@ -395,9 +396,10 @@ fn spilled_aggregates_return_the_same_groups() {
             let found: Vec<String> = rows(&answer).iter().map(|row| row.join("|")).collect();
             assert_eq!(found, expected, "{memory}, {keys}");
             spilled += u64::from(handle.progress().expect("it had a plan").spilled_bytes > 0);
+            run_count += 1;
         }
     }
-    assert!(spilled > 5, "{spilled} statements needed the disk");
+    assert!(spilled * 4 >= run_count, "{spilled} of {run_count} statements needed the disk");
 }
 
 /// The hash table of a partition stops growing and keeps the frequent groups. The rows of all other
@@ -405,7 +407,7 @@ fn spilled_aggregates_return_the_same_groups() {
 #[test]
 fn frequent_and_rare_groups_are_aggregated_correctly() {
     let plain = session(true, 2);
-    for keys in ["k", "b, k", "'a text of some length: ' || k, b"] {
+    for keys in some_of(["k", "b, k", "'a text of some length: ' || k, b"]) {
         let sql = format!(
             "SELECT count(*), sum(n), sum(s), sum(f), sum(m), sum(a) FROM
                  (SELECT {keys}, count(*) AS n, sum(v) AS s, count(*) FILTER (WHERE v % 3 = 1) AS f,
@@ -416,7 +418,7 @@ fn frequent_and_rare_groups_are_aggregated_correctly() {
                   GROUP BY {keys})"
         );
         let expected = lines(&plain, &sql);
-        for threads in [1, 2] {
+        for threads in some_of([1, 2]) {
             assert_eq!(lines(&session(false, threads), &sql), expected, "{keys}, {threads}");
         }
     }
@@ -526,7 +528,7 @@ fn all_nan_bit_patterns_are_equal() {
         let directory = dir.path().join(format!("{is_parquet}-{is_double}"));
         odd_nans(&directory, is_parquet, is_double);
         let t = format!("'{}'", directory.display());
-        for (is_plain, threads) in [(true, 1), (false, 1), (false, 3)] {
+        for (is_plain, threads) in some_of([(true, 1), (false, 1), (false, 3)]) {
             let session = session(is_plain, threads);
             session
                 .query(

@@ -112,7 +112,14 @@ fn examples_run_as_printed() {
 #[test]
 fn links_resolve_and_the_index_lists_every_page() {
     let index = fs::read_to_string("docs/README.md").expect("the index");
-    let others = ["benches/README.md", "src/ARCHITECTURE.md", "CHANGELOG.md"].map(PathBuf::from);
+    let others = [
+        "benches/README.md",
+        "src/ARCHITECTURE.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "SECURITY.md",
+    ];
+    let others = others.map(PathBuf::from);
     for path in pages().into_iter().chain(pages_in("docs/internals")).chain(others) {
         if let Ok(name) = path.strip_prefix("docs") {
             let is_listed = index.contains(&format!("]({})", with_slashes(name)));

@@ -7,13 +7,13 @@ use arrow_flight::sql::client::FlightSqlServiceClient;
 use arrow_flight::{Action, CancelFlightInfoRequest, FlightInfo};
 use futures::TryStreamExt;
 use prost::Message;
-use sqllogictest::{DB, DBOutput, DefaultColumnType};
+use sqllogictest::{DB, DBOutput};
 use swath::Engine;
 use swath::server::Server;
 use tokio::runtime::Runtime;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::slt::{Failed, rows_of};
+use crate::slt::{ColumnType, Failed, Setting, check_files, rows_of};
 
 /// Flight SQL takes one statement at a time.
 static SPLITTER: LazyLock<Engine> = LazyLock::new(|| Engine::open().expect("an engine"));
@@ -71,9 +71,9 @@ impl Client {
 
 impl DB for Client {
     type Error = Failed;
-    type ColumnType = DefaultColumnType;
+    type ColumnType = ColumnType;
 
-    fn run(&mut self, sql: &str) -> Result<DBOutput<DefaultColumnType>, Failed> {
+    fn run(&mut self, sql: &str) -> Result<DBOutput<ColumnType>, Failed> {
         let failed = |error: FlightError| match error {
             FlightError::Tonic(status) => Failed(status.message().to_string()),
             other => Failed(other.to_string()),
@@ -82,12 +82,11 @@ impl DB for Client {
         for sql in SPLITTER.default_session().split(sql).unwrap_or_else(|_| vec![sql]) {
             let info = self.execute(sql).map_err(failed)?;
             let (batches, _) = self.fetch(&info).map_err(failed)?;
-            output = match info.try_decode_schema().expect("a schema").fields().len() {
-                0 => DBOutput::StatementComplete(0),
-                len => DBOutput::Rows {
-                    types: vec![DefaultColumnType::Any; len],
-                    rows: rows_of(&batches),
-                },
+            let types = ColumnType::of_columns(&info.try_decode_schema().expect("a schema"));
+            output = if types.is_empty() {
+                DBOutput::StatementComplete(0)
+            } else {
+                DBOutput::Rows { types, rows: rows_of(&batches) }
             };
         }
         Ok(output)
@@ -95,9 +94,10 @@ impl DB for Client {
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
+#[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
 fn sql_tests() {
-    super::check_sql_tests("flight_protocol", Client::connect);
+    let server = super::start(Engine::builder());
+    check_files(Setting::FlightProtocol, || Client::connect(&server));
 }
 
 #[test]

@@ -1,9 +1,6 @@
 mod flight;
 mod postgres;
 
-use std::path::Path;
-
-use sqllogictest::{DB, Runner};
 use swath::server::{Access, Server, Users};
 use swath::{Engine, EngineBuilder};
 use tokio::runtime::Runtime;
@@ -25,31 +22,6 @@ fn start(builder: EngineBuilder) -> Server {
 
 fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
-}
-
-/// Runs the SQL tests, each file on a connection of its own.
-fn check_sql_tests<D: DB + Send + 'static>(label: &str, connect: impl Fn(&Server) -> D + Sync) {
-    let server = start(Engine::builder());
-    let filter = std::env::var("SWATH_SLT").unwrap_or_default();
-    let (mut wrong, mut record_count) = (Vec::new(), 0);
-    for file in crate::slt::files(Path::new("testdata/slt")) {
-        if !file.to_string_lossy().contains(&filter) {
-            continue;
-        }
-        let mut runner = Runner::new(|| std::future::ready(Ok(connect(&server))));
-        runner.with_column_validator(|_, _| true);
-        runner.add_label(label);
-        runner.add_label("a_server");
-        for record in sqllogictest::parse_file(&file).expect("a valid file") {
-            record_count += 1;
-            // The clients run their own runtimes, so this executor must not be one.
-            if let Err(error) = pollster::block_on(runner.run_async(record)) {
-                wrong.push(error.display(false).to_string());
-            }
-        }
-    }
-    assert!(record_count > 0, "no SQL test ran");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]

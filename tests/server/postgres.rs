@@ -7,13 +7,13 @@ use arrow::array::{ArrayRef, RecordBatch, StringArray};
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, IntervalUnit};
 use regex::Regex;
-use sqllogictest::{DB, DBOutput, DefaultColumnType};
+use sqllogictest::{DB, DBOutput};
 use swath::server::Server;
 use swath::{AnswerKind, Effect, Engine, Params, Session};
 use tokio::runtime::Runtime;
 use tokio_postgres::{NoTls, SimpleQueryMessage};
 
-use crate::slt::{Failed, rows_of};
+use crate::slt::{ColumnType, Failed, Setting, check_files, rows_of};
 
 pub(super) struct Client {
     runtime: Runtime,
@@ -64,9 +64,9 @@ fn failed(error: tokio_postgres::Error) -> Failed {
 
 impl DB for Client {
     type Error = Failed;
-    type ColumnType = DefaultColumnType;
+    type ColumnType = ColumnType;
 
-    fn run(&mut self, sql: &str) -> Result<DBOutput<DefaultColumnType>, Failed> {
+    fn run(&mut self, sql: &str) -> Result<DBOutput<ColumnType>, Failed> {
         let statements = self.local.parse(sql).unwrap_or_default();
         let is_query = matches!(&statements[..], [only] if self.local.effect(only) == Effect::Read);
         let local = self.local.query_stream(sql, &Params::new(), &Default::default());
@@ -94,7 +94,7 @@ impl DB for Client {
             _ if gives_count => vec![vec![count.to_string()]],
             _ => rows.into_iter().map(show_row).collect(),
         };
-        Ok(DBOutput::Rows { types: vec![DefaultColumnType::Any; schema.fields().len()], rows })
+        Ok(DBOutput::Rows { types: ColumnType::of_columns(&schema), rows })
     }
 }
 
@@ -178,9 +178,10 @@ fn show_scalar(text: &str, data_type: &DataType) -> String {
 }
 
 #[test]
-#[ignore = "repeats the SQL tests: .ci/sql-settings runs it"]
+#[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
 fn sql_tests() {
-    super::check_sql_tests("postgres_protocol", Client::connect);
+    let server = super::start(Engine::builder());
+    check_files(Setting::PostgresProtocol, || Client::connect(&server));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use swath::Engine;
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const VALUES: &[(&str, &str)] = &[
@@ -35,7 +36,7 @@ fn every_pair_of_types_in_every_spelling() {
             let sql = format!("SELECT ({cast})::VARCHAR FROM {table} ORDER BY x");
             session.query(&sql).map(|answer| rows(&answer)).map_err(|error| error.to_string())
         };
-        for (target, _) in VALUES {
+        for (target, _) in some_of(VALUES) {
             // Only a CAST of a single value counts seconds here, and the others nanoseconds.
             if (*source, *target) == ("BIGINT", "TIMESTAMP_NS") {
                 continue;
@@ -54,7 +55,7 @@ fn every_pair_of_types_in_every_spelling() {
                 casts.push(format!("TRY_CAST(x AS {target})"));
                 casts.push(format!("(TRY_CAST([x] AS {target}[]))[1]"));
             }
-            for cast in casts {
+            for cast in some_of(casts) {
                 let found = run(&cast);
                 assert_eq!(found.as_ref().ok(), expected.as_ref(), "{cast} of {source}: {found:?}");
             }

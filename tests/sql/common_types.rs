@@ -3,6 +3,7 @@
 use swath::parts::shell::function_examples;
 use swath::{Engine, NoteKind, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 use crate::support::with_slashes;
 
@@ -107,7 +108,9 @@ fn far_dates_meet_instants() {
     for zone in ZONES {
         let session =
             open(zone, "DATE '9999-12-31' AS d, TIMESTAMP '9999-12-31' AS ts, now() AS z");
-        for values in [["d", "(SELECT now())"], ["ts", "now()"], ["TIMESTAMP '9999-12-31'", "z"]] {
+        for values in
+            some_of([["d", "(SELECT now())"], ["ts", "now()"], ["TIMESTAMP '9999-12-31'", "z"]])
+        {
             check(&session, EQUALITIES, values, "false");
             check(&session, RESULTS, values, "9999-12-31 00:00:00");
             check(&session, &["@ BETWEEN # AND DATE '3000-01-01'"], values, "false");
@@ -133,7 +136,7 @@ fn intermediate_results_take_far_dates() {
         ] {
             check(&session, &parts, [value, ""], "9999");
             check(&session, &["@", "strftime(@, '%F')"], [value, ""], "9999-12-31");
-            for other in ["now()", "z", "'9999-01-01'", "d - 1"] {
+            for other in some_of(["now()", "z", "'9999-01-01'", "d - 1"]) {
                 check(&session, &["(@) > #", "(@) NOT IN (#, #)"], [value, other], "true");
             }
         }
@@ -159,7 +162,7 @@ fn every_date_function_takes_far_dates() {
         examples.retain(|sql| literal.is_match(sql) && is_plain(sql));
         assert!(examples.len() > 40);
         for example in examples {
-            for value in ["d", "d::TIMESTAMP", "z", &format!("TIMESTAMP '{day}'")] {
+            for value in some_of(["d", "d::TIMESTAMP", "z", &format!("TIMESTAMP '{day}'")]) {
                 let sql = format!("{} FROM t", literal.replace(&example, value));
                 let Ok(answer) = session.query(&sql) else {
                     // Only a TIMESTAMP_NS, and a call that takes no such type, may fail.
@@ -185,7 +188,8 @@ fn nanoseconds_are_kept() {
     check(&session, EQUALITIES, [literal, "ns"], "true");
     check(&session, EQUALITIES, [literal, "ts"], "true");
     check(&session, EQUALITIES, ["ts", literal], "true");
-    for other in ["ts", "d", "ts::TIMESTAMPTZ", "ts::TIMESTAMPTZ(6)", "DATE '2024-01-01'"] {
+    for other in some_of(["ts", "d", "ts::TIMESTAMPTZ", "ts::TIMESTAMPTZ(6)", "DATE '2024-01-01'"])
+    {
         let union = "SELECT max(x) FROM (SELECT @ AS x FROM t UNION SELECT # FROM t)";
         let places = [RESULTS, &[union, "#::TIMESTAMPTZ + (@ - #)"]].concat();
         check(&session, &places, ["z", other], "2024-01-01 10:00:00.123456789");

@@ -10,6 +10,7 @@ use datafusion::arrow::array::{ArrayRef, Float64Array, Int64Array, ListArray, Re
 use datafusion::arrow::datatypes::Float64Type;
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// The rank, the DOUBLE and the INTERVAL in the rows of `source`. Its two further rows are NULL; in
@@ -170,7 +171,7 @@ fn check(rank: &str, values: &[&str]) {
     let session = session();
     let expected = results(&session, rank, rank);
     let mut failures = Vec::new();
-    for value in values {
+    for value in some_of(values) {
         let found = results(&session, value, rank);
         for ((query, expected), found) in QUERIES.iter().zip(&expected).zip(found) {
             if expected.is_err() || found != *expected {

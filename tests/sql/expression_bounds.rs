@@ -2,6 +2,7 @@
 
 use swath::{Engine, ErrorCode, SessionOptions};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 fn engine() -> Engine {
@@ -17,7 +18,7 @@ fn check_rejected(engine: &Engine, sql: &str) {
 #[test]
 fn a_huge_value_is_rejected_before_it_is_built() {
     let engine = engine();
-    for value in [
+    for value in some_of([
         "repeat('x', N * N)",
         "TRY(repeat('x', N * N))",
         "lpad('x', N * N, 'y')",
@@ -36,7 +37,7 @@ fn a_huge_value_is_rejected_before_it_is_built() {
         "list_select([range(N)], array_repeat(1, N))",
         "list_transform([N], x -> repeat('x', x * x))",
         "list_reduce(range(N // 700), (total, x) -> total || total, 'x')",
-    ] {
+    ]) {
         for size in ["20000", "n"] {
             let value = value.replace('N', size);
             check_rejected(&engine, &format!("SELECT {value} FROM range(20000, 20001) t(n)"));
@@ -47,7 +48,7 @@ fn a_huge_value_is_rejected_before_it_is_built() {
 #[test]
 fn copies_of_a_large_value_are_counted() {
     let engine = engine();
-    for sql in [
+    for sql in some_of([
         "SELECT range(5000) FROM range(8000)",
         "SELECT [range(5000), [i]] FROM range(8000) t(i)",
         "SELECT repeat('x', 40000) || i FROM range(8000) t(i)",
@@ -59,7 +60,7 @@ fn copies_of_a_large_value_are_counted() {
         "SELECT string_agg(repeat('x', 500), '') OVER (ORDER BY i) FROM range(1000) t(i)",
         "SELECT list(i) OVER (ORDER BY i ROWS 7000 PRECEDING) FROM range(8000) t(i)",
         "SELECT l, unnest(l) FROM (SELECT list(i) AS l FROM range(8000) t(i))",
-    ] {
+    ]) {
         check_rejected(&engine, sql);
     }
 }
@@ -98,7 +99,7 @@ fn a_session_has_its_own_limit() {
 fn a_long_computation_stops_with_its_statement() {
     let timeout = std::time::Duration::from_millis(300);
     let engine = Engine::builder().threads(1).timeout(timeout).build().expect("an engine");
-    for value in [
+    for value in some_of([
         "levenshtein(repeat('a', n), repeat('b', n))",
         "levenshtein(repeat('a', 1000000), repeat('b', 1000000))",
         "TRY(damerau_levenshtein(repeat('a', n), repeat('b', n)))",
@@ -106,7 +107,7 @@ fn a_long_computation_stops_with_its_statement() {
         "(SELECT count(*) FROM range(1000000) a(x) JOIN range(1000000) b(y) ON x * y % 7 = 9)",
         "jaro_winkler_similarity(repeat('a', n), repeat('b', n))",
         "list_reduce(range(n), (a, x) -> list_reduce(range(n), (b, y) -> greatest(a, b, y)))",
-    ] {
+    ]) {
         let sql = format!("SELECT {value} FROM range(1000000, 1000001) t(n)");
         let error = engine.query(&sql).expect_err(&sql);
         assert_eq!(error.code(), ErrorCode::QueryCanceled, "{sql}: {error}");

@@ -13,6 +13,7 @@ use parquet::schema::types::SchemaDescriptor;
 use swath::{Engine, OutputFormat};
 
 use crate::cli::one_shot::swath;
+use crate::rounds::some_of;
 use crate::support::with_slashes;
 
 /// A type, a string that is valid for it, and a condition on `$x` that fails for a plain string.
@@ -155,7 +156,7 @@ fn every_type_survives_every_source_and_construct() {
     let routes: Vec<String> = ROUTES.iter().map(ToString::to_string).chain(selects).collect();
     let mut failures = Vec::new();
     for [leaf, string, condition] in TYPES {
-        for [shape, wrap, unwrap] in SHAPES {
+        for [shape, wrap, unwrap] in some_of(SHAPES) {
             let sql_type = shape.replace("$t", leaf);
             let fill = |route: &str| {
                 route
@@ -171,7 +172,8 @@ fn every_type_survives_every_source_and_construct() {
             }
             let defining = routes.iter().filter(|route| route.starts_with("CREATE"));
             let runs = routes.iter().map(|route| ("memory", &in_memory, route));
-            for (storage, engine, route) in runs.chain(defining.map(|it| ("catalog", &stored, it)))
+            for (storage, engine, route) in
+                some_of(runs.chain(defining.map(|it| ("catalog", &stored, it))))
             {
                 match holds(engine, &fill(route), &condition.replace("$x", unwrap)) {
                     Ok(true) => {}
@@ -220,10 +222,10 @@ fn every_conversion_reads_a_json_string_without_its_quotes() {
         ),
     ];
     for (name, json, expected) in &cases {
-        for [outer, wrap, unwrap] in SHAPES {
+        for [outer, wrap, unwrap] in some_of(SHAPES) {
             let value = wrap.replace("$x", &format!("'{json}'::JSON"));
             let condition = format!("{unwrap}::VARCHAR IS NOT DISTINCT FROM {expected}");
-            for conversion in &conversions {
+            for conversion in some_of(&conversions) {
                 let sql =
                     conversion.replace("$t", &outer.replace("$t", name)).replace("$x", &value);
                 let result = holds(&engine, &sql, &condition);

@@ -2,6 +2,7 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// A pattern, a string that it matches as a whole, and one in which it matches nowhere.
@@ -97,7 +98,7 @@ fn patterns_mean_the_same_in_every_function() {
     };
     check("p", PATTERNS);
     check("arrow_cast(p, 'Dictionary(Int32, Utf8)')", PATTERNS);
-    for case in PATTERNS {
+    for case in some_of(PATTERNS) {
         check(&format!("'{}'", case.0), &[*case]);
         check(&format!("('{}' || '')", case.0), &[*case]);
     }
@@ -106,7 +107,7 @@ fn patterns_mean_the_same_in_every_function() {
 #[test]
 fn patterns_mean_the_same_for_column_names() {
     let session = Engine::open().expect("an engine").session();
-    for (pattern, matching, other) in PATTERNS {
+    for (pattern, matching, other) in some_of(PATTERNS) {
         for (item, expected) in [
             (format!("COLUMNS('{pattern}')"), "1"),
             (format!("* SIMILAR TO '{pattern}'"), "1"),

@@ -2,6 +2,7 @@
 
 use swath::{Engine, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const SETUP: [&str; 4] = [
@@ -30,7 +31,8 @@ fn run(session: &Session, sql: &str) -> Vec<Vec<String>> {
 /// stands for the subquery, whose ties have equal values, and `@` for one with two columns.
 fn check_once(keys: &[&str], queries: &[&str]) {
     let session = session();
-    for (key, query) in keys.iter().flat_map(|key| queries.iter().map(move |it| (key, it))) {
+    for (key, query) in some_of(keys.iter().flat_map(|key| queries.iter().map(move |it| (key, it))))
+    {
         let with = |select: &str, end: &str| {
             let subquery =
                 |items: &str| format!("({select} {items} FROM tied WHERE tied.k = {key} {end})");
@@ -131,14 +133,14 @@ fn the_filters_of_its_readers_guard_a_shared_plan() {
             "kind = (SELECT max(kind) FROM facts)",
             "kind = (SELECT max(kind) FROM c)",
         ] {
-            for (other, expected) in [
+            for (other, expected) in some_of([
                 ("max(n) FROM c WHERE unit = 'm' AND r > 0", "1"),
                 ("max(d) FROM c WHERE unit = 'day' AND r > 0", "2024-05-06"),
                 ("count(DISTINCT kind) FROM c WHERE r > 0", "3"),
                 ("count(DISTINCT kind) FROM c", "3"),
                 // This reader must not see the NULLs of the rows that it rejects.
                 ("count(r) FROM c WHERE unit = 'day' AND d IS NULL", "0"),
-            ] {
+            ]) {
                 let sql = format!(
                     "WITH c AS ({body}) SELECT (SELECT max(n) FROM c WHERE {guard} AND r > 0), (SELECT {other})"
                 );

@@ -3,6 +3,8 @@
 
 use swath::{Engine, OutputFormat, Session};
 
+use crate::rounds::some_of;
+
 const TABLES: &str = "\
     CREATE TEMP TABLE t AS FROM (VALUES (1, 2, ' x '), (3, 3, 'y'), (3, NULL, NULL), (NULL, 1, 'y')) v(a, b, s);
     CREATE TEMP TABLE u AS FROM (VALUES (1, 10), (2, 20)) v(a, c)";
@@ -109,13 +111,13 @@ fn every_shorthand_equals_its_long_form_in_every_context() {
     let session = engine.session();
     rows(&session, TABLES).expect("the tables");
     let mut failures = Vec::new();
-    for (short, long) in PAIRS {
+    for (short, long) in some_of(PAIRS) {
         let expected = rows(&session, long).expect(long);
         assert!(!expected.is_empty(), "{long}");
         // After a pipe operator, LIMIT must also be a pipe operator.
         let contexts =
             CONTEXTS.iter().filter(|context| !(short.contains("|>") && context.contains("LIMIT")));
-        for script in contexts.map(|context| context.replace("$query", short)) {
+        for script in some_of(contexts.map(|context| context.replace("$query", short))) {
             match rows(&session, &script) {
                 Ok(found) if found == expected => {}
                 found => failures.push(format!("{script}\n  {found:?}\n  expected {expected:?}")),

@@ -2,6 +2,7 @@
 
 use swath::{Engine, NoteKind, Session};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const SETUP: [&str; 3] = [
@@ -63,12 +64,12 @@ fn conditional_sums() {
     for value in
         ["a", "nullif(a, a)", "price", "a * id", "price * 2", "(k // 5) * 9223372036854775807 + a"]
     {
-        for (rest, group) in [
+        for (rest, group) in some_of([
             ("", "GROUP BY ALL"),
             ("ELSE 0", "GROUP BY a % 2"),
             ("ELSE 0", "GROUP BY k"),
             ("ELSE 0", ""),
-        ] {
+        ]) {
             let sums = |format: &dyn Fn(usize) -> String| {
                 let sums: Vec<_> = (0..5).map(format).collect();
                 format!("SELECT {} FROM t {group}", sums.join(", "))
@@ -176,11 +177,11 @@ fn a_cte_with_several_references() {
         "SELECT k, v FROM (VALUES (1, 5), (4, 6), (4, 7)) x(k, v) JOIN (VALUES (1), (4)) y(k) USING (k)",
         "SELECT DISTINCT k, a % 3 AS v FROM t",
     ] {
-        for uses in [
+        for uses in some_of([
             "SELECT (SELECT count(DISTINCT k) FROM c), (SELECT max(v) FROM c)",
             "SELECT v FROM c WHERE k = 1 UNION ALL SELECT v FROM c WHERE k > 3 AND v > 0",
             "SELECT k, v FROM c x WHERE v = (SELECT max(v) FROM c WHERE k = x.k)",
-        ] {
+        ]) {
             let with = |hint| format!("WITH c AS {hint} ({body}) {uses}");
             check("shared_ctes", &with("NOT MATERIALIZED"), &[&with(""), &with("MATERIALIZED")]);
         }

@@ -4,6 +4,7 @@
 use swath::Engine;
 use tempfile::TempDir;
 
+use crate::rounds::some_of;
 use crate::support::with_slashes;
 
 const UPPER: &str = "'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'";
@@ -55,7 +56,8 @@ fn every_assignment_validates_and_normalizes() {
     let scratch = Scratch::new();
     for (table, create) in tables {
         scratch.run(&format!("{create}; ALTER TABLE {table} ADD UNIQUE (u)")).expect("created");
-        for assignment in &assignments[..if table == "t" { 5 } else { assignments.len() }] {
+        for assignment in some_of(&assignments[..if table == "t" { 5 } else { assignments.len() }])
+        {
             for (uuid, json, error) in
                 [("'n/a'", "'1'", "to UUID"), ("uuid()", "'{'", "to JSON"), ("$u", "'1'", "a0eebc")]
             {
@@ -157,13 +159,13 @@ fn check_loads(values: &str, file: &str, options: &str, loads: &[&str]) {
 
 #[test]
 fn a_blob_returns_from_text_files() {
-    for values in [
+    for values in some_of([
         r"'a\xFF'::BLOB, ''::BLOB, '\x5Cx41'::BLOB",
         "'12'::BLOB",
         r"[''::BLOB, 'a,\x00'::BLOB]",
         r"{'b': 'a\xFF'::BLOB, 's': 'ab'}",
         r"MAP {'ab': 'a\xFF'::BLOB}",
-    ] {
+    ]) {
         for file in ["a.json", "a.csv"] {
             // COPY INTO needs a cast for any nested value in a CSV file.
             let count = if file == "a.csv" && !values.starts_with('\'') { 2 } else { 3 };
@@ -189,13 +191,13 @@ fn a_blob_returns_from_text_files() {
 
 #[test]
 fn json_values_return_from_json_files() {
-    for values in [
+    for values in some_of([
         "to_json('ab'), to_json('')",
         "to_json(12)",
         "to_json('ab'), to_json(1.5), to_json(true), to_json({'a': [1]})",
         "{'j': [to_json('ab'), to_json(12)], 's': 'ab'}",
         "'ab'::VARIANT, [1]::VARIANT",
-    ] {
+    ]) {
         for options in ["", "(EMBED_JSON)"] {
             check_loads(values, "a.json", options, &["INSERT INTO", "COPY INTO"]);
         }

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use swath::{Answer, Engine, ErrorCode};
 
 use super::objects::intercepted;
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 /// A bucket on a dedicated server, which records its requests.
@@ -119,7 +120,7 @@ fn uncommitted_parts_are_reported() {
 #[test]
 fn a_filter_on_partition_keys_lists_its_branch_and_a_sample() {
     let bucket = Bucket::with_days();
-    for sql in [
+    for sql in some_of([
         "FROM '@t' WHERE year = 2023 AND month = 3 AND day = 4",
         "FROM '@t/**/*.csv' WHERE year BETWEEN 2023 AND 2023 AND month IN (3, 13) AND day % 9 = 4",
         "FROM '@t' WHERE year::VARCHAR = '2023' AND month || '-' || day = '03-04'",
@@ -127,7 +128,7 @@ fn a_filter_on_partition_keys_lists_its_branch_and_a_sample() {
          FROM v WHERE (y = 2023 AND m = 3 AND day = 4) OR (y = 1999 AND m = 4)",
         "SELECT id FROM '@t' t JOIN range(2020, 2030) r(y) ON t.year = r.y
          WHERE r.y = 2023 AND month = 3 AND day = 4",
-    ] {
+    ]) {
         bucket.check(&format!("{sql} ORDER BY id"));
         assert_eq!(bucket.recursive_listings(), ["t/year=2023/month=03/day=04/"], "{sql}");
         assert!(bucket.requests_with("year=2022").is_empty(), "{sql}");
@@ -138,12 +139,12 @@ fn a_filter_on_partition_keys_lists_its_branch_and_a_sample() {
 fn braces_lists_and_subqueries_do_not_defeat_pruning() {
     let bucket = Bucket::with_days();
     bucket.put("u/year=2026/month=03/day=01/a.csv", b"id\n-1\n");
-    for from in [
+    for from in some_of([
         "'@t/year={2021..2025}/*/*/*.csv' WHERE year = 2023 AND month = 3",
         "read_csv(['@t', '@u']) WHERE year > 2024 AND month = 3",
         "'@t' WHERE year = (SELECT max(year) FROM '@t') AND month = 3",
         "'@t' JOIN (VALUES (2023, 3)) v(year, month) USING (year, month)",
-    ] {
+    ]) {
         bucket.check(&format!("SELECT sum(id) FROM {from}"));
         assert!(bucket.requests_with("year=2022").is_empty(), "{from}");
         assert!(bucket.recursive_listings().iter().all(|it| it.contains("month=03")), "{from}");
@@ -188,14 +189,14 @@ fn files_outside_the_layout_and_odd_values_are_not_lost() {
     bucket.put("t/year=__HIVE_DEFAULT_PARTITION__/month=03/day=04/a.csv", b"id\n-3\n");
     bucket.put("t/year=NULL/month=03/day=04/a.csv", b"id\n-6\n");
     bucket.put("t/year=2023/month=3/day=04/a.csv", b"id\n-4\n");
-    for filter in [
+    for filter in some_of([
         "year = 2023 AND month IS NULL",
         "year = 2023 AND month = 3 AND day = 4",
         "year IS NULL",
         "year >= 2024 AND month = 3",
         "year = 2023 AND coalesce(day, 4) = 4 AND (month = 5 OR id < 0)",
         "year = 1999",
-    ] {
+    ]) {
         bucket.check(&format!("FROM '@t' WHERE {filter} ORDER BY id"));
     }
     // The key is a string only if the directory has data.
@@ -245,7 +246,7 @@ fn a_limit_reads_only_the_first_files() {
     }
     bucket.put("t/year=2021/month=01/day=01/0.csv", b"id\n");
     for location in ["t", "p"] {
-        for limit in ["1", "7", "3 OFFSET 12"] {
+        for limit in some_of(["1", "7", "3 OFFSET 12"]) {
             bucket.check(&format!("FROM '@{location}' LIMIT {limit}"));
             assert!(bucket.requests_with("").len() <= 50, "{:#?}", bucket.requests_with(""));
         }

@@ -10,6 +10,7 @@ use s3s::auth::SimpleAuth;
 use s3s::service::S3ServiceBuilder;
 use swath::{Engine, EngineBuilder, ErrorCode, ErrorKind};
 
+use crate::rounds::{numbered, some_of};
 use crate::support::isolated_swath;
 
 const KEY: &str = "test-key";
@@ -183,7 +184,7 @@ fn a_large_file_is_read_in_byte_ranges() {
     std::fs::write(&path, many_rows()).expect("written");
     let local_sql = sql.replace("s3://test/large.csv", path.to_str().expect("a path"));
     let local = Engine::open().expect("an engine").query(&local_sql).expect("here");
-    for threads in [1, 4, 13] {
+    for threads in some_of([1, 4, 13]) {
         let engine = with_store(Engine::builder().threads(threads)).build().expect("an engine");
         assert_eq!(engine.query(sql).expect("there").to_string(), local.to_string());
     }
@@ -195,7 +196,9 @@ fn written_objects_are_complete() {
     put("in.csv", many_rows().as_bytes());
     // One of them is larger than a single upload part.
     let wide = "SELECT *, repeat(md5(id::VARCHAR), 4) AS more FROM 's3://test/in.csv' ORDER BY id";
-    for (name, sql) in [("out/a.parquet", wide), ("out/b.csv.gz", wide), ("out/c.csv", wide)] {
+    for (name, sql) in
+        some_of([("out/a.parquet", wide), ("out/b.csv.gz", wide), ("out/c.csv", wide)])
+    {
         let copied = engine.query(&format!("COPY ({sql}) TO 's3://test/{name}'")).expect("copied");
         assert!(copied.to_string().contains("300000"), "{copied}");
         let count =
@@ -383,14 +386,12 @@ fn an_unreliable_network_gives_the_correct_result_or_an_error() {
         )
     };
     let mut right = 0;
-    let rounds = std::env::var("SWATH_FAULT_ROUNDS").map_or(6, |rounds| rounds.parse().expect("n"));
-    for round in 0..rounds {
-        let name = ["large.csv", "large.parquet"][round % 2];
+    for round in numbered("SWATH_FAULT_ROUNDS", 6) {
+        let name = ["large.csv", "large.parquet"][round as usize % 2];
         let expected = engine().query(&sql(name)).expect("whole").to_string();
         // Some connections deliver only their first bytes, a different number each time.
-        let seed = round as u64;
         let address = unreliable(move |connection| {
-            let mixed = (connection + 1).wrapping_mul(6_364_136_223_846_793_005 + 2 * seed) >> 33;
+            let mixed = (connection + 1).wrapping_mul(6_364_136_223_846_793_005 + 2 * round) >> 33;
             (connection % 3 != 2).then_some(100 + (mixed % 900_000) as usize)
         });
         match with(Engine::builder(), address).build().expect("an engine").query(&sql(name)) {

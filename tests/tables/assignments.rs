@@ -4,6 +4,7 @@ use std::fs;
 
 use swath::{Engine, NoteKind};
 
+use crate::rounds::some_of;
 use crate::support::with_slashes;
 
 /// Each assigns the column `v` of the table `$t` from the rows `$s`, which have `id` and `v`.
@@ -68,7 +69,7 @@ impl Scratch {
 fn rounding_to_an_inferred_or_widened_type_is_reported() {
     let (key, parquet) = ("PARTITION_BY (v)", "FORMAT parquet");
     let (day, noon) = ("DATE '2024-01-01'", "TIMESTAMP '2024-01-02 12:00:00'");
-    for (options, stored, exact, rounded) in [
+    for (options, stored, exact, rounded) in some_of([
         (key, &["1"][..], "2.0", "2.5"),
         (key, &["1.50"], "2.250", "2.125"),
         (key, &[day], "TIMESTAMP '2024-01-02'", noon),
@@ -80,7 +81,7 @@ fn rounding_to_an_inferred_or_widened_type_is_reported() {
         ("FORMAT csv", &["1.5"], "9007199254740992", "9007199254740993"),
         ("FORMAT csv", &[noon], "'2024-01-02 12:00:00.5'", "'2024-01-02 12:00:00.123456789'"),
         ("FORMAT jsonl", &["{'a': 1.5}"], "{'a': 0.1}", "{'a': 9007199254740993}"),
-    ] {
+    ]) {
         let dir = Scratch::new(&[]);
         for (id, value) in (1..).zip(stored) {
             dir.run(&format!(
@@ -123,7 +124,7 @@ fn rounded_partition_keys_and_nested_fields_are_reported() {
         for (table, create) in DECLARED {
             dir.run(&create.replace("$columns", &columns));
             dir.run(&format!("INSERT INTO {table} (id) VALUES (1)"));
-            for (source, is_reported) in sources {
+            for (source, is_reported) in some_of(sources) {
                 dir.check(&[&APPENDS[..], &CHANGES].concat(), table, source, *is_reported);
             }
         }

@@ -9,6 +9,7 @@ use datafusion::arrow::util::display::array_value_to_string;
 use swath::{Engine, ErrorCode, Handle, Params, Session};
 use tempfile::TempDir;
 
+use crate::rounds::numbered;
 use crate::support::{isolated_swath, scratch_copy};
 
 fn scratch() -> TempDir {
@@ -559,12 +560,11 @@ fn writer_script(first: u64) -> String {
 
 #[test]
 fn killed_writers_lose_nothing() {
-    let rounds = std::env::var("SWATH_KILL_ROUNDS").map_or(6, |n| n.parse().expect("a number"));
     let dir = scratch();
     let session = open(dir.path());
     rows(&session, "CREATE TABLE t AS SELECT 0 AS n; CREATE VIEW v AS SELECT 0");
     let mut last = 0;
-    for _ in 0..rounds {
+    for _ in numbered("SWATH_KILL_ROUNDS", 6) {
         let mut command = swath(dir.path());
         command.args(["--catalog", ".", &writer_script(last + 1)]).stdout(Stdio::piped());
         let mut writer = command.spawn().expect("swath starts");

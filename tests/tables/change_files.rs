@@ -5,6 +5,7 @@ use std::fs;
 use swath::{CompactOptions, Engine};
 
 use crate::datasets::table_formats::contents;
+use crate::rounds::some_of;
 
 const FORMATS: [&str; 2] = ["parquet", "delta"];
 
@@ -67,7 +68,9 @@ fn each_statement_changes_its_rows() {
         WHEN MATCHED AND s.v IS NULL THEN DELETE WHEN MATCHED THEN UPDATE SET v = s.v \
         WHEN NOT MATCHED THEN INSERT (n, v, k) VALUES (s.n, s.v, 7)";
     for format in FORMATS {
-        for keys in ["", ", PARTITION_BY (k)", ", PARTITION_BY (k), WRITE_PARTITION_COLUMNS"] {
+        for keys in
+            some_of(["", ", PARTITION_BY (k)", ", PARTITION_BY (k), WRITE_PARTITION_COLUMNS"])
+        {
             let lake = Lake::new("n, 'a' AS v, n % 2 AS k", &format!("FORMAT {format}{keys}"));
             for (sql, count, rows) in [
                 ("DELETE FROM '$/t' WHERE n > 9", "0", "0a0 1a1 2a0 3a1"),

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
 use super::delta_writes::Table;
+use crate::rounds::some_of;
 
 fn backdate(table: &Table, versions: Range<u64>) {
     let time = SystemTime::now() - Duration::from_secs(90 * 24 * 60 * 60);
@@ -26,7 +27,9 @@ fn checkpointed() -> Table {
 
 #[test]
 fn files_between_the_new_keys_are_not_opened() {
-    for key in ["n::INTEGER", "n::DECIMAL(9, 2)", "'k' || n", "DATE '2024-01-01' + n::INTEGER"] {
+    for key in
+        some_of(["n::INTEGER", "n::DECIMAL(9, 2)", "'k' || n", "DATE '2024-01-01' + n::INTEGER"])
+    {
         let table = Table::new();
         let rows = |list: &str| {
             format!("SELECT {key} AS id, n AS u, n // 10 AS p FROM unnest([{list}]) v(n)")

@@ -12,6 +12,7 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use serde_json::{Value, json};
 use swath::{Answer, Engine, ErrorCode, Params};
 
+use crate::rounds::some_of;
 use crate::support::{file_url, lacks_program};
 
 /// A table whose log is written action by action, as other programs would.
@@ -215,13 +216,13 @@ fn deleted_rows_stay_deleted_in_every_kind_of_scan_and_cache() {
         let kept = format!("(FROM ({all}) WHERE n NOT IN ({}))", list.join(","));
         let reference = Engine::open().expect("an engine");
         reference.query(&format!("CREATE TABLE kept AS FROM {kept}")).expect("created");
-        for sql in [
+        for sql in some_of([
             "SELECT count(*), count(n), min(n), max(n) FROM $t",
             "SELECT n % 3 AS k, sum(n), max(s) FROM $t GROUP BY k ORDER BY k",
             "SELECT sum(n) FROM $t WHERE n BETWEEN 14990 AND 20010",
             "SELECT count(*) FROM (FROM $t LIMIT 39999)",
             "FROM $t ORDER BY n DESC LIMIT 3",
-        ] {
+        ]) {
             let expected = table.rows(&reference, &sql.replace("$t", "kept"));
             for engine in engines.iter().chain(&engines[..1]).chain(&engines[..1]) {
                 assert_eq!(table.rows(engine, sql), expected, "{sql}");
@@ -349,11 +350,9 @@ const WITHOUT_EXPECTED_ROWS: [(&str, Result<usize, &str>); 12] = [
 ];
 
 #[test]
-#[expect(clippy::print_stderr, reason = "says why the test is skipped")]
 fn the_golden_tables_of_the_kernel_give_their_rows() {
-    let Ok(archives) = fs::read_dir("../shared/corpora/delta-golden") else {
-        return eprintln!("skipped: ../shared/corpora/delta-golden is absent");
-    };
+    let Some(corpus) = swath_testing::outside_data("corpora/delta-golden") else { return };
+    let archives = fs::read_dir(corpus).expect("a directory");
     if lacks_program("tar") {
         return;
     }

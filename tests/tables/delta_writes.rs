@@ -9,6 +9,7 @@ use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use swath::{CompactOptions, Engine, ErrorCode};
 
+use crate::rounds::some_of;
 use crate::support::file_url;
 
 /// A table, written as `'T'` in statements.
@@ -127,7 +128,7 @@ fn each_mode_commits_one_version() {
 
 #[test]
 fn values_are_read_back_unchanged() {
-    for (value, may_be_key) in [
+    for (value, may_be_key) in some_of([
         ("255::UTINYINT", true),
         ("18446744073709551615::UBIGINT", true),
         ("-0.05::DECIMAL(38, 2)", true),
@@ -140,7 +141,7 @@ fn values_are_read_back_unchanged() {
         ("'x'::BLOB", false),
         ("[{'a': 1::UTINYINT, 'b': ['x', NULL]}, NULL]", false),
         ("MAP {'a': [1, 2]}", false),
-    ] {
+    ]) {
         for options in ["", ", PARTITION_BY (v)"].into_iter().take(1 + usize::from(may_be_key)) {
             let table = Table::new();
             table

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use swath::{ErrorCode, NoteKind, Session};
 
 use super::transactions::{code, open, run};
+use crate::rounds::some_of;
 
 const ROWS: &str = "SELECT id, (id * 10)::BIGINT AS n, id % 2 AS k FROM range(1, 5) t(id)";
 
@@ -108,7 +109,7 @@ fn kinds() -> impl Iterator<Item = &'static str> {
 /// that depend on the load record and the batches.
 fn check_changes(kind: &'static str) {
     let (session, other) = (open(None), open(None));
-    for (idx, first) in CHANGES.iter().enumerate() {
+    for (idx, first) in some_of(CHANGES.iter().enumerate()) {
         let (lake, plain) = (Lake::new(kind, &session), Lake::new(kind, &other));
         let later = [1, 5, 9].map(|step| &CHANGES[(idx + step) % CHANGES.len()]);
         let changes = [first].into_iter().chain(later).filter(|change| lake.allows(change));
@@ -220,7 +221,7 @@ fn concurrent_commits_conflict_unless_one_only_appends() {
     ];
     let (session, other) = (open(None), open(None));
     for kind in [KINDS[1], KINDS[2]].into_iter().filter(|kind| kinds().any(|it| it == *kind)) {
-        for (own, concurrent, commits) in cases {
+        for (own, concurrent, commits) in some_of(cases) {
             let (lake, serial) = (Lake::new(kind, &session), Lake::new(kind, &other));
             lake.run(&format!("BEGIN; {own}"));
             run(&other, &lake.expand(concurrent));
@@ -292,7 +293,7 @@ fn maintenance_keeps_the_reads_of_a_transaction() {
     let (session, other) = (open(None), open(None));
     let commands = ["VACUUM #", "OPTIMIZE #", "OPTIMIZE #; VACUUM # RETAIN 0 HOURS FORCE"];
     let cases = kinds().flat_map(|kind| commands.map(|command| (kind, command)));
-    for (kind, command) in cases.chain([(KINDS[1], "OPTIMIZE '{dir}/t/k=1'")]) {
+    for (kind, command) in some_of(cases.chain([(KINDS[1], "OPTIMIZE '{dir}/t/k=1'")])) {
         let lake = Lake::new(kind, &session);
         // Without another writer, it commits.
         lake.run(&format!("{APPEND}; {BEGIN}; {command}; UPDATE # SET n = n + 1; COMMIT"));
@@ -332,7 +333,7 @@ fn a_commit_to_a_part_of_what_was_read_is_a_conflict() {
         "UPDATE # SET n = 5",
     ];
     for (read, commit) in reads.iter().flat_map(|read| commits.map(|commit| (read, commit))) {
-        for between in ["", "VACUUM # DRY RUN;", "OPTIMIZE #;"] {
+        for between in some_of(["", "VACUUM # DRY RUN;", "OPTIMIZE #;"]) {
             let lake = Lake::new(KINDS[1], &session);
             lake.run(&format!("BEGIN; CREATE TEMP TABLE seen AS {read}"));
             run(&other, &lake.expand(commit));
@@ -396,7 +397,7 @@ fn recovery_from_a_killed_commit_is_no_conflict() {
     let (session, other, kind) = (open(None), open(None), KINDS[1]);
     let left = r#"["k=1/left.parquet"]"#;
     for (entry, add, remove) in [("begin-1", left, "[]"), ("commit-1", "[]", left)] {
-        for change in CHANGES {
+        for change in some_of(CHANGES) {
             let (lake, plain) = (Lake::new(kind, &session), Lake::new(kind, &other));
             let root = lake.dir.path().join("t");
             std::fs::copy(&lake.files()[0], root.join("k=1/left.parquet")).expect("copied");

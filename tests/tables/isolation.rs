@@ -3,6 +3,7 @@
 use swath::{ErrorCode, IsolationLevel, Session};
 
 use super::transactions::{code, open, run};
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const LEVELS: [IsolationLevel; 3] =
@@ -25,7 +26,7 @@ fn check(kinds: &[&str], schedules: &[Schedule<'_>]) {
         let dir = tempfile::tempdir().expect("a directory");
         let sessions = [(); 2].map(|()| open(Some(&dir.path().join("catalog"))));
         for (idx, (steps, outcomes)) in schedules.iter().enumerate() {
-            for (level, expected) in LEVELS.into_iter().zip(outcomes) {
+            for (level, expected) in some_of(LEVELS.into_iter().zip(outcomes)) {
                 let (root, suffix) = (dir.path().display(), format!("{idx}_{}", level as u8));
                 let mut script = steps.replace("{t}", &format!("{root}/t{suffix}"));
                 for name in

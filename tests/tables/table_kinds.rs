@@ -5,6 +5,7 @@ use std::sync::Barrier;
 
 use swath::{Engine, ErrorCode, OutputFormat, Session};
 
+use crate::rounds::some_of;
 use crate::support::with_slashes;
 
 const ROWS: &str = "SELECT k::BIGINT AS k, v::BIGINT AS v, p \
@@ -262,7 +263,7 @@ fn each_kind_of_table_has_the_statements_that_the_manual_lists() {
     assert_eq!(manual[1..].iter().map(|row| row[0].as_str()).collect::<Vec<_>>(), tested);
     for kind in KINDS {
         let column = manual[0].iter().position(|name| name == kind.0).expect("a column");
-        for (statement, script) in SCRIPTS {
+        for (statement, script) in some_of(SCRIPTS) {
             let table = Table::create(kind);
             let first = script.lines().flat_map(|line| line.split(" => ")).next().expect("a line");
             let is_rejected = || {
@@ -289,7 +290,7 @@ fn each_kind_of_table_has_the_statements_that_the_manual_lists() {
 
 #[test]
 fn explain_changes_nothing_and_shows_no_internal_name() {
-    for kind in KINDS {
+    for kind in some_of(KINDS) {
         let table = Table::create(kind);
         let lines = SCRIPTS[..4].iter().flat_map(|(_, script)| script.lines().map(str::trim));
         let writes = lines.filter(|line| {
@@ -329,7 +330,7 @@ fn explain_analyze_runs_each_query_of_a_merge_and_leaves_no_trace() {
 
 #[test]
 fn copy_obeys_the_constraints_of_files() {
-    for kind in &KINDS[2..6] {
+    for kind in some_of(&KINDS[2..6]) {
         assert_eq!(Table::create(*kind).check(COPY_SCRIPT), None, "{kind:?}");
     }
 }
@@ -382,7 +383,7 @@ fn a_generated_column_is_cast_to_its_type_and_computed_once() {
 #[test]
 fn concurrent_writers_never_repeat_a_key() {
     const WRITER_COUNT: usize = 3;
-    for kind in &KINDS[..6] {
+    for kind in some_of(&KINDS[..6]) {
         let table = Table::create(*kind);
         table.run("ALTER TABLE $t ADD PRIMARY KEY (k)").expect("a key");
         let (table, start) = (&table, &Barrier::new(WRITER_COUNT));

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use swath::{Engine, ErrorCode, Session, TransactionStatus};
 
+use crate::rounds::some_of;
 use crate::slt::rows;
 
 const SETUP: &str = "CREATE TABLE t (id INT PRIMARY KEY, n INT CHECK (n >= 0));
@@ -94,7 +95,7 @@ fn count_data_files(dir: &Path) -> usize {
 }
 
 fn check_each_change(has_catalog: bool) {
-    for change in CHANGES {
+    for change in some_of(CHANGES) {
         let (session, dir) = prepare(has_catalog);
         let change = &change.replace("{dir}", &dir.path().display().to_string());
         let reader = has_catalog.then(|| open(Some(&dir.path().join("catalog"))));
@@ -171,7 +172,7 @@ fn concurrent_transactions_both_commit_or_conflict() {
     const RESTART: &str = "CREATE OR REPLACE SEQUENCE q START 100";
     // The statement of a transaction, the one that commits before it, and the resulting rows of
     // `log`.
-    for (own, other, expected) in [
+    for (own, other, expected) in some_of([
         (APPEND, "INSERT INTO log VALUES (3)", Some("1/2/3")),
         (APPEND, "UPDATE log SET n = 4", Some("2/4")),
         ("DELETE FROM log", APPEND, Some("2")),
@@ -185,7 +186,7 @@ fn concurrent_transactions_both_commit_or_conflict() {
         ("CREATE TABLE x (a INT)", "CREATE VIEW x AS SELECT 1", None),
         (RESTART, "CREATE OR REPLACE SEQUENCE q START 200", None),
         (RESTART, "SELECT nextval('q')", Some("1")),
-    ] {
+    ]) {
         let (session, dir) = prepare(true);
         let second = open(Some(&dir.path().join("catalog")));
         run(&session, &format!("BEGIN; INSERT INTO scratch VALUES (2); {own}"));
@@ -230,7 +231,7 @@ fn the_committed_view_has_no_change_of_the_transaction() {
             "SET TimeZone = 'Asia/Tokyo'; CREATE TEMP TABLE j AS SELECT '[1]'::JSON AS j",
         );
         let before = state(&session);
-        for change in CHANGES {
+        for change in some_of(CHANGES) {
             let change = change.replace("{dir}", &dir.path().display().to_string());
             run(&session, &format!("BEGIN; {change}"));
             let view = session.committed_view().expect("a view");
@@ -256,7 +257,9 @@ fn an_identity_column_has_a_sequence_for_as_long_as_it_exists() {
     let sequences = "SELECT sequence_name FROM duckdb_sequences()";
     for has_catalog in [false, true] {
         let (session, _dir) = prepare(has_catalog);
-        for (table, create) in [("a", "TABLE"), ("s.\"A b\"", "TABLE"), ("log", "TEMP TABLE")] {
+        for (table, create) in
+            some_of([("a", "TABLE"), ("s.\"A b\"", "TABLE"), ("log", "TEMP TABLE")])
+        {
             for (declaration, ids) in declarations {
                 let create =
                     format!("CREATE OR REPLACE {create} {table} (id {declaration}, n INT)");

@@ -4,6 +4,8 @@ use std::fs;
 
 use swath::{Engine, Error};
 
+use crate::rounds::some_of;
+
 const FORMATS: [&str; 4] = ["parquet", "arrow", "csv", "jsonl"];
 
 /// A scratch directory, written as `$` in statements.
@@ -51,14 +53,14 @@ fn suggestion(error: &Error, idx: usize) -> &str {
 fn a_typo_is_rejected_with_its_line_and_the_hints_work() {
     let filler = "2,5\n".repeat(100_000);
     let long = format!("k,v\n{filler}2,1O\n{filler}");
-    for (format, added, line, sum) in [
+    for (format, added, line, sum) in some_of([
         ("parquet", "k,v\n2,5\n2,1O\n2,7\n", 3, "31"),
         ("arrow", "k,v\n2,1O\n", 2, "19"),
         ("csv", "k,v\n2,5\n2,1O\n2,7\n", 3, "31"),
         ("jsonl", "k,v\n2,5\n2,1O\n2,7\n", 3, "31"),
         ("parquet", "k,v\n2,0.5\n2,1.5\n2,2.5\n2,3.5\n2,1O\n", 6, "27"),
         ("parquet", long.as_str(), 100_002, "1000019"),
-    ] {
+    ]) {
         let dir = Scratch::new(&[("a.csv", "k,v\n1,9\n1,10\n"), ("b.csv", added)]);
         dir.run(&format!("COPY (FROM '$/a.csv') TO '$/d' (FORMAT {format}, PARTITION_BY (k))"));
         let append = |from: &str| format!("COPY (FROM {from}) TO '$/d' (PARTITION_BY (k), APPEND)");
@@ -85,7 +87,7 @@ fn the_error_names_a_parquet_file_and_keeps_the_options_of_a_call() {
 #[test]
 fn values_of_another_type_are_rejected() {
     for format in FORMATS {
-        for (stored, added) in [
+        for (stored, added) in some_of([
             ("1", "'x'"),
             ("1", "'007'"),
             ("1", "DATE '2024-01-01'"),
@@ -95,7 +97,7 @@ fn values_of_another_type_are_rejected() {
             ("true", "'maybe'"),
             ("1", "INTERVAL 1 DAY"),
             ("DATE '2024-01-01'", "'x'::BLOB"),
-        ] {
+        ]) {
             let dir = Scratch::new(&[]);
             let copy = |value: &str, mode: &str| {
                 format!(
@@ -123,7 +125,7 @@ fn a_nested_value_is_rejected_in_a_column_of_numbers() {
 
 #[test]
 fn a_load_into_a_table_and_an_insert_into_inferred_types_round_nothing() {
-    for (column, kept, rounded) in [
+    for (column, kept, rounded) in some_of([
         ("INT[]", "[1.0::DOUBLE, NULL]", "[1.5::DOUBLE]"),
         ("DECIMAL(5, 1)[][]", "[[1.10], NULL]", "[[1.26]]"),
         ("STRUCT(n INT, d DATE)", "{'d': '2024-1-5', 'n': 1.0}", "{'d': '2024-1-5', 'n': 1.5}"),
@@ -149,7 +151,7 @@ fn a_load_into_a_table_and_an_insert_into_inferred_types_round_nothing() {
         ("MAP(INT, VARCHAR)", "MAP {1.0: 'a'}", "MAP {1.5: 'a'}"),
         ("MAP(VARCHAR, INT)", "{'a': 1, 'b': 2.0}", "{'a': 1, 'b': 2.5}"),
         ("STRUCT(x INT, m MAP(VARCHAR, INT))", "{'m': MAP {'a': 1.0}}", "{'m': MAP {'a': 1.5}}"),
-    ] {
+    ]) {
         for (value, is_loaded) in [(kept, true), (rounded, false)] {
             let result = Scratch::new(&[]).query(&format!(
                 "COPY (SELECT {value} AS v) TO '$/d/'; CREATE TABLE t (v {column}); COPY INTO t FROM '$/d';
@@ -172,7 +174,7 @@ fn a_load_into_a_table_and_an_insert_into_inferred_types_round_nothing() {
 #[test]
 fn values_that_keep_or_widen_the_type_are_added() {
     for format in FORMATS {
-        for (stored, added, expected) in [
+        for (stored, added, expected) in some_of([
             ("1", "2.5::DOUBLE", "DOUBLE"),
             ("1", "'2'", "BIGINT"),
             ("1", "NULL::VARCHAR", "BIGINT"),
@@ -182,7 +184,7 @@ fn values_that_keep_or_widen_the_type_are_added() {
             ("true", "'false'", "BOOLEAN"),
             ("'x'", "1", "VARCHAR"),
             ("NULL", "'x'", "VARCHAR"),
-        ] {
+        ]) {
             let dir = Scratch::new(&[]);
             for value in [stored, added] {
                 dir.run(&format!(
@@ -344,13 +346,13 @@ fn other_writes_that_turn_a_column_into_strings_are_reported() {
 
 #[test]
 fn integers_are_padded_like_the_existing_partitions() {
-    for (existing, expected) in [
+    for (existing, expected) in some_of([
         (&["y=1/m=01"][..], "m=01"),
         (&["y=0/m=12", "y=2/m=02"], "m=01"),
         (&["y=0/m=01", "y=1/m=1"], "m=1"),
         (&["y=1/m=12"], "m=1"),
         (&["y=1/m=01", "y=1/m=x"], "m=1"),
-    ] {
+    ]) {
         for sql in [
             "INSERT INTO '$/d' FROM '$/new.csv'",
             "COPY INTO '$/d' FROM '$/new.csv'",

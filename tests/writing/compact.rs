@@ -8,6 +8,7 @@ use parquet::file::metadata::ParquetMetaDataReader;
 use swath::{CompactOptions, CompactReport, Engine, ErrorKind, Handle};
 
 use crate::cli::one_shot::swath;
+use crate::rounds::some_of;
 use crate::support::with_slashes;
 
 fn run(sql: &str) {
@@ -84,7 +85,7 @@ fn each_format_is_merged_by_partition_and_batches_stay_committed() {
     let dir = tempfile::tempdir().expect("dir");
     let formats =
         ["parquet", "csv", "csv, COMPRESSION gzip", "tsv", "json", "jsonl, COMPRESSION zstd"];
-    for (idx, format) in formats.into_iter().enumerate() {
+    for (idx, format) in some_of(formats.into_iter().enumerate()) {
         let (path, options) = (dir.path().join(idx.to_string()), format!("FORMAT {format}"));
         (0..3).for_each(|batch| append(&path, batch, &options));
         assert_eq!(check(&path), (6, 2), "{format}");

@@ -7,6 +7,8 @@ use std::path::Path;
 
 use swath::{Engine, EngineBuilder};
 
+use crate::rounds::some_of;
+
 /// Rows are buffered up to 4 MB, and at most three files are open.
 fn limited() -> EngineBuilder {
     Engine::builder().threads(1).memory("32MB").expect("a size")
@@ -43,7 +45,9 @@ fn write(engine: EngineBuilder, query: &str) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn each_partition_has_one_file_in_the_order_of_the_query() {
     // With the second key, files are open before the first spill, and get more rows after it.
-    for key in ["nullif(i % 20, 3)::VARCHAR", "if(i < 20000, 7 + i % 2, i % 20)", "-i // 3000"] {
+    for key in
+        some_of(["nullif(i % 20, 3)::VARCHAR", "if(i < 20000, 7 + i % 2, i % 20)", "-i // 3000"])
+    {
         let query = rows(key);
         assert!(write(limited(), &query) == write(Engine::builder().threads(1), &query), "{key}");
     }
@@ -53,7 +57,7 @@ fn each_partition_has_one_file_in_the_order_of_the_query() {
 fn every_type_of_key_is_sorted_as_the_buffer_groups_it() {
     let numbers = ["TINYINT", "UBIGINT", "DOUBLE", "DECIMAL(30, 2)"].map(|to| format!("n::{to}"));
     let others = ["repeat('é', n)", "DATE '1969-12-25' + n::INT", "to_timestamp(n - 9)", "n - 9"];
-    for key in numbers.iter().map(String::as_str).chain(others) {
+    for key in some_of(numbers.iter().map(String::as_str).chain(others)) {
         let query = format!("SELECT {key} AS k, s FROM ({}) t(n, s)", rows("nullif(i % 20, 0)"));
         assert!(write(limited(), &query) == write(Engine::builder().threads(1), &query), "{key}");
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use swath::Engine;
 
+use crate::rounds::{numbered, some_of};
 use crate::support::with_slashes;
 
 fn try_query(sql: &str) -> Result<String, String> {
@@ -93,7 +94,7 @@ fn each_partition_gets_one_ordered_file_however_many_there_are() {
 #[test]
 fn files_do_not_depend_on_the_number_of_threads() {
     let dir = tempfile::tempdir().expect("dir");
-    for extension in ["csv", "json", "jsonl", "parquet"] {
+    for extension in some_of(["csv", "json", "jsonl", "parquet"]) {
         let [serial, parallel] = [1, 4].map(|threads| {
             let path = dir.path().join(format!("{threads}.{extension}"));
             let copy = format!(
@@ -285,12 +286,10 @@ fn killed_writers_leave_only_complete_commits() {
     );
     rows(&copy);
     let count = format!("SELECT count(*) FROM '{path}'");
-    let rounds =
-        std::env::var("SWATH_KILL_ROUNDS").map_or(12, |text| text.parse().expect("rounds"));
     let many = vec![copy.as_str(); 50].join("; ");
     let mut last = COMMIT_ROWS;
     let file_count = || fs::read_dir(target.join("k=0")).expect("a partition").count();
-    for round in 0..rounds {
+    for round in numbered("SWATH_KILL_ROUNDS", 12) {
         let mut writer = Command::new(env!("CARGO_BIN_EXE_swath"))
             .args(["--quiet", "--no-cache", &many])
             .stdout(Stdio::null())
@@ -569,7 +568,7 @@ fn a_rewrite_detects_every_way_of_reading_its_target() {
                  CREATE MATERIALIZED VIEW nested AS FROM over_m; \
                  CREATE MACRO rows_of_m() AS TABLE FROM m";
     let append = |v: u8| format!("COPY (SELECT {v} AS v) TO '$/t' (APPEND, BATCH 'b{v}')");
-    for (format, query) in [
+    for (format, query) in some_of([
         ("parquet", "SELECT sum(v) AS v FROM m"),
         ("parquet", "SELECT sum(v) AS v FROM nested"),
         ("parquet", "SELECT (SELECT sum(v) FROM rows_of_m()) AS v"),
@@ -580,7 +579,7 @@ fn a_rewrite_detects_every_way_of_reading_its_target() {
         ("delta", "SELECT sum(v) AS v FROM m"),
         ("delta", "SELECT sum(v) AS v FROM nested"),
         ("delta", "SELECT count(*) * 2 - 1 AS v FROM history('$/t')"),
-    ] {
+    ]) {
         let dir = tempfile::tempdir().expect("dir");
         let (other, path) = (append(2), dir.path().to_path_buf());
         let engine = with_meanwhile(Engine::open().expect("an engine"), move || {
@@ -756,11 +755,11 @@ fn a_write_that_is_canceled_while_it_waits_for_the_lock_is_never_published() {
         "COPY (SELECT 1 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k)); INSERT INTO '$/t' VALUES (2, 1)",
         directory,
     );
-    for sql in [
+    for sql in some_of([
         "INSERT INTO '$/t' VALUES (4, 1)",
         "INSERT INTO '$/t/k=1' VALUES (4)",
         "COPY (SELECT 4 AS v) TO '$/t' (OVERWRITE)",
-    ] {
+    ]) {
         let lock = fs::File::open(directory.join("t/.swath/lock")).expect("there");
         lock.lock().expect("held");
         let with_timeout =
@@ -783,7 +782,7 @@ fn a_statement_takes_effect_if_and_only_if_it_reports_success() {
         ("UPDATE t SET v = meanwhile(3)", "t"),
         ("CREATE OR REPLACE TABLE t AS SELECT meanwhile(3) AS v", "t"),
     ] {
-        for round in 0..12 {
+        for round in some_of(0..12) {
             let (dir, handle) = (tempfile::tempdir().expect("dir"), swath::Handle::default());
             let stopping = handle.clone();
             let engine = with_meanwhile(Engine::open().expect("an engine"), move || {

@@ -348,8 +348,11 @@ impl FormatSpec {
             '^' => missing / 2,
             _ => missing,
         };
-        let fill = |count| std::iter::repeat_n(self.fill.unwrap_or(' '), count);
-        fill(before).chain(text.chars()).chain(fill(missing - before)).collect()
+        if missing == 0 {
+            return text;
+        }
+        let fill = self.fill.unwrap_or(' ').to_string();
+        [fill.repeat(before), text, fill.repeat(missing - before)].concat()
     }
 }
 

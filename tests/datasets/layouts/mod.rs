@@ -14,10 +14,11 @@ use std::process::Stdio;
 use self::table::{COLUMNS, KEY_COUNT, Part, Row};
 use self::writer::{Format, Writer};
 use crate::formats::oracle::Random;
+use crate::rounds::numbered;
 use crate::support::isolated_swath;
 
 /// Enough for each pair of `FORMATS` and `KEYS`. `SWATH_SEEDS=1000` runs more cases.
-const SEED_COUNT: usize = 40;
+const SEED_COUNT: u64 = 40;
 
 /// The formats that one directory may mix.
 const FORMATS: [&[Format]; 5] = [
@@ -179,11 +180,11 @@ fn check(root: &Path, seed: usize) -> Vec<String> {
 
 #[test]
 fn a_table_gives_the_same_results_and_no_warning_however_it_is_stored() {
-    let setting = |name: &str, default: usize| {
-        std::env::var(name).map_or(default, |value| value.parse().expect("a number"))
-    };
+    let first_seed =
+        std::env::var("SWATH_FIRST_SEED").map_or(0, |it| it.parse().expect("a number"));
     let mut reports = Vec::new();
-    for seed in (setting("SWATH_FIRST_SEED", 0)..).take(setting("SWATH_SEEDS", SEED_COUNT)) {
+    for round in numbered("SWATH_SEEDS", SEED_COUNT) {
+        let seed = first_seed + round as usize;
         let root = tempfile::tempdir().expect("a directory");
         let failures = check(root.path(), seed).join("\n");
         if !failures.is_empty() {

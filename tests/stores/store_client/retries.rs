@@ -3,6 +3,7 @@
 use swath::{Engine, EngineBuilder, ErrorCode};
 
 use super::{CSV, Reply, Server, object, reply, value};
+use crate::rounds::some_of;
 
 const SQL: &str = "FROM 's3://b/x.csv'";
 
@@ -62,14 +63,14 @@ fn every_kind_of_request_times_out_without_a_response() {
         true => reply(403, "", ""),
         false => Reply::Stall(String::new()),
     });
-    for (server, sql) in [
+    for (server, sql) in some_of([
         (&silent, SQL.to_string()),
         (&silent, "FROM 's3://b/t/'".to_string()),
         (&silent, format!("FROM '{}/x.csv'", silent.url)),
         (&stalled, format!("FROM '{}/x.csv'", stalled.url)),
         (&silent_on_write, "COPY (SELECT 1 AS n) TO 's3://b/x.csv'".to_string()),
         (&silent_on_write, "COPY (SELECT repeat('x', 999999) AS s) TO 's3://b/x.csv'".to_string()),
-    ] {
+    ]) {
         let error = run(server, "300ms", &sql).expect_err("silent");
         assert_eq!(error.code(), ErrorCode::ConnectionFailure, "{sql}: {error}");
     }
