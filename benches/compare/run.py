@@ -9,7 +9,8 @@
 Suites: analyst, bi, clickbench, everyday, h2o, 1brc, layouts, nested, statements, telemetry, tpcds, tpch,
 wide (16 columns), small (10,000 files), writing. Those named NAME-held-out have queries that are not tuned for.
 The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
-The data is made once. Answers are compared before times are shown.
+The data is made once. Answers are compared before times are shown. The exit code is 1 if swath fails
+a query, or if its answer differs from that of a peer and no other peer confirms it.
 
 Modes:
   first    the first statement after `SELECT 1` in a fresh process, for every engine (the default)
@@ -179,7 +180,18 @@ def print_memory(peaks):
         print(f"\npeak memory, swath / duckdb: {mean:.2f} over {len(ratios)} queries, at worst {max(ratios):.2f}")
 
 
+def is_fault_of_swath(answers, failures):
+    """Whether swath failed, or gave another answer than a peer without the support of an independent one."""
+    if "swath" in failures:
+        return True
+    ours = answers.get("swath")
+    if ours is None or all(answer == ours for answer in answers.values()):
+        return False
+    return not any(answer == ours for name, answer in answers.items() if name not in ("swath", "before", "local"))
+
+
 def compare(arguments, title, questions, tables, running):
+    """Prints the table, and returns the questions that swath failed or answered differently."""
     mode, repeat = arguments.mode, arguments.repeat
     peers = [engine.name for engine in running[1:]]
     unit, digits = ("MB", 0) if mode == "memory" else ("seconds", 3)
@@ -189,6 +201,7 @@ def compare(arguments, title, questions, tables, running):
     ratios, ratios_of = [], {name: [] for name in peers}
     counters, failed = {question.name: {} for question in questions}, []
     peaks = {question.name: {} for question in questions}
+    faults = []
     for number, question in enumerate(questions):
         measures = {engine.name: [] for engine in running}
         answers, failures = {}, {}
@@ -215,6 +228,8 @@ def compare(arguments, title, questions, tables, running):
                 rows = next(pair for pair in itertools.zip_longest(answer, ours) if pair[0] != pair[1])
                 failures[name] = f"another answer: {rows[0]} where swath has {rows[1]}"
         failed += [f"{question.name} ({name})" for name in failures]
+        if is_fault_of_swath(answers, failures):
+            faults.append(question.name)
         sound = {name: value for name, value in medians.items() if name not in failures}
         rivals = [value for name, value in sound.items() if name not in ("swath", "before")]
         ratio = medians["swath"] / min(rivals) if rivals and "swath" in sound else math.nan
@@ -242,6 +257,7 @@ def compare(arguments, title, questions, tables, running):
     if arguments.suite == "small":
         loop = statistics.median(plain_loop(tables["t"]) for _ in range(repeat))
         print(f"\nreading the bytes in a plain loop: {loop:.3f} s")
+    return faults
 
 
 def main():
@@ -274,7 +290,9 @@ def main():
     title, questions, tables = load_suite(arguments)
     start_engines = deployments.ENGINES.get(arguments.suite, local_engines)
     with start_engines(arguments, questions, tables) as running:
-        compare(arguments, title, questions, tables, running)
+        faults = compare(arguments, title, questions, tables, running)
+    if faults:
+        sys.exit(f"error: swath failed or gave another answer: {', '.join(faults)}")
 
 
 if __name__ == "__main__":
