@@ -46,7 +46,7 @@ def questions() -> list[Question]:
     return [Question(f"q{number:02}", with_files(sql, found["tables"])) for number, sql in found["queries"]]
 
 
-def make(folder: str, scale: int, form: str) -> dict[str, str]:
+def make(folder: str, scale: float, form: str) -> dict[str, str]:
     connection = connect()
     connection.execute(f"CALL dsdgen(sf = {scale})")
     paths = {}
@@ -56,5 +56,17 @@ def make(folder: str, scale: int, form: str) -> dict[str, str]:
     return paths
 
 
+def write_sample(folder: str) -> None:
+    """Writes small tables and the queries, for the test of readable plans."""
+    os.makedirs(folder, exist_ok=True)
+    make(folder, 0.01, "parquet")
+    for number, sql in describe()["queries"]:
+        with open(os.path.join(folder, f"q{number:02}.sql"), "w") as file:
+            file.write(sql)
+
+
 if __name__ == "__main__":
-    json.dump(describe(), sys.stdout)
+    if len(sys.argv) > 1:
+        write_sample(sys.argv[1])
+    else:
+        json.dump(describe(), sys.stdout)

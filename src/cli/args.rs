@@ -1,10 +1,9 @@
-//! Command-line flags. Their doc comments are the help text, the man page and the flag reference in
-//! `docs/reference/cli.md`.
+//! The flags of the command and of the subcommands that run statements. Their doc comments are the
+//! help text, the man page and the flag reference in `docs/reference/cli.md`.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use clap::{Arg, ArgMatches, Command, FromArgMatches, ValueEnum};
 use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_common::units::parse_bytes;
@@ -12,203 +11,174 @@ use swath_dataset::options::{OPTIONS, OptionDoc};
 use swath_engine::{Param, Params};
 use swath_output::OutputFormat;
 
-use super::duckdb_flags;
 use crate::console::chart::ImageFormat;
 use crate::console::parse_format;
 
-/// Run SQL on directories of CSV, Parquet, JSON, Arrow and Excel files.
-///
-/// With no statement, swath starts an interactive shell, or reads SQL from stdin if that is not a
-/// terminal. Results go to stdout; errors, notes and progress go to stderr.
-#[derive(Debug, Clone, Parser)]
-#[command(name = "swath", version = crate::console::VERSION, max_term_width = 100)]
-pub(super) struct Args {
-    /// SQL statements to run in order, after any locations to open as tables; or a subcommand and its arguments
-    #[arg(value_name = "SQL")]
-    pub(super) sql: Vec<String>,
+const STATEMENTS: &str = "Statements";
+const OUTPUT: &str = "Output";
+const MESSAGES: &str = "Notes and progress";
+const RESOURCES: &str = "Limits and caches";
+#[cfg(feature = "cluster")]
+const CLUSTER: &str = "Cluster";
+pub(super) const CSV: &str = "CSV input (defaults for all files; read_csv arguments override them)";
 
+// A doc comment would replace the description of each command that has these flags.
+#[derive(Debug, Clone, clap::Args)]
+pub(super) struct Args {
     /// Run a statement (same as passing it as an argument)
-    #[arg(short = 'c', long = "command", value_name = "SQL")]
+    #[arg(short = 'c', long = "command", value_name = "SQL", help_heading = STATEMENTS)]
     pub(super) commands: Vec<String>,
 
     /// Run the statements in a file (- for stdin)
-    #[arg(short = 'f', long = "file", value_name = "FILE")]
+    #[arg(short = 'f', long = "file", value_name = "FILE", help_heading = STATEMENTS)]
     pub(super) files: Vec<PathBuf>,
 
-    /// Write the last result to a file, in the format given by its extension
-    #[arg(short = 'o', long, value_name = "FILE")]
-    pub(super) output: Option<PathBuf>,
-
-    /// Output format: table, box, csv, tsv, json, jsonl, markdown, arrow, parquet, line, html, insert, xlsx, list
-    #[arg(long, value_name = "NAME")]
-    pub(super) format: Option<String>,
-
-    /// Bind a value to the parameter $NAME, e.g. -P day=2024-01-01 or -P day:DATE=2024-01-01
-    #[arg(short = 'P', long = "param", value_name = "NAME=VALUE")]
+    /// Bind $NAME, as in day=2024-01-01 or code:VARCHAR=7
+    #[arg(short = 'P', long = "param", value_name = "NAME=VALUE", help_heading = STATEMENTS)]
     pub(super) params: Vec<String>,
 
-    /// Print the run time of each statement to stderr
-    #[arg(long)]
-    pub(super) timer: bool,
-
-    /// Log each object store request to stderr, with its size and duration
-    #[arg(long)]
-    pub(super) trace_requests: bool,
-
-    /// Hide the summary line and informational notes; notes that affect the result are still shown
-    #[arg(short, long)]
-    pub(super) quiet: bool,
-
-    /// Format of notes, errors and the summary on stderr, or off to hide all notes
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
-    pub(super) notes: NotesForm,
-
-    /// Print each statement as one line of JSON on stdout: its columns, first rows and notes, or its error
-    #[arg(long, conflicts_with_all = ["format", "notes"])]
-    pub(super) agent: bool,
-
-    /// Size limit of each result with --agent [default: 20kB]
-    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "agent")]
-    pub(super) max_result_bytes: Option<usize>,
-
     /// Run all statements in one transaction, which commits only if none fails
-    #[arg(long)]
+    #[arg(long, help_heading = STATEMENTS)]
     pub(super) single_transaction: bool,
 
-    /// Fail a statement that has a warning note, before it commits anything
-    #[arg(long)]
-    pub(super) fatal_notes: bool,
-
-    /// Kinds of notes that --fatal-notes lets through, such as renamed,missing_column
-    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = parse_note_kind, requires = "fatal_notes")]
-    pub(super) allow_notes: Vec<NoteKind>,
-
-    /// When to use colors
-    #[arg(long, value_name = "WHEN", default_value = "auto")]
-    pub(super) color: Color,
-
-    /// Show at most this many rows in a table, half from each end [default: 40 on a terminal]
-    #[arg(long, value_name = "COUNT")]
-    pub(super) max_rows: Option<usize>,
-
-    /// Omit the column names from CSV, table, list and xlsx output; does not affect COPY
-    #[arg(long)]
-    pub(super) no_header: bool,
-
-    /// Character between the values of CSV, TSV and list output; without a format, it selects CSV
-    #[arg(long, value_name = "CHARACTER")]
-    pub(super) separator: Option<String>,
-
-    /// In CSV and TSV output, put ' before strings that spreadsheets would take for formulas; does not affect COPY
-    #[arg(long)]
-    pub(super) escape_formulas: bool,
-
-    /// In JSON output and exports, write values of type JSON as they are, not as strings
-    #[arg(long)]
-    pub(super) embed_json: bool,
-
-    /// Print this string for NULL values in text formats other than json, jsonl and insert; does not affect COPY
-    #[arg(long, value_name = "TEXT")]
-    pub(super) null: Option<String>,
-
     /// Keep views, macros and tables in this directory between runs [default: $SWATH_CATALOG]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = STATEMENTS)]
     pub(super) catalog: Option<PathBuf>,
 
     /// Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata
-    #[arg(long)]
+    #[arg(long, help_heading = STATEMENTS)]
     pub(super) duckdb_names: bool,
 
+    /// Do not run rc.sql when the shell starts
+    #[arg(long, help_heading = STATEMENTS)]
+    pub(super) no_rc: bool,
+
+    /// Write the last result to a file; its extension sets the format
+    #[arg(short = 'o', long, value_name = "FILE", help_heading = OUTPUT)]
+    pub(super) output: Option<PathBuf>,
+
+    /// Output format: table, box, csv, tsv, json, jsonl, markdown, arrow, parquet, line, html, insert, xlsx, list
+    #[arg(long, value_name = "NAME", help_heading = OUTPUT)]
+    pub(super) format: Option<String>,
+
+    /// Show at most this many rows in a table, half from each end [default: 40 on a terminal]
+    #[arg(long, value_name = "COUNT", help_heading = OUTPUT)]
+    pub(super) max_rows: Option<usize>,
+
+    /// Omit the column names from CSV, table, list and xlsx output; does not affect COPY
+    #[arg(long, help_heading = OUTPUT)]
+    pub(super) no_header: bool,
+
+    /// Character between the values of CSV, TSV and list output; without a format, it selects CSV
+    #[arg(long, value_name = "CHARACTER", help_heading = OUTPUT)]
+    pub(super) separator: Option<String>,
+
+    /// Print this string for NULL values in text formats other than json, jsonl and insert; does not affect COPY
+    #[arg(long, value_name = "TEXT", help_heading = OUTPUT)]
+    pub(super) null: Option<String>,
+
+    /// In CSV and TSV output, put ' before strings that spreadsheets would take for formulas; does not affect COPY
+    #[arg(long, help_heading = OUTPUT)]
+    pub(super) escape_formulas: bool,
+
+    /// In JSON output and exports, write values of type JSON as they are, not as strings
+    #[arg(long, help_heading = OUTPUT)]
+    pub(super) embed_json: bool,
+
+    /// When to use colors
+    #[arg(long, value_name = "WHEN", default_value = "auto", help_heading = OUTPUT)]
+    pub(super) color: Color,
+
+    /// Print each statement as one line of JSON on stdout: its columns, first rows and notes, or its error
+    #[arg(long, conflicts_with_all = ["format", "notes"], help_heading = OUTPUT)]
+    pub(super) agent: bool,
+
+    /// Size limit of each result with --agent [default: 20kB]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "agent", help_heading = OUTPUT)]
+    pub(super) max_result_bytes: Option<usize>,
+
+    /// Hide the summary line and informational notes; notes that affect the result are still shown
+    #[arg(short, long, help_heading = MESSAGES)]
+    pub(super) quiet: bool,
+
+    /// Format of notes, errors and the summary on stderr, or off to hide all notes
+    #[arg(long, value_name = "FORMAT", default_value = "text", help_heading = MESSAGES)]
+    pub(super) notes: NotesForm,
+
+    /// Fail a statement that has a warning note, before it commits anything
+    #[arg(long, help_heading = MESSAGES)]
+    pub(super) fatal_notes: bool,
+
+    /// Kinds of notes that --fatal-notes lets through, such as renamed,missing_column
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = parse_note_kind, requires = "fatal_notes", help_heading = MESSAGES)]
+    pub(super) allow_notes: Vec<NoteKind>,
+
+    /// How to report progress on stderr for statements that take more than a second
+    #[arg(long, value_name = "FORMAT", default_value = "auto", help_heading = MESSAGES)]
+    pub(super) progress: ProgressArg,
+
+    /// Print the run time of each statement to stderr
+    #[arg(long, help_heading = MESSAGES)]
+    pub(super) timer: bool,
+
+    /// Write the stages and metrics of the last statement that returns rows or a row count to an HTML file
+    #[arg(long, value_name = "FILE", help_heading = MESSAGES)]
+    pub(super) explain_html: Option<PathBuf>,
+
+    /// Log each object store request to stderr, with its size and duration
+    #[arg(long, help_heading = MESSAGES)]
+    pub(super) trace_requests: bool,
+
     /// Limit memory use, e.g. 2GB [default: 70% of system memory]
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, value_name = "SIZE", help_heading = RESOURCES)]
     pub(super) memory: Option<String>,
 
     /// Number of threads [default: all cores]
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", help_heading = RESOURCES)]
     pub(super) threads: Option<usize>,
 
     /// Cancel any statement that runs longer than this, e.g. 30s
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", help_heading = RESOURCES)]
     pub(super) timeout: Option<String>,
 
     /// Reject statements that would read more than this from files, e.g. 10GB
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, value_name = "SIZE", help_heading = RESOURCES)]
     pub(super) max_scan_bytes: Option<String>,
 
     /// Directory for spill files [default: the system temporary directory]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = RESOURCES)]
     pub(super) spill_dir: Option<PathBuf>,
 
     /// Restrict file access to this directory; can be repeated
-    #[arg(long = "allow-dir", value_name = "DIR")]
+    #[arg(long = "allow-dir", value_name = "DIR", help_heading = RESOURCES)]
     pub(super) allowed_dirs: Vec<PathBuf>,
+
+    /// Cache partial aggregates per file, so that later runs read only new and changed files
+    #[arg(long, conflicts_with = "no_cache", help_heading = RESOURCES)]
+    pub(super) reuse: bool,
+
+    /// Disable the file statistics cache (see `swath cache`)
+    #[arg(long, help_heading = RESOURCES)]
+    pub(super) no_cache: bool,
 
     /// Run statements on the cluster with this scheduler, e.g. df://localhost:50050
     #[cfg(feature = "cluster")]
-    #[arg(long, value_name = "ADDRESS")]
+    #[arg(long, value_name = "ADDRESS", help_heading = CLUSTER)]
     pub(super) cluster: Option<String>,
 
     /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
     #[cfg(feature = "cluster")]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = CLUSTER)]
     pub(super) cluster_key: Option<PathBuf>,
 
     /// Also run this fraction of the file splits locally and fail if the results differ, e.g. 0.01
     #[cfg(feature = "cluster")]
-    #[arg(long, value_name = "SHARE", requires = "cluster")]
+    #[arg(long, value_name = "SHARE", requires = "cluster", help_heading = CLUSTER)]
     pub(super) verify_local: Option<f64>,
 
-    /// How to report progress on stderr for statements that take more than a second
-    #[arg(long, value_name = "FORMAT", default_value = "auto")]
-    pub(super) progress: ProgressArg,
-
-    /// Write the stages and metrics of the last statement that returns rows or a row count to an HTML file
-    #[arg(long, value_name = "FILE")]
-    pub(super) explain_html: Option<PathBuf>,
-
-    /// Cache partial aggregates per file, so that later runs read only new and changed files
-    #[arg(long, conflicts_with = "no_cache")]
-    pub(super) reuse: bool,
-
-    /// Polling interval for `swath watch`, at least 50ms; a query that reads no files reruns at each interval
-    #[arg(long, value_name = "TIME", default_value = "2s")]
+    /// Polling interval, at least 50ms; a query that reads no files reruns at each interval
+    #[arg(long, value_name = "TIME", default_value = "2s", hide = true)]
     pub(super) every: String,
-
-    /// Number of rows that `swath head` shows [default: 10]
-    #[arg(short = 'n', long, value_name = "COUNT")]
-    pub(super) lines: Option<u64>,
-
-    /// Columns by which `swath diff` matches rows, such as id or day,region
-    #[arg(long, value_name = "COLUMNS", value_delimiter = ',')]
-    pub(super) key: Vec<String>,
-
-    /// Version of the Delta or Iceberg table OLD for `swath diff` [default: the latest]
-    #[arg(long, value_name = "VERSION")]
-    pub(super) old_version: Option<u64>,
-
-    /// Version of the table NEW for `swath diff` [default: the latest]
-    #[arg(long, value_name = "VERSION")]
-    pub(super) new_version: Option<u64>,
-
-    /// Make `swath diff` exit with code 3 if there is a difference
-    #[arg(long)]
-    pub(super) exit_code: bool,
-
-    /// Size limit of the files that `swath compact` writes [default: 128MB]
-    #[arg(long, value_name = "SIZE")]
-    pub(super) target_size: Option<String>,
-
-    /// Report what `swath compact` would merge, and change nothing
-    #[arg(long)]
-    pub(super) dry_run: bool,
-
-    /// Disable the file statistics cache (see `swath cache`)
-    #[arg(long)]
-    pub(super) no_cache: bool,
-
-    /// Do not run rc.sql when the shell starts
-    #[arg(long)]
-    pub(super) no_rc: bool,
 
     /// Cancel the statement when stdin closes, which happens when the parent process exits
     #[arg(long, hide = true)]
@@ -222,6 +192,10 @@ pub(super) struct Args {
     #[arg(long, value_name = "COUNT", hide = true)]
     pub(super) batch_rows: Option<usize>,
 
+    /// The positional arguments, if there is no subcommand
+    #[arg(skip)]
+    pub(super) sql: Vec<String>,
+
     /// The options of `read_csv` that the `--csv-*` flags set, with their values
     #[arg(skip)]
     pub(super) csv_options: Vec<(&'static str, String)>,
@@ -231,45 +205,14 @@ pub(super) struct Args {
     pub(super) positions: [Vec<usize>; 3],
 }
 
-/// The subcommands come before the flags, of which there are many.
-const HELP_TEMPLATE: &str =
-    "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}";
-
-pub(super) const EXAMPLES: &str = "\
-Examples:
-  swath ./sales
-  swath \"SELECT region, sum(amount) FROM 'sales/**/*.csv' GROUP BY ALL\"
-  swath -o totals.parquet \"SELECT * FROM read_csv('a.csv', delim => ';')\"
-  swath -o sales.svg \"SELECT day, sum(amount) FROM 'sales' GROUP BY day\"
-  zcat log.csv.gz | swath \"SELECT count(*) FROM stdin\"
-
-Exit codes:
-  0    Success, also if the output pipe was closed early
-  1    SQL error
-  2    Invalid flag or dot-command
-  3    Invalid or unreadable data
-  4    Resource limit reached
-  130  Interrupted";
+fn positions_of(matches: &ArgMatches, id: &str) -> Vec<usize> {
+    matches.indices_of(id).into_iter().flatten().collect()
+}
 
 fn given_csv_options(matches: &ArgMatches) -> Vec<(&'static str, String)> {
     csv_options()
         .filter_map(|option| Some((option.name, matches.get_one::<String>(option.name)?.clone())))
         .collect()
-}
-
-/// Prefixes a space to a statement that begins with a `--` comment, so that it is not parsed as a
-/// flag. `--command=SELECT ...` stays a flag, even if it has several lines.
-fn escape_comment(argument: OsString) -> OsString {
-    let first_line = argument.to_str().and_then(|text| text.strip_prefix("--")?.split_once('\n'));
-    let is_comment = first_line.is_some_and(|(line, _)| {
-        line.split_once('=').is_none_or(|(name, _)| name.contains(char::is_whitespace))
-    });
-    if !is_comment {
-        return argument;
-    }
-    let mut escaped = OsString::from(" ");
-    escaped.push(argument);
-    escaped
 }
 
 /// How notes are written.
@@ -315,45 +258,38 @@ fn csv_options() -> impl Iterator<Item = &'static OptionDoc> {
 }
 
 impl Args {
-    /// All flags, with those of `read_csv`.
-    pub(super) fn full_command() -> Command {
-        let flags = csv_options().map(|option| {
+    /// Adds the flags to a command, with those of `read_csv`.
+    pub(super) fn add_to(command: Command) -> Command {
+        let csv_flags = csv_options().map(|option| {
             Arg::new(option.name)
                 .long(format!("csv-{}", option.name.replace('_', "-")))
                 .value_name(option.value)
                 .help(option.help)
                 .allow_hyphen_values(true)
-                .hide_short_help(true)
-                .help_heading(
-                    "CSV options (defaults for all files; read_csv arguments override them)",
-                )
+                .help_heading(CSV)
         });
-        Args::command()
-            .args(flags)
-            .help_template(HELP_TEMPLATE)
-            .before_help(super::subcommands::help().trim_end().to_string())
-            .after_help(EXAMPLES)
+        <Args as clap::Args>::augment_args(command).args(csv_flags)
     }
 
-    /// Reads the process's arguments.
+    /// Reads the flags of a command to which they were added.
     ///
     /// # Errors
-    /// When they are invalid, or ask for help.
-    pub(super) fn from_command_line() -> Result<Self, clap::Error> {
-        let mut command = Args::full_command();
-        let words = duckdb_flags::translate(
-            &mut command,
-            swath_common::command_line::words().into_iter().map(escape_comment),
-        )?;
-        let matches = command.try_get_matches_from_mut(words)?;
-        let mut args =
-            Args::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
-        args.csv_options = given_csv_options(&matches);
-        args.positions = ["sql", "commands", "files"]
-            .map(|name| matches.indices_of(name).map_or_else(Vec::new, Iterator::collect));
+    /// When a value is invalid.
+    pub(super) fn from_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut args = Args::from_arg_matches(matches)?;
+        args.csv_options = given_csv_options(matches);
+        args.positions[1] = positions_of(matches, "commands");
+        args.positions[2] = positions_of(matches, "files");
         // Rows go to stdout by default.
         let _ = args.output.take_if(|path| matches!(path.to_str(), Some("-" | "/dev/stdout")));
         Ok(args)
+    }
+
+    /// Takes the positional arguments of a command without a subcommand.
+    pub(super) fn with_statements(mut self, matches: &ArgMatches, id: &str) -> Self {
+        self.sql = matches.get_many(id).into_iter().flatten().cloned().collect();
+        self.positions[0] = positions_of(matches, id);
+        self
     }
 
     /// Whether `-c` or `-f` is given.

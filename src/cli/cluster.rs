@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use clap::{Parser, Subcommand};
+use clap::Subcommand;
 use swath_cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor_with_writes, serve_scheduler,
@@ -36,26 +36,9 @@ const UPTIME_MIN: Duration = Duration::from_secs(5);
 /// How often `job --wait` polls the scheduler.
 const JOB_POLL: Duration = Duration::from_millis(200);
 
-/// The name, arguments and description of each cluster subcommand.
-pub(super) const ROLES: [(&str, &str, &str); 6] = [
-    ("scheduler", "", "Start a cluster scheduler"),
-    ("executor", "", "Start a cluster executor"),
-    ("cluster", "up|key FILE", "Start a local cluster, or generate a cluster key"),
-    ("submit", "SQL", "Queue a statement as a job on a scheduler"),
-    ("jobs", "", "List the jobs of a scheduler"),
-    ("job", "ID", "Show the result of a job, or cancel it"),
-];
-
-#[derive(Debug, Parser)]
-#[command(name = "swath", max_term_width = 100)]
-pub(super) struct Args {
-    #[command(subcommand)]
-    role: Role,
-}
-
 #[derive(Debug, Subcommand)]
-enum Role {
-    /// Start a scheduler, which splits statements into tasks and assigns them to executors.
+pub(super) enum Role {
+    /// Start a scheduler, which assigns tasks to executors
     Scheduler {
         /// Address to listen on; anyone who can connect can read all files that executors can read
         #[arg(long, value_name = "HOST:PORT", value_parser = address, default_value_t = SocketAddr::from(([127, 0, 0, 1], PORT_DEFAULT)))]
@@ -72,7 +55,7 @@ enum Role {
         #[command(flatten)]
         common: Common,
     },
-    /// Start an executor, which runs the tasks that a scheduler assigns to it.
+    /// Start an executor, which runs the tasks of a scheduler
     Executor {
         /// Address of the scheduler
         #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:50050")]
@@ -97,7 +80,7 @@ enum Role {
         #[command(flatten)]
         common: Common,
     },
-    /// Queue a statement as a job and print its ID; the scheduler runs it and stores the result.
+    /// Queue a statement as a job on a scheduler, and print its ID
     Submit {
         /// Statement to run; relative paths use the current directory, on the scheduler's machine
         sql: String,
@@ -136,7 +119,7 @@ enum Role {
 }
 
 #[derive(Debug, Subcommand)]
-enum ClusterAction {
+pub(super) enum ClusterAction {
     /// Start a scheduler and executors on this machine; press Ctrl-C to stop them.
     Up {
         /// Number of executors
@@ -161,7 +144,7 @@ enum ClusterAction {
 }
 
 #[derive(Debug, Clone, clap::Args)]
-struct At {
+pub(super) struct At {
     /// Address of the scheduler
     #[arg(long, value_name = "ADDRESS", default_value = "df://127.0.0.1:50050")]
     cluster: String,
@@ -176,7 +159,7 @@ impl At {
 }
 
 #[derive(Debug, Clone, clap::Args)]
-struct KeyFile {
+pub(super) struct KeyFile {
     /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
     #[arg(long, value_name = "FILE")]
     cluster_key: Option<PathBuf>,
@@ -195,7 +178,7 @@ pub(super) fn key_file(flag: Option<&Path>) -> Option<PathBuf> {
 }
 
 #[derive(Debug, Clone, clap::Args)]
-struct Limits {
+pub(super) struct Limits {
     /// Concurrent tasks per executor [default: all cores, divided among executors by `cluster up`]
     #[arg(long, value_name = "COUNT")]
     cores: Option<usize>,
@@ -214,7 +197,7 @@ struct Limits {
 }
 
 #[derive(Debug, Clone, clap::Args)]
-struct Common {
+pub(super) struct Common {
     #[command(flatten)]
     key: KeyFile,
     /// Log to stderr at this level: error, warn, info, debug
@@ -225,32 +208,12 @@ struct Common {
     until_stdin_ends: bool,
 }
 
-/// Runs a cluster subcommand if the arguments name one, and returns the exit code.
-pub(super) fn main(minimize_retained_memory: fn()) -> Option<std::process::ExitCode> {
-    let mut words = command_line::words();
-    // The address may come first, as it does before a statement.
-    let address_len = match words.get(1).and_then(|word| word.to_str()) {
-        Some("--cluster") => 2,
-        Some(word) if word.starts_with("--cluster=") => 1,
-        _ => 0,
-    };
-    let role = words.get(1 + address_len)?;
-    if !ROLES.iter().any(|(name, ..)| role == name) {
-        return None;
-    }
-    words[1..=1 + address_len].rotate_right(1);
-    let args = match Args::try_parse_from(words) {
-        Ok(args) => args,
-        Err(error) => {
-            let _ = error.print();
-            let usage = error.use_stderr();
-            return Some(if usage { ErrorKind::Usage.exit_code() } else { 0 }.into());
-        }
-    };
-    if let Role::Executor { limits: Limits { memory: Some(_), .. }, .. } = &args.role {
+/// Runs a cluster subcommand.
+pub(super) fn run(role: Role, minimize_retained_memory: fn()) -> Result<()> {
+    if let Role::Executor { limits: Limits { memory: Some(_), .. }, .. } = &role {
         minimize_retained_memory();
     }
-    let done = match args.role {
+    match role {
         Role::Cluster { action: ClusterAction::Up { executors, port, jobs, limits, key } } => {
             up(executors, port, jobs.as_deref(), &limits, &key)
         }
@@ -264,14 +227,7 @@ pub(super) fn main(minimize_retained_memory: fn()) -> Option<std::process::ExitC
         Role::Jobs { at } => jobs(&at),
         Role::Job { id, wait, cancel, format, at } => job(id, wait, cancel, format, &at),
         role => serve(role),
-    };
-    Some(match done {
-        Ok(()) => std::process::ExitCode::SUCCESS,
-        Err(error) => {
-            let _ = writeln!(std::io::stderr(), "error: {error}");
-            error.kind().exit_code().into()
-        }
-    })
+    }
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use clap::ValueHint;
 use datafusion::arrow::array::{ArrayRef, RecordBatch, UInt64Array};
 use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
@@ -13,13 +14,18 @@ use swath_output::OutputFormat;
 use super::args::Args;
 use crate::console::{Bar, Interrupt, Settings, show_rows};
 
-/// What `swath compact --help` says after the usage line.
-pub(super) const HELP: &str = "\
-Options:
-  --target-size SIZE  Size limit of merged files; files under half of it are merged [default: 128MB]
-  --dry-run           Report what would be merged, and change nothing
-
-The options --format, --threads, --memory, --timeout and --allow-dir also apply.";
+#[derive(Debug, clap::Args)]
+pub(super) struct CompactArgs {
+    /// Directory or Delta table
+    #[arg(value_name = "PATH", value_hint = ValueHint::DirPath)]
+    location: String,
+    /// Size limit of merged files; files under half of it are merged [default: 128MB]
+    #[arg(long, value_name = "SIZE")]
+    target_size: Option<String>,
+    /// Report what would be merged, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+}
 
 /// Rejects flags that would be ignored.
 fn check_flags(args: &Args) -> Result<()> {
@@ -35,7 +41,7 @@ fn check_flags(args: &Args) -> Result<()> {
 }
 
 pub(super) fn run(
-    location: &str,
+    compact: &CompactArgs,
     args: &Args,
     engine: &Engine,
     settings: &Settings,
@@ -43,13 +49,13 @@ pub(super) fn run(
 ) -> Result<()> {
     check_flags(args)?;
     let started = Instant::now();
-    let mut options = CompactOptions::default().dry_run(args.dry_run);
-    if let Some(size) = &args.target_size {
+    let mut options = CompactOptions::default().dry_run(compact.dry_run);
+    if let Some(size) = &compact.target_size {
         options = options.target_size(parse_bytes(size)? as u64);
     }
     let handle = interrupt.start();
     let bar = Bar::start(settings.report.progress, &handle);
-    let report = engine.default_session().compact(location, &options, &handle);
+    let report = engine.default_session().compact(&compact.location, &options, &handle);
     drop(bar);
     interrupt.end();
     let report = report?;
@@ -67,10 +73,10 @@ pub(super) fn run(
     show_rows(&row.schema(), &[row], format, &settings.table, None)?;
     let notes = Notes::default();
     report.notes.into_iter().for_each(|note| notes.add(note.kind, note.message));
-    if args.dry_run {
+    if compact.dry_run {
         let message = "dry run: nothing was changed, and the added files and bytes are estimates";
         notes.add(swath_common::notes::NoteKind::NotWritten, message);
     }
-    settings.report.statement(&notes, 1, started.elapsed());
+    settings.report.statement(&notes, 1, started.elapsed(), None);
     Ok(())
 }

@@ -97,7 +97,7 @@ pub(super) fn translate(
 }
 
 /// Whether the argument after `word` is the value of a flag.
-fn expects_value(command: &Command, word: &str) -> bool {
+pub(super) fn expects_value(command: &Command, word: &str) -> bool {
     let flags = || command.get_arguments().filter(|flag| flag.get_action().takes_values());
     if let Some(name) = word.strip_prefix("--") {
         return flags().any(|flag| flag.get_long() == Some(name));

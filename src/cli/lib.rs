@@ -10,7 +10,10 @@ mod args;
 mod cluster;
 mod compact;
 mod console;
+mod convert;
 mod duckdb_flags;
+mod help;
+mod invocation;
 mod locations;
 #[cfg(any(feature = "cluster", feature = "server"))]
 mod network;
@@ -24,8 +27,8 @@ use std::ffi::OsString;
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
-use subcommands::Task;
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::platform::root::PINS_DIRECTORIES;
@@ -33,13 +36,15 @@ use swath_common::units::format_bytes;
 use swath_dataset::metadata_cache::MetadataCache;
 use swath_engine::Engine;
 use swath_exec::aggregate_cache::AggregateCache;
-use swath_output::{TableOptions, VERTICAL_LINES_MAX};
+use swath_output::TableOptions;
 use swath_storage::disk_cache::DiskCacheStats;
 
 use self::args::{Args, Color, NotesForm, ProgressArg};
+use self::invocation::{Invocation, Service};
+use self::subcommands::{CacheAction, Task};
 use crate::console::platform::process::{home, run_main};
 use crate::console::{
-    Interrupt, OpenTransaction, ProgressForm, Report, Settings, is_dumb, parse_separator,
+    Interrupt, OpenTransaction, ProgressForm, Report, Screen, Settings, is_dumb, parse_separator,
     terminal_width, watch,
 };
 use crate::shell::Files;
@@ -81,42 +86,58 @@ pub fn main(minimize_retained_memory: fn()) -> ExitCode {
 fn dispatch(minimize_retained_memory: fn()) -> ExitCode {
     // A panic is reported as an error of its statement, so the default message is not printed.
     std::panic::set_hook(Box::new(|_| {}));
-    #[cfg(feature = "cluster")]
-    if let Some(code) = cluster::main(minimize_retained_memory) {
-        return code;
-    }
-    #[cfg(feature = "server")]
-    if let Some(code) = serve::main(minimize_retained_memory) {
-        return code;
-    }
-    let words: Vec<String> = command_line::words()
-        .iter()
-        .skip(1)
-        .map(|word| word.to_string_lossy().into_owned())
-        .collect();
-    if let Some(help) = subcommands::find_help(&words) {
-        let _ = std::io::stdout().write_all(help.as_bytes());
-        return ExitCode::SUCCESS;
-    }
-    let args = match Args::from_command_line() {
-        Ok(args) => args,
-        Err(error) => {
-            let _ = error.print();
-            let usage = error.use_stderr();
-            return ExitCode::from(if usage { ErrorKind::Usage.exit_code() } else { 0 });
+    let kind = match invocation::parse(command_line::words()) {
+        Ok(Invocation::General(args, task)) => {
+            if args.memory.is_some() {
+                minimize_retained_memory();
+            }
+            match settings(&args, task.as_ref()) {
+                Ok(settings) => run(&args, task.as_ref(), &settings).err(),
+                Err(error) => {
+                    report(&args).error(&error, None);
+                    Some(error.kind())
+                }
+            }
         }
-    };
-    if args.memory.is_some() {
-        minimize_retained_memory();
-    }
-    let kind = match settings(&args) {
-        Ok(settings) => run(&args, &settings).err(),
-        Err(error) => {
-            report(&args).error(&error, None);
-            Some(error.kind())
-        }
+        Ok(Invocation::Service(service)) => run_service(service, minimize_retained_memory),
+        Err(error) => report_usage(&error),
     };
     kind.map_or(ExitCode::SUCCESS, |kind| ExitCode::from(kind.exit_code()))
+}
+
+/// Returns the kind of its error, if it fails.
+#[cfg_attr(
+    not(any(feature = "cluster", feature = "server")),
+    expect(unused, reason = "no service")
+)]
+fn run_service(service: Service, minimize_retained_memory: fn()) -> Option<ErrorKind> {
+    let done: Result<()> = match service {
+        #[cfg(feature = "server")]
+        Service::Serve(args) => serve::run(&args, minimize_retained_memory),
+        #[cfg(feature = "cluster")]
+        Service::Cluster(role) => cluster::run(*role, minimize_retained_memory),
+    };
+    let error = done.err()?;
+    let _ = writeln!(std::io::stderr(), "error: {error}");
+    Some(error.kind())
+}
+
+/// Prints the help, the version or an error in the arguments, which is JSON if they ask for that.
+fn report_usage(error: &clap::Error) -> Option<ErrorKind> {
+    let words = command_line::words();
+    let has = |flag: &[&str]| words.windows(flag.len()).any(|window| window == flag);
+    let is_agent = has(&["--agent"]);
+    if error.use_stderr() && (is_agent || has(&["--notes=json"]) || has(&["--notes", "json"])) {
+        let text = error.to_string();
+        let (message, hint) = text.split_once("\nhint: ").unwrap_or((&text, ""));
+        let message = message.split("\n\n").next().unwrap_or(message).trim_start_matches("error: ");
+        let error = hint.lines().take(1).fold(Error::usage(message.trim_end()), Error::hint);
+        let agent_limit_bytes = is_agent.then_some(AGENT_LIMIT_BYTES);
+        Report { json: true, agent_limit_bytes, ..Report::default() }.error(&error, None);
+    } else {
+        let _ = error.print();
+    }
+    error.use_stderr().then_some(ErrorKind::Usage)
 }
 
 fn report_error(settings: &Settings, error: &Error) -> ErrorKind {
@@ -124,7 +145,7 @@ fn report_error(settings: &Settings, error: &Error) -> ErrorKind {
     error.kind()
 }
 
-fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
+fn run(args: &Args, task: Option<&Task>, settings: &Settings) -> Result<(), ErrorKind> {
     let report_error = |error| report_error(settings, &error);
     if let Some(caveat) = SANDBOX_CAVEAT
         && !args.allowed_dirs.is_empty()
@@ -132,17 +153,18 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     {
         settings.report.warn(caveat);
     }
-    let task = subcommands::parse_task(args, &settings.table).map_err(report_error)?;
-    let locations = if task.is_none() { locations::find_leading(&args.sql) } else { &[] };
-    if args.single_transaction && matches!(task, Some(Task::Compact(_) | Task::Watch(_))) {
+    let expansion =
+        task.map_or(Ok(None), |task| task.expand(args, settings)).map_err(report_error)?;
+    let locations = locations::find_leading(&args.sql);
+    if args.single_transaction && matches!(task, Some(Task::Compact(_) | Task::Watch { .. })) {
         let message = "--single-transaction does not apply to `swath compact` and `swath watch`";
         return Err(report_error(Error::usage(message)));
     }
-    let has_statement = args.sql.len() > locations.len() || args.has_script_flags();
+    let has_statement =
+        task.is_some() || args.sql.len() > locations.len() || args.has_script_flags();
     let sql_from_stdin = !has_statement && !std::io::stdin().is_terminal();
     let runs_statements = match task {
-        Some(Task::Statements { .. } | Task::Check { .. } | Task::Diff { .. }) => true,
-        Some(_) => false,
+        Some(_) => expansion.is_some(),
         None => has_statement || sql_from_stdin,
     };
     if args.agent && !runs_statements {
@@ -154,12 +176,12 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
             "--explain-html: no file is written without statements or a subcommand that runs one",
         );
     }
-    match &task {
-        Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(report_error),
-        Some(Task::Completions(shell)) => {
-            return subcommands::write_completions(*shell).map_err(report_error);
+    match task {
+        Some(Task::Cache { action }) => return run_cache_command(*action).map_err(report_error),
+        Some(Task::Completions { shell }) => {
+            return help::write_completions(*shell).map_err(report_error);
         }
-        Some(Task::Manual) => return subcommands::write_manual().map_err(report_error),
+        Some(Task::Man) => return help::write_manual().map_err(report_error),
         _ => {}
     }
     let interrupt = Interrupt::install();
@@ -172,7 +194,14 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
         None if !runs_statements => {
             run_shell(locations, args, &engine, settings, &interrupt).map_err(report_error)
         }
-        task => run_task(task, locations, args, &engine, settings, &interrupt),
+        Some(Task::Compact(compact)) => {
+            compact::run(compact, args, &engine, settings, &interrupt).map_err(report_error)
+        }
+        Some(Task::Watch { query }) => run_watch(query, args, &engine, settings, &interrupt),
+        _ => {
+            let session = engine.default_session();
+            one_shot::run(args, expansion, locations, session, settings, &interrupt)
+        }
     };
     if matches!(result, Err(ErrorKind::Interrupted | ErrorKind::Limit)) {
         engine.wait_for_stopped();
@@ -180,36 +209,28 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     result
 }
 
-/// Runs a subcommand or the statements.
-fn run_task(
-    task: Option<Task>,
-    locations: &[String],
+fn run_watch(
+    query: &str,
     args: &Args,
     engine: &Engine,
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<(), ErrorKind> {
     let report_error = |error| report_error(settings, &error);
-    if let Some(Task::Compact(location)) = &task {
-        return compact::run(location, args, engine, settings, interrupt).map_err(report_error);
+    let every = swath_common::units::parse_duration(&args.every).map_err(report_error)?;
+    if args.output.is_some() {
+        let error = Error::usage("`swath watch` does not support -o");
+        return Err(report_error(
+            error.hint("redirect stdout instead: swath watch \"SELECT ...\" > FILE"),
+        ));
     }
-    if let Some(Task::Watch(sql)) = &task {
-        let every = swath_common::units::parse_duration(&args.every).map_err(report_error)?;
-        if args.output.is_some() {
-            let error = Error::usage("`swath watch` does not support -o");
-            return Err(report_error(
-                error.hint("redirect stdout instead: swath watch \"SELECT ...\" > FILE"),
-            ));
-        }
-        let session = engine.default_session();
-        let _end = OpenTransaction { session, report: &settings.report };
-        let settings = one_shot::run_before_watch(args, session, settings, interrupt)?;
-        return watch(session, sql, every, &settings, interrupt).map_err(|error| {
-            settings.report.error(&error, Some(sql));
-            error.kind()
-        });
-    }
-    one_shot::run(args, task, locations, engine.default_session(), settings, interrupt)
+    let session = engine.default_session();
+    let _end = OpenTransaction { session, report: &settings.report };
+    let settings = one_shot::run_before_watch(args, session, settings, interrupt)?;
+    watch(session, query, every, &settings, interrupt).map_err(|error| {
+        settings.report.error(&error, Some(query));
+        error.kind()
+    })
 }
 
 fn run_shell(
@@ -239,7 +260,7 @@ impl Drop for SpillCleanup<'_> {
 }
 
 /// `swath cache stats` and `swath cache clear`.
-fn run_cache_command(action: &str) -> Result<()> {
+fn run_cache_command(action: CacheAction) -> Result<()> {
     let directory = cache_dir().ok_or_else(|| {
         Error::usage("cannot determine the cache directory").hint("set XDG_CACHE_HOME or HOME")
     })?;
@@ -248,7 +269,7 @@ fn run_cache_command(action: &str) -> Result<()> {
         ("partial aggregates", AggregateCache::new(&directory).store().clone()),
     ];
     match action {
-        "stats" => {
+        CacheAction::Stats => {
             for (name, store) in &stores {
                 let DiskCacheStats { entry_count, len_bytes } = store.stats();
                 let entries =
@@ -260,14 +281,12 @@ fn run_cache_command(action: &str) -> Result<()> {
             }
             Ok(())
         }
-        "clear" => stores.iter().try_for_each(|(_, store)| {
+        CacheAction::Clear => stores.iter().try_for_each(|(_, store)| {
             store.clear().map_err(|error| {
                 Error::data(format!("cannot delete {}: {error}", store.directory().display()))
                     .with_code(ErrorCode::IoError)
             })
         }),
-        _ => Err(Error::usage(format!("unknown cache action '{action}'"))
-            .hint("valid actions: stats, clear")),
     }
 }
 
@@ -278,7 +297,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     builder.allowed_notes.clone_from(&args.allow_notes);
     builder.has_duckdb_names = args.duckdb_names;
     builder.embeds_json = args.embed_json || args.agent;
-    builder.open_output = Some(crate::console::open_output);
+    builder.open_output = Some(Arc::new(report(args)));
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
         builder = builder.trace_requests(|line| drop(writeln!(std::io::stderr(), "{line}")));
@@ -347,21 +366,23 @@ fn catalog_directory(flag: Option<&Path>) -> Option<PathBuf> {
     flag.map(Path::to_path_buf).or_else(named).filter(|dir| !dir.as_os_str().is_empty())
 }
 
-fn settings(args: &Args) -> Result<Settings> {
+fn settings(args: &Args, task: Option<&Task>) -> Result<Settings> {
     let terminal = std::io::stdout().is_terminal();
     let defaults = TableOptions::default();
-    let rows_max = if terminal { defaults.rows_max } else { usize::MAX };
+    // `swath head` shows as many rows as it is asked for.
+    let is_preview = terminal && !matches!(task, Some(Task::Head { .. }));
+    let rows_max = if is_preview { defaults.rows_max } else { usize::MAX };
     Ok(Settings {
         report: report(args),
         table: TableOptions {
             rows_max: args.max_rows.unwrap_or(rows_max),
             width: terminal.then(terminal_width).flatten(),
             color: wants_color(args, terminal),
-            vertical_lines_max: if terminal && args.format.is_none() {
-                VERTICAL_LINES_MAX
-            } else {
-                0
-            },
+            height: (is_preview && args.max_rows.is_none())
+                .then(Screen::from_terminal)
+                .flatten()
+                .map(Screen::result_height),
+            hint: terminal.then_some("To see all, pipe to less -S."),
             header: !args.no_header,
             null: args.null.clone(),
             separator: args.separator.as_deref().map(parse_separator).transpose()?,

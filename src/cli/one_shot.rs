@@ -3,16 +3,19 @@
 
 use std::io::{self, IsTerminal, Read};
 use std::path::Path;
+use std::sync::Arc;
 
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::compute::concat_batches;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::units::BOM;
 use swath_engine::Session;
 
 use super::args::Args;
-use super::subcommands::{self, Task};
+use super::subcommands::{self, Expansion};
 use super::{locations, report_error};
-use crate::console::{Interrupt, OpenTransaction, Script, Settings};
-use crate::shell::{self, Batch, Findings, ResultFile};
+use crate::console::{Interrupt, OpenTransaction, Script, Settings, query_with_progress};
+use crate::shell::{self, Batch, ResultFile, without_statement};
 
 /// Runs everything that the arguments name, and shows its errors.
 ///
@@ -20,43 +23,40 @@ use crate::shell::{self, Batch, Findings, ResultFile};
 /// The kind of the first error, which ends the run.
 pub(super) fn run(
     args: &Args,
-    task: Option<Task>,
+    expansion: Option<Expansion>,
     locations: &[String],
     session: &Session,
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<(), ErrorKind> {
     let failed = |error: Error| report_error(settings, &error);
-    let (subcommand_sql, findings, subcommand_format) = match task {
-        Some(Task::Statements { sql, format }) => (Some(sql), None, format),
-        Some(Task::Check { sql }) => {
-            let findings = Findings { statement_count: sql.len(), is_diff: false, fails: true };
-            (Some(sql), Some(findings), None)
-        }
-        Some(Task::Diff { sql }) => {
-            let findings = Findings { statement_count: 1, is_diff: true, fails: args.exit_code };
-            (Some(vec![sql]), Some(findings), None)
-        }
-        _ => (None, None, None),
-    };
     let mut settings = settings.clone();
     // The extension of the output file applies only to the last result.
     let file_format = settings.format;
     settings.format = match args.output {
         Some(_) => file_format.filter(|_| args.format.is_some()),
-        None => file_format.or(subcommand_format),
+        None => file_format.or(expansion.as_ref().and_then(|it| it.format)),
     };
     let tables = locations::open(locations, session, &settings, interrupt).map_err(failed)?;
+    let expansion = match expansion {
+        Some(mut expansion) if expansion.is_gathered => {
+            let gathered = gather(&expansion.statements, session, &settings, interrupt);
+            expansion.statements = vec![gathered.map_err(without_statement).map_err(failed)?];
+            expansion.generated.statement_count = 1;
+            Some(expansion)
+        }
+        other => other,
+    };
+    let (subcommand_sql, generated) = expansion.map(|it| (it.statements, it.generated)).unzip();
     let batch = Batch {
-        result_file: args.output.clone().map(|path| ResultFile {
-            path,
-            format: file_format,
-            is_for_job: args.rows_if_any,
-        }),
+        result_file: args
+            .output
+            .clone()
+            .map(|path| ResultFile::new(path, file_format, args.rows_if_any)),
         stage_page: args.explain_html.clone(),
         is_one_transaction: args.single_transaction,
         is_for_program: subcommand_sql.is_some() && !io::stdout().is_terminal(),
-        findings,
+        generated: generated.unwrap_or_default(),
         suggest: Some(subcommands::suggest),
         tables,
         discards_results: false,
@@ -64,6 +64,32 @@ pub(super) fn run(
     let scripts = scripts(args, subcommand_sql, locations.len()).map_err(failed)?;
     let _end = OpenTransaction { session, report: &settings.report };
     shell::run_scripts(session, settings.clone(), interrupt, &scripts, batch).map(drop)
+}
+
+/// Runs queries, and returns one that has the rows of all, with their columns matched by name. A
+/// shell pattern can give more of them than a UNION takes.
+fn gather(
+    queries: &[String],
+    session: &Session,
+    settings: &Settings,
+    interrupt: &Interrupt,
+) -> Result<String> {
+    let mut batches = Vec::new();
+    for sql in queries {
+        let answer = query_with_progress(session, sql, &settings.report, interrupt)?;
+        settings.report.show_notes(answer.notes());
+        batches.push(RecordBatch::new_empty(Arc::clone(answer.schema())));
+        batches.extend_from_slice(answer.batches());
+    }
+    let mut parts = Vec::new();
+    for same_schema in batches.chunk_by(|one, other| one.schema() == other.schema()) {
+        let name = format!("__swath_gathered_{}", parts.len());
+        let rows = concat_batches(&same_schema[0].schema(), same_schema)
+            .map_err(|error| Error::internal(error.to_string()))?;
+        session.register_batches(&name, vec![rows])?;
+        parts.push(format!("FROM {name}"));
+    }
+    Ok(parts.join(" UNION ALL BY NAME "))
 }
 
 /// Runs the scripts of `-c` and `-f`, and returns the settings that they leave. Their results are

@@ -1,10 +1,12 @@
 //! Generates the subcommand and flag reference in `docs/reference/cli.md` from the clap definitions.
 
-use clap::{Arg, Command, CommandFactory};
+use clap::{Arg, Command, Subcommand};
 use swath_testing::generated_docs::{check_section, table};
 
-use super::args::Args;
-use super::{cluster, serve, subcommands};
+use super::args::CSV;
+use super::cluster::Role;
+use super::invocation::{main_command, subcommands};
+use super::subcommands::Task;
 
 const PAGE: &str = "docs/reference/cli.md";
 
@@ -49,24 +51,50 @@ fn sections(path: &str, command: &Command) -> Vec<String> {
         let below = |sub: &Command| sections(&format!("{path} {}", sub.get_name()), sub);
         return command.get_subcommands().flat_map(below).collect();
     }
-    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-    vec![format!("### {path}\n\n{about}.\n\n{}", flag_table(command.get_arguments()))]
+    vec![format!("### {path}\n\n{}.\n\n{}", about(command), flag_table(command.get_arguments()))]
+}
+
+fn about(command: &Command) -> String {
+    to_markdown(&command.get_about().map(ToString::to_string).unwrap_or_default())
 }
 
 #[test]
 fn the_manual_lists_every_subcommand() {
-    let rows = subcommands::all().map(|(name, arguments, help)| {
-        [format!("`{}`", format!("swath {name} {arguments}").trim_end()), to_markdown(help)]
+    let rows = subcommands().into_iter().map(|command| {
+        let mut named = command.clone().bin_name(format!("swath {}", command.get_name()));
+        let usage = named.render_usage().to_string().replace(" [OPTIONS]", "");
+        let usage = usage.trim_start_matches("Usage: ").replace(['<', '>'], "");
+        [format!("`{usage}`"), about(&command)]
     });
     check_section(PAGE, "subcommands", &table(["Subcommand", "Description"], rows));
 }
 
 #[test]
 fn the_manual_lists_every_flag() {
-    let main = Args::full_command();
-    let is_csv = |flag: &&Arg| flag.get_help_heading().is_some();
+    let main = main_command();
+    let is_csv = |flag: &&Arg| flag.get_help_heading() == Some(CSV);
     check_section(PAGE, "flags", &flag_table(main.get_arguments().filter(|flag| !is_csv(flag))));
     check_section(PAGE, "csv-flags", &flag_table(main.get_arguments().filter(is_csv)));
-    check_section(PAGE, "serve-flags", &flag_table(serve::Args::command().get_arguments()));
-    check_section(PAGE, "cluster-flags", &sections("swath", &cluster::Args::command()).join("\n"));
+    let all = subcommands();
+    let with_flags = |is_in_section: fn(&str) -> bool| {
+        let commands = all.iter().filter(|command| is_in_section(command.get_name()));
+        let pages = commands.flat_map(|it| sections(&format!("swath {}", it.get_name()), it));
+        Vec::from_iter(pages).join("\n")
+    };
+    let own_flags = all.iter().filter(|it| Task::has_subcommand(it.get_name())).flat_map(|task| {
+        let every = main.get_arguments().filter(|flag| flag.get_id() == "every");
+        let flags = task.get_arguments().chain(every.filter(|_| task.get_name() == "watch"));
+        flags.filter(|flag| !flag.is_positional()).map(|flag| {
+            let [usage, help] = flag_row(flag);
+            [format!("`{}`", task.get_name()), usage, help]
+        })
+    });
+    check_section(
+        PAGE,
+        "subcommand-flags",
+        &table(["Subcommand", "Flag", "Description"], own_flags),
+    );
+    let serve = all.iter().filter(|command| command.get_name() == "serve");
+    check_section(PAGE, "serve-flags", &flag_table(serve.flat_map(Command::get_arguments)));
+    check_section(PAGE, "cluster-flags", &with_flags(Role::has_subcommand));
 }

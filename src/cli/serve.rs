@@ -5,12 +5,9 @@
 use std::io::{BufRead, IsTerminal, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::Parser;
 use rand::distr::{Alphanumeric, SampleString};
-use swath_common::command_line;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::platform::paths::canonicalize;
 use swath_common::units::{parse_bytes, parse_duration};
@@ -21,19 +18,14 @@ use swath_storage::sandbox::Sandbox;
 use super::network::address;
 use crate::console::{StopSignals, print_line};
 
-/// The name, the arguments and the description in the list of subcommands.
-pub(super) const SUBCOMMAND: (&str, &str, &str) =
-    ("serve", "[DIR]", "Serve a directory to PostgreSQL and Arrow Flight SQL clients");
-
 const USER: &str = "swath";
 const PASSWORD_VARIABLE: &str = "SWATH_PASSWORD";
 
 /// Serve a directory to PostgreSQL and Arrow Flight SQL clients
-///
-/// The password of the user swath is taken from $SWATH_PASSWORD. Without that and without --users, one
-/// is generated and printed.
-#[derive(Debug, Parser)]
-#[command(name = "swath serve", bin_name = "swath serve", max_term_width = 100)]
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+The password of the user swath is taken from $SWATH_PASSWORD. Without that and without --users, \
+one is generated and printed.")]
 pub(super) struct Args {
     /// Directory to serve; paths in statements are relative to it [default: the current directory]
     #[arg(value_name = "DIR")]
@@ -138,36 +130,12 @@ pub(super) struct Args {
     quiet: bool,
 }
 
-/// Runs the server if the arguments ask for it, and returns the exit code.
-pub(super) fn main(minimize_retained_memory: fn()) -> Option<ExitCode> {
-    let mut words = command_line::words();
-    // These flags may come first, as they do before a statement.
-    let mut at = 1;
-    while let Some(flag) = words.get(at)?.to_str().filter(|word| *word != SUBCOMMAND.0) {
-        let (name, value) =
-            flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
-        ["--catalog", "--cluster", "--allow-dir"].contains(&name).then_some(())?;
-        at += if value.is_some() { 1 } else { 2 };
-    }
-    (words.remove(at) == SUBCOMMAND.0).then_some(())?;
-    let args = match Args::try_parse_from(words) {
-        Ok(args) => args,
-        Err(error) => {
-            let _ = error.print();
-            return Some(if error.use_stderr() { ErrorKind::Usage.exit_code() } else { 0 }.into());
-        }
-    };
+/// Runs the server until it is stopped.
+pub(super) fn run(args: &Args, minimize_retained_memory: fn()) -> Result<()> {
     if args.memory.is_some() {
         minimize_retained_memory();
     }
-    let result = if args.hash_password { hash_password() } else { serve(&args) };
-    Some(result.map_or_else(
-        |error| {
-            eprint_line(&format!("error: {error}"));
-            error.kind().exit_code().into()
-        },
-        |()| ExitCode::SUCCESS,
-    ))
+    if args.hash_password { hash_password() } else { serve(args) }
 }
 
 fn hash_password() -> Result<()> {

@@ -1,200 +1,238 @@
-//! Subcommands. Most expand to a statement; the others manage the cache or print documentation.
+//! The subcommands that take the general flags. Most expand to statements:
 //!
 //! ```text
 //! swath schema 'sales/*.csv'      DESCRIBE SELECT * FROM 'sales/*.csv'
-//! swath convert in.csv out.parquet
 //! ```
 
-use std::io::{ErrorKind, Write};
+use std::io::IsTerminal;
 use std::path::Path;
 
-use clap::{Arg, Command, ValueEnum, ValueHint};
+use clap::{Subcommand, ValueEnum, ValueHint};
 use clap_complete::Shell;
-use swath_common::error::{Error, ErrorCode, Result, nearest};
+use swath_common::error::{Result, nearest};
 use swath_common::units::quote_literal;
-use swath_output::{OutputFormat, TableOptions};
+use swath_output::OutputFormat;
 
-use super::args::{Args, EXAMPLES};
-use crate::console::inspect_queries;
+use super::args::Args;
+use super::compact::CompactArgs;
+use super::convert::ConvertArgs;
+use super::invocation;
+use crate::console::{Settings, inspect_queries};
+use crate::shell::Generated;
 
-/// The name, arguments and description of each subcommand.
-const SUBCOMMANDS: [(&str, &str, &str); 13] = [
-    ("schema", "PATH...", "Show column names and types"),
-    ("head", "PATH...", "Show the first 10 rows, or as many as -n says"),
-    ("summarize", "PATH...", "Show the range, quantiles and NULL percentage of each column"),
-    ("files", "PATH...", "List the files with their sizes and formats"),
-    ("sniff", "PATH...", "Show the detected format and, for CSV, a call that reads it explicitly"),
-    ("check", "PATH...", "Validate the files; exit with code 3 if there are problems"),
-    ("diff", "OLD NEW", "Show the columns, rows and values in which two tables differ"),
-    ("convert", "PATH FILE", "Write all rows to FILE, in the format given by its extension"),
-    ("compact", "PATH", "Merge the small files of a directory or a Delta table"),
-    ("watch", "SQL", "Rerun a query whenever its files change"),
-    ("cache", "stats|clear", "Show the size of the disk cache, or clear it"),
-    ("completions", "SHELL", "Print a completion script for bash, zsh, fish, elvish or powershell"),
-    ("man", "", "Print the man page in roff format"),
-];
-
-/// A parsed subcommand.
-#[derive(Debug, PartialEq, Eq)]
+// The doc comments are the help text.
+#[derive(Debug, Subcommand)]
 pub(super) enum Task {
-    /// Statements, and their default output format.
-    Statements { sql: Vec<String>, format: Option<OutputFormat> },
-    /// Statements that return one row for each problem.
-    Check { sql: Vec<String> },
-    /// A statement that returns one row for each difference.
-    Diff { sql: String },
-    /// The location of a dataset to compact.
-    Compact(String),
-    /// A statement to watch.
-    Watch(String),
-    /// An action on the disk caches.
-    MetadataCache(String),
-    /// The completion script for a shell.
-    Completions(Shell),
-    /// The manual page.
-    Manual,
+    /// Show column names and types
+    Schema(Paths),
+    /// Show the first rows
+    Head {
+        #[command(flatten)]
+        paths: Paths,
+        /// Number of rows to show of each path
+        #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 10)]
+        lines: u64,
+    },
+    /// Show the range, quantiles and NULL percentage of each column
+    Summarize(Paths),
+    /// List the files with their sizes and formats
+    Files(Paths),
+    /// Show the detected format and, for CSV, a call that reads it
+    Sniff(Paths),
+    /// Validate the files; exit with code 3 if there are problems
+    Check(Paths),
+    /// Show the columns, rows and values in which two tables differ
+    Diff(DiffArgs),
+    /// Write the rows of files to one file, in another format
+    Convert(ConvertArgs),
+    /// Merge the small files of a directory or a Delta table
+    Compact(CompactArgs),
+    /// Rerun a query whenever its files change
+    #[command(after_help = "Example:\n  swath watch \"SELECT count(*) FROM 'incoming'\"")]
+    Watch {
+        /// Query to run
+        #[arg(value_name = "SQL")]
+        query: String,
+    },
+    /// Show the size of the disk cache, or clear it
+    Cache {
+        /// What to do with the cache
+        #[arg(value_name = "ACTION")]
+        action: CacheAction,
+    },
+    /// Print a completion script for a shell
+    Completions {
+        /// Shell for which to write the script
+        #[arg(value_name = "SHELL", ignore_case = true)]
+        shell: Shell,
+    },
+    /// Print the man page in roff format
+    Man,
 }
 
-/// Parses the positional arguments, if they begin with a subcommand.
-///
-/// # Errors
-/// When the arguments of the subcommand are invalid.
-pub(super) fn parse_task(args: &Args, table: &TableOptions) -> Result<Option<Task>> {
-    check_own_flags(args)?;
-    let Some((subcommand, rest)) = args.sql.split_first() else { return Ok(None) };
-    let Some((name, arguments, _)) = SUBCOMMANDS.iter().find(|(name, ..)| name == subcommand)
-    else {
-        return Ok(None);
-    };
-    let for_each = |sql: &str| -> Vec<String> {
-        rest.iter().map(|path| sql.replace("{}", &quote_literal(path))).collect()
-    };
-    let statements = |sql: &str| Task::Statements { sql: for_each(sql), format: None };
-    Ok(Some(match (*name, rest) {
-        ("schema", [_, ..]) => statements(inspect_queries::SCHEMA),
-        ("head", [_, ..]) => {
-            statements(&format!("SELECT * FROM {{}} LIMIT {}", args.lines.unwrap_or(10)))
-        }
-        ("summarize", [_, ..]) => statements("SUMMARIZE SELECT * FROM {}"),
-        ("files", [_, ..]) => statements(inspect_queries::FILES),
-        ("sniff", [_, ..]) => Task::Statements {
-            sql: for_each(inspect_queries::SNIFF),
-            format: Some(OutputFormat::Line),
-        },
-        ("check", [_, ..]) => Task::Check { sql: for_each(inspect_queries::CHECK) },
-        ("diff", [old, new]) => Task::Diff { sql: diff_query(old, new, args) },
-        ("convert", [from, to]) if to == "-" || to == "/dev/stdout" => Task::Statements {
-            sql: vec![format!("SELECT * FROM {}", quote_literal(from))],
-            format: Some(OutputFormat::Csv),
-        },
-        ("convert", [from, to]) => {
-            let options = copy_options(to, args.format.as_deref(), table);
-            let (from, to) = (quote_literal(from), quote_literal(to));
-            Task::Statements {
-                sql: vec![format!("COPY (SELECT * FROM {from}) TO {to}{options}")],
-                format: None,
-            }
-        }
-        ("compact", [location]) => Task::Compact(location.clone()),
-        ("watch", [sql]) => Task::Watch(sql.clone()),
-        ("cache", [what]) => Task::MetadataCache(what.clone()),
-        ("completions", [shell]) => {
-            Task::Completions(Shell::from_str(shell, true).map_err(|_| {
-                let names: Vec<_> =
-                    Shell::value_variants().iter().map(ToString::to_string).collect();
-                Error::usage(format!("unknown shell '{shell}'"))
-                    .hint(format!("valid shells: {}", names.join(", ")))
-            })?)
-        }
-        ("man", []) => Task::Manual,
-        _ => {
-            return Err(Error::usage(format!(
-                "wrong arguments for `swath {name}`: expected {}",
-                if arguments.is_empty() { "none" } else { arguments }
-            ))
-            .hint(format!("usage: swath {name} {arguments}").trim_end().to_string()));
-        }
-    }))
+#[derive(Debug, clap::Args)]
+pub(super) struct Paths {
+    /// Files, directories or URLs; a quoted pattern, such as '*.csv', is one table
+    #[arg(value_name = "PATH", required = true, value_hint = ValueHint::AnyPath)]
+    paths: Vec<String>,
 }
 
-/// Rejects the flags of another subcommand. A statement must not write in spite of `--dry-run`.
-fn check_own_flags(args: &Args) -> Result<()> {
-    let flags = [
-        ("compact", "--dry-run", args.dry_run),
-        ("compact", "--target-size", args.target_size.is_some()),
-        ("diff", "--exit-code", args.exit_code),
-        ("diff", "--key", !args.key.is_empty()),
-        ("diff", "--new-version", args.new_version.is_some()),
-        ("diff", "--old-version", args.old_version.is_some()),
-        ("head", "-n", args.lines.is_some()),
-    ];
-    let is_running = |name: &str| args.sql.first().is_some_and(|first| first == name);
-    match flags.into_iter().find(|(name, _, is_given)| *is_given && !is_running(name)) {
-        Some((name, flag, _)) => {
-            Err(Error::usage(format!("{flag} applies only to `swath {name}`"))
-                .hint(format!("for its usage: swath {name} --help")))
-        }
-        None => Ok(()),
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  swath diff monday.csv tuesday.csv --key id")]
+pub(super) struct DiffArgs {
+    /// File, directory or table to compare with
+    #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath)]
+    pub(super) old: String,
+    /// File, directory or table that may have changed
+    #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath)]
+    pub(super) new: String,
+    /// Match rows by these columns, such as id or day,region, and show each changed value [default: compare whole rows]
+    #[arg(long, value_name = "COLUMNS", value_delimiter = ',')]
+    pub(super) key: Vec<String>,
+    /// Version of the Delta or Iceberg table OLD [default: the latest]
+    #[arg(long, value_name = "VERSION")]
+    old_version: Option<u64>,
+    /// Version of the table NEW [default: the latest]
+    #[arg(long, value_name = "VERSION")]
+    new_version: Option<u64>,
+    /// Exit with code 3 if there is a difference
+    #[arg(long)]
+    exit_code: bool,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(super) enum CacheAction {
+    Stats,
+    Clear,
+}
+
+/// The statements of a subcommand.
+pub(super) struct Expansion {
+    pub statements: Vec<String>,
+    /// Whether the rows of all statements form one result.
+    pub is_gathered: bool,
+    /// The output format, unless a flag sets one.
+    pub format: Option<OutputFormat>,
+    pub generated: Generated,
+}
+
+impl Expansion {
+    pub(super) fn from_statement(sql: String) -> Self {
+        Expansion::from_statements(vec![sql])
+    }
+
+    fn from_statements(statements: Vec<String>) -> Self {
+        let generated = Generated { statement_count: statements.len(), ..Generated::default() };
+        Expansion { statements, is_gathered: false, format: None, generated }
     }
 }
 
-const DIFF_HELP: &str = "\
-Options:
-  --key COLUMNS          Match rows by these columns, and show each changed value [default: compare whole rows]
-  --old-version VERSION  Read this version of the Delta or Iceberg table OLD
-  --new-version VERSION  Read this version of NEW
-  --exit-code            Exit with code 3 if there is a difference
+/// How the rows about one path are told from those about another.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    /// Each row names its file.
+    InRows,
+    /// The rows describe the path, so one result for all paths gets a column with it.
+    Described,
+    /// The rows are the data, to which nothing is added.
+    Data,
+}
 
-The options listed by `swath --help` also apply, such as --format csv and -o FILE.";
+impl Task {
+    /// The statements of the task, if it consists of statements.
+    ///
+    /// # Errors
+    /// When its arguments are invalid.
+    pub(super) fn expand(&self, args: &Args, settings: &Settings) -> Result<Option<Expansion>> {
+        let for_each = |paths: &Paths, sql: &str, origin| paths.expand(sql, origin, args, settings);
+        let mut expansion = match self {
+            Task::Schema(paths) => for_each(paths, inspect_queries::SCHEMA, Origin::Described),
+            Task::Head { paths, lines } => {
+                for_each(paths, &format!("SELECT * FROM {{}} LIMIT {lines}"), Origin::Data)
+            }
+            Task::Summarize(paths) => {
+                for_each(paths, "SUMMARIZE SELECT * FROM {}", Origin::Described)
+            }
+            Task::Files(paths) => {
+                let template = inspect_queries::files(settings.shown_width());
+                match for_each(paths, template, Origin::InRows) {
+                    // One listing is much faster than a statement for each path.
+                    Expansion { is_gathered: true, .. } => {
+                        Expansion::from_statement(template.replace("{}", &to_list(&paths.paths)))
+                    }
+                    separate => separate,
+                }
+            }
+            Task::Sniff(paths) => for_each(paths, inspect_queries::SNIFF, Origin::InRows),
+            Task::Check(paths) => for_each(paths, inspect_queries::CHECK, Origin::InRows),
+            Task::Diff(diff) => Expansion::from_statement(diff.to_sql()),
+            Task::Convert(convert) => convert.expand(args, &settings.table)?,
+            _ => return Ok(None),
+        };
+        match self {
+            Task::Sniff(_) => expansion.format = Some(OutputFormat::Line),
+            Task::Check(_) => expansion.generated.fails_with_rows = true,
+            Task::Diff(diff) => {
+                expansion.generated.is_diff = true;
+                expansion.generated.fails_with_rows = diff.exit_code;
+            }
+            _ => {}
+        }
+        Ok(Some(expansion))
+    }
+}
 
-fn diff_query(old: &str, new: &str, args: &Args) -> String {
-    let [old, new] =
-        [(old, args.old_version), (new, args.new_version)].map(|(location, version)| {
+impl Paths {
+    /// A statement for each path, from a template in which `{}` stands for it. A file, and a list on
+    /// a terminal, get one result for all paths. Other tables on a terminal get titles.
+    fn expand(
+        &self,
+        template: &str,
+        origin: Origin,
+        args: &Args,
+        settings: &Settings,
+    ) -> Expansion {
+        let for_path = |path: &String| template.replace("{}", &quote_literal(path));
+        let is_for_people = std::io::stdout().is_terminal()
+            && !args.agent
+            && !settings.format.is_some_and(OutputFormat::is_data);
+        let has_many = self.paths.len() > 1;
+        if has_many && (args.output.is_some() || is_for_people && origin == Origin::InRows) {
+            let parts = self.paths.iter().map(|path| match origin {
+                Origin::Described => {
+                    format!("SELECT {} AS path, * FROM ({})", quote_literal(path), for_path(path))
+                }
+                Origin::InRows | Origin::Data => for_path(path),
+            });
+            return Expansion { is_gathered: true, ..Expansion::from_statements(parts.collect()) };
+        }
+        let mut expansion = Expansion::from_statements(self.paths.iter().map(for_path).collect());
+        if has_many && is_for_people {
+            expansion.generated.titles.clone_from(&self.paths);
+        }
+        expansion
+    }
+}
+
+/// Strings as an SQL list.
+pub(super) fn to_list(items: &[String]) -> String {
+    format!("[{}]", Vec::from_iter(items.iter().map(|item| quote_literal(item))).join(", "))
+}
+
+impl DiffArgs {
+    fn to_sql(&self) -> String {
+        let side = |location: &str, version: Option<u64>| {
             let at = version.map(|it| format!(" AT (VERSION => {it})")).unwrap_or_default();
             format!("(FROM {}{at})", quote_literal(location))
-        });
-    let key = Vec::from_iter(args.key.iter().map(|name| quote_literal(name.trim())));
-    let key = if key.is_empty() { String::new() } else { format!(", key => [{}]", key.join(", ")) };
-    format!("FROM diff({old}, {new}{key})")
-}
-
-/// The options of COPY for the output flags of `swath convert`. It omits those that do not apply to
-/// the format of the target, because COPY rejects them.
-fn copy_options(target: &str, format_name: Option<&str>, table: &TableOptions) -> String {
-    let path = Path::new(target);
-    let format = match format_name {
-        Some(name) => OutputFormat::parse(name).ok(),
-        None if target.ends_with(std::path::is_separator) || path.is_dir() => None,
-        None => OutputFormat::from_path(path).ok(),
-    };
-    let is_csv = matches!(format, Some(OutputFormat::Csv | OutputFormat::Tsv));
-    let has_header_option = format.is_some_and(OutputFormat::has_optional_header);
-    let null = table.null.as_deref().filter(|_| format.is_some_and(OutputFormat::has_null_text));
-    let separator = table.separator.filter(|_| is_csv).map(|it| char::from(it).to_string());
-    let options = [
-        format_name.map(|name| format!("FORMAT {name}")),
-        (has_header_option && !table.header).then(|| "HEADER false".to_string()),
-        null.map(|text| format!("NULLSTR {}", quote_literal(text))),
-        separator.map(|text| format!("DELIMITER {}", quote_literal(&text))),
-        (is_csv && table.escapes_formulas).then(|| "ESCAPE_FORMULAS".to_string()),
-    ];
-    let options: Vec<String> = options.into_iter().flatten().collect();
-    if options.is_empty() { String::new() } else { format!(" ({})", options.join(", ")) }
-}
-
-/// The text of `swath SUBCOMMAND --help`, if the arguments ask for it.
-pub(super) fn find_help(words: &[String]) -> Option<String> {
-    let (subcommand, rest) = words.split_first()?;
-    let asks = rest.iter().any(|word| word == "--help" || word == "-h");
-    let (name, arguments, help) =
-        SUBCOMMANDS.iter().find(|(name, ..)| name == subcommand && asks)?;
-    let call = format!("swath {name} {arguments}");
-    let options = match *name {
-        "compact" => super::compact::HELP,
-        "diff" => DIFF_HELP,
-        _ => "The options listed by `swath --help` also apply, such as --format csv and -o FILE.",
-    };
-    Some(format!("{help}\n\nUsage: {}\n\n{options}\n", call.trim_end()))
+        };
+        let old = side(&self.old, self.old_version);
+        let new = side(&self.new, self.new_version);
+        let names = Vec::from_iter(self.key.iter().map(|name| name.trim().to_string()));
+        match names.is_empty() {
+            true => format!("FROM diff({old}, {new})"),
+            false => format!("FROM diff({old}, {new}, key => {})", to_list(&names)),
+        }
+    }
 }
 
 /// A hint for a misspelled subcommand, or for a path without one.
@@ -207,101 +245,11 @@ pub(super) fn suggest(text: &str) -> Option<String> {
             }
         });
     }
-    let word = text.split_whitespace().next()?;
-    let subcommand = nearest(word, SUBCOMMANDS.iter().map(|(name, ..)| *name))?;
-    Some(format!("did you mean swath {subcommand}?"))
+    Some(format!("did you mean swath {}?", find_nearest(text.split_whitespace().next()?)?))
 }
 
-/// All subcommands, including those that other modules parse.
-pub(super) fn all() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
-    #[cfg(feature = "cluster")]
-    let roles = super::cluster::ROLES;
-    #[cfg(not(feature = "cluster"))]
-    let roles = [("", "", ""); 0];
-    #[cfg(feature = "server")]
-    let serve = Some(super::serve::SUBCOMMAND);
-    #[cfg(not(feature = "server"))]
-    let serve = None;
-    SUBCOMMANDS.into_iter().chain(serve).chain(roles)
-}
-
-/// The list of subcommands in the help text.
-pub(super) fn help() -> String {
-    let lines = all()
-        .map(|(name, arguments, help)| format!("  {:<22} {help}\n", format!("{name} {arguments}")));
-    format!(
-        "Subcommands (run `swath SUBCOMMAND --help` for details):\n{}",
-        lines.collect::<String>()
-    )
-}
-
-/// Writes the script that completes flags and subcommands.
-///
-/// # Errors
-/// When stdout cannot be written to.
-pub(super) fn write_completions(shell: Shell) -> Result<()> {
-    let mut script = Vec::new();
-    let subcommands = all().map(|(name, _, help)| {
-        let paths = Arg::new("path").num_args(0..).value_hint(ValueHint::AnyPath);
-        Command::new(name.split(' ').next().unwrap_or(name)).about(help).arg(paths)
-    });
-    let mut subcommands: Vec<_> = subcommands.collect();
-    subcommands.dedup_by_key(|subcommand| subcommand.get_name().to_string());
-    // The positional SQL argument cannot be completed, and would hide the subcommands.
-    let full = Args::full_command();
-    let flags = full.get_arguments().filter(|flag| !flag.is_positional());
-    let flags = flags.map(|flag| flag.clone().global(true));
-    let mut command =
-        Command::new("swath").args(flags).subcommands(subcommands).disable_help_subcommand(true);
-    clap_complete::generate(shell, &mut command, "swath", &mut script);
-    write_all(&script)
-}
-
-/// Writes to stdout. A closed pipe is not an error.
-fn write_all(text: &[u8]) -> Result<()> {
-    match std::io::stdout().write_all(text) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            Err(Error::data(format!("cannot write to stdout: {error}"))
-                .with_code(ErrorCode::IoError))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Writes the manual page.
-///
-/// # Errors
-/// When stdout cannot be written to.
-pub(super) fn write_manual() -> Result<()> {
-    let mut page = Vec::new();
-    // A man page has no place for the text before the flags.
-    let command = Args::full_command().after_help(format!("{}\n{EXAMPLES}", help()));
-    clap_mangen::Man::new(command).render(&mut page).map_err(|error| {
-        Error::data(format!("cannot render the man page: {error}")).with_code(ErrorCode::IoError)
-    })?;
-    write_all(&page)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_subcommand_precedes_its_arguments() {
-        let task = |words: &[&str]| {
-            let args = <Args as clap::Parser>::parse_from(["swath"].iter().chain(words));
-            parse_task(&args, &TableOptions::default())
-        };
-        assert_eq!(task(&["SELECT 1"]).expect("fine"), None);
-        assert_eq!(
-            task(&["schema", "it's"]).expect("fine"),
-            Some(Task::Statements {
-                sql: vec!["DESCRIBE SELECT * FROM 'it''s'".into()],
-                format: None
-            })
-        );
-        assert!(task(&["schema"]).is_err());
-        assert!(task(&["convert", "a.csv"]).is_err());
-        assert!(task(&["completions", "cobol"]).is_err());
-    }
+/// The subcommand of which a word may be a misspelling.
+pub(super) fn find_nearest(word: &str) -> Option<String> {
+    let subcommands = invocation::subcommands();
+    nearest(word, subcommands.iter().map(clap::Command::get_name)).map(str::to_string)
 }

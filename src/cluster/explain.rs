@@ -6,10 +6,11 @@ use std::sync::Arc;
 use ballista_core::execution_plans::{ShuffleWriter, UnresolvedShuffleExec};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
-use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use swath_common::error::Result;
+use swath_exec::explain::Sql;
 use swath_exec::explain::stages::{
-    describe_planned_stage, format_keys, format_merge_order, split_with_shared,
+    add_planned_stage, merge_exchange, partitioning_exchange, split_with_shared,
 };
 use swath_exec::stage_graph::{Exchange, Placement, StageGraph};
 
@@ -82,38 +83,30 @@ fn add_job_stages(stages: &Stages, shared_ids: &[usize], graph: &mut StageGraph)
     };
     for writer in stages {
         let Some(top) = writer.children().first().map(|top| Arc::clone(top)) else { continue };
-        let exchange = match writer.shuffle_output_partitioning() {
-            Some(Partitioning::Hash(keys, into)) => {
-                Exchange::Hash { keys: format_keys(keys), into: *into }
-            }
-            Some(other) => Exchange::Deal { into: other.partition_count() },
+        let exchange = |columns: &[Sql]| match writer.shuffle_output_partitioning() {
+            Some(partitioning) => partitioning_exchange(partitioning, columns),
             None => stages
                 .iter()
-                .find_map(|reader| find_exchange(reader.as_ref(), writer.stage_id()))
+                .find_map(|reader| find_exchange(reader.as_ref(), writer.stage_id(), columns))
                 .unwrap_or(Exchange::Answer),
         };
-        graph.stages.push(describe_planned_stage(
-            &top,
-            id_offset + writer.stage_id(),
-            exchange,
-            &input,
-        ));
+        add_planned_stage(graph, &top, id_offset + writer.stage_id(), exchange, &input);
     }
 }
 
 /// The exchange through which a plan reads the output of a stage, if it reads it.
-fn find_exchange(plan: &dyn ExecutionPlan, stage_id: usize) -> Option<Exchange> {
+fn find_exchange(plan: &dyn ExecutionPlan, stage_id: usize, columns: &[Sql]) -> Option<Exchange> {
     for child in plan.children() {
         let input = child.downcast_ref::<UnresolvedShuffleExec>();
         if let Some(input) = input.filter(|input| input.stage_id == stage_id) {
             return Some(match plan.downcast_ref::<SortPreservingMergeExec>() {
                 _ if input.broadcast => Exchange::Broadcast,
-                Some(merge) => Exchange::Merge { order: format_merge_order(merge) },
+                Some(merge) => merge_exchange(merge, columns),
                 None if plan.is::<CoalescePartitionsExec>() => Exchange::Gather,
                 None => Exchange::Deal { into: child.output_partitioning().partition_count() },
             });
         }
-        if let Some(found) = find_exchange(child.as_ref(), stage_id) {
+        if let Some(found) = find_exchange(child.as_ref(), stage_id, columns) {
             return Some(found);
         }
     }

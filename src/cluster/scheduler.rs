@@ -26,7 +26,7 @@ use futures::FutureExt;
 use futures::StreamExt;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::Record;
-use swath_exec::explain::stages::summarize_metrics;
+use swath_exec::explain::metrics::summarize_metrics;
 use swath_exec::stage_graph::Measured;
 use swath_storage::sandbox::Sandbox;
 use tonic::Status;

@@ -2,15 +2,16 @@
 //! cluster and locally, and requires the same rows.
 //!
 //! With a LIMIT, only the numbers of rows are compared. What runs on the client or reads a shared
-//! CTE is not checked, and a volatile call such as `random()` makes the check fail.
+//! CTE is not checked. Nor is a plan with a volatile call such as `random()`, whose runs differ.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::physical_plan::{ExecutionPlan, execute_stream};
+use datafusion::physical_expr_common::physical_expr::is_volatile;
+use datafusion::physical_plan::{ExecutionPlan, PhysicalExpr, execute_stream};
 use futures::TryStreamExt;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::notes::{NoteKind, Notes};
@@ -32,6 +33,11 @@ pub(super) async fn verify(plan: &Plan, fraction: f64, client: &JobClient) -> Re
     let JobClient { context, notes, .. } = client;
     let (sample, sampled_count, total_count) = sample_splits(plan, fraction)?;
     if total_count == 0 {
+        return Ok(());
+    }
+    if has_volatile_call(plan)? {
+        let message = "not verified: the result differs between runs, as that of random() does";
+        notes.add(NoteKind::Verified, message);
         return Ok(());
     }
     let quiet =
@@ -101,6 +107,16 @@ fn sample_splits(plan: &Plan, fraction: f64) -> Result<(Plan, usize, usize)> {
         Ok(Transformed::yes(DataSourceExec::from_data_source(builder.build()) as Plan))
     });
     Ok((plan.data()?, sampled_count, total_count))
+}
+
+fn has_volatile_call(plan: &Plan) -> Result<bool> {
+    let stop_at_volatile = &mut |expr: &Arc<dyn PhysicalExpr>| {
+        Ok(if is_volatile(expr) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    };
+    if plan.apply_expressions(stop_at_volatile)? == TreeNodeRecursion::Stop {
+        return Ok(true);
+    }
+    plan.children().into_iter().try_fold(false, |found, it| Ok(found || has_volatile_call(it)?))
 }
 
 /// Whether any operator has a row limit.

@@ -39,5 +39,6 @@ pub mod traverse;
 pub mod units;
 pub mod values;
 pub mod window;
+pub mod word_wrap;
 pub mod zone;
 pub mod zone_offsets;

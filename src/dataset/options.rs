@@ -27,6 +27,9 @@ use super::subset::FileSubset;
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
 
+/// Reads a list of locations as `FROM 'location'` reads one.
+pub const READ_ANY_FORMAT: &str = "__swath_read";
+
 /// Reads a location of any format, with `duckdb_names`. Stored definitions contain this name.
 pub const READ_WITH_DUCKDB_NAMES: &str = "__swath_read_with_duckdb_names";
 
@@ -441,6 +444,9 @@ pub const OPTIONS: [OptionDoc; 58] = [
 impl ReadOptions {
     /// The initial options of a table function such as `read_csv`, if a format has that function.
     pub fn for_function(name: &str) -> Option<Self> {
+        if name == READ_ANY_FORMAT {
+            return Some(ReadOptions::default());
+        }
         if name == READ_WITH_DUCKDB_NAMES {
             let mut options = ReadOptions::default();
             options.format.csv.has_duckdb_names = true;

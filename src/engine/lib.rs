@@ -49,6 +49,8 @@ pub use self::client_input::{adapt_expressions, adapt_type_names};
 pub use self::compact::{CompactOptions, CompactReport};
 pub use self::description::{Description, Parameter};
 pub use self::instance::Engine;
+#[doc(hidden)]
+pub use self::planner::statement::OutcomeKind;
 pub use self::planner::statement::Statement;
 pub use self::results::answer::{Answer, AnswerKind, AnswerStream};
 pub use self::results::export::{AnswerReader, WriteReport};
@@ -57,6 +59,8 @@ pub use self::runtime::allocations::{
     RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted,
 };
 pub use self::runtime::builder::EngineBuilder;
+#[doc(hidden)]
+pub use self::runtime::builder::OpenOutput;
 pub use self::runtime::handle::Handle;
 pub use self::runtime::session_options::SessionOptions;
 pub use self::runtime::update_check::UpdateCheck;

@@ -12,10 +12,15 @@ use datafusion::common::TableReference;
 use swath_common::error::{Error, Result};
 use swath_common::values::canonical_nan::one_nan;
 use swath_functions::registry::FunctionDoc;
+use swath_sql::ast::Query;
+use swath_sql::locations::view_location::{find_location, only_table};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::prepare::PreparedAction;
 
 use super::catalog::memory_tables::TableDetails;
 use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport, compact};
+use super::planner::statement::{OutcomeKind, Statement};
 use super::runtime::handle::Handle;
 use super::session::Session;
 
@@ -35,11 +40,45 @@ fn memory_table(
     MemTable::try_new(schema, vec![canonical.collect::<Result<Vec<_>, _>>()?])
 }
 
+fn parse_query(text: &str) -> Result<Query> {
+    match swath_sql::parser::parse(text)?.pop() {
+        Some(SqlStatement::Query(query)) => Ok(*query),
+        _ => Err(Error::internal("expected a query")),
+    }
+}
+
 impl Session {
     /// The data files and the directories with data in the current directory, as SQL literals.
     #[doc(hidden)]
     pub fn data_paths(&self) -> Vec<String> {
         self.catalog.data_paths(|_| true)
+    }
+
+    /// The entries with data in a directory, by the table names that a server would give them.
+    #[doc(hidden)]
+    pub fn tables_in(&self, directory: &Path) -> Vec<(String, PathBuf)> {
+        self.catalog.tables_in(directory).into_iter().collect()
+    }
+
+    /// Gives a query a name that any table or view of the user hides. Nothing is read yet.
+    ///
+    /// # Errors
+    /// When the text is not one query.
+    #[doc(hidden)]
+    pub fn add_implicit_view(&self, name: &str, query: &str) -> Result<()> {
+        self.catalog.add_implicit_view(name, parse_query(query)?);
+        Ok(())
+    }
+
+    /// The location that a query such as `FROM sales` reads whole, through any views.
+    #[doc(hidden)]
+    pub fn whole_location(&self, query: &str) -> Option<String> {
+        let query = parse_query(query).ok()?;
+        let (name, None) = only_table(&query)? else { return None };
+        find_location(name, &|key| {
+            let view = self.catalog.find_view(key)?;
+            (!view.is_materialized).then_some(view.query)
+        })
     }
 
     /// The names of all tables and views, sorted.
@@ -62,6 +101,26 @@ impl Session {
     pub fn has_relation(&self, name: &str) -> bool {
         let _ = self.catalog.refresh_catalog();
         self.catalog.find_relation(name).is_some()
+    }
+
+    /// What a statement will give if it runs after the `earlier` ones, which may prepare it.
+    #[doc(hidden)]
+    pub fn outcome_kind<'a>(
+        &self,
+        statement: &Statement,
+        earlier: impl DoubleEndedIterator<Item = &'a Statement>,
+    ) -> OutcomeKind {
+        let SqlStatement::Prepared(PreparedAction::Run(name, _)) = &statement.parsed else {
+            return OutcomeKind::of(&statement.parsed);
+        };
+        let prepared_earlier = earlier.rev().find_map(|earlier| match &earlier.parsed {
+            SqlStatement::Prepared(PreparedAction::Keep(kept, prepared)) if kept == name => {
+                Some(OutcomeKind::of(&prepared.statement))
+            }
+            _ => None,
+        });
+        let prepared = || Some(OutcomeKind::of(&self.catalog.prepared(name)?.statement));
+        prepared_earlier.or_else(prepared).unwrap_or(OutcomeKind::Rows)
     }
 
     /// Names of all prepared statements, sorted.

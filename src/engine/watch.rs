@@ -84,7 +84,11 @@ impl Watch {
                 let runner = self.session.runner().with_aggregate_reuse();
                 let started =
                     runner.start(self.statement.clone(), self.params.clone(), self.handle.clone());
-                let answer = pollster::block_on(started).and_then(super::AnswerStream::collect_all);
+                let answer = pollster::block_on(started).and_then(|stream| {
+                    let notes = stream.notes().clone();
+                    let answer = stream.collect_all()?;
+                    notes.check_fatal().map(|()| answer)
+                });
                 match answer {
                     Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(None),
                     // The files changed during the run, so one may have been half written.

@@ -42,6 +42,7 @@ pub mod input_order;
 pub mod late_materialization;
 pub mod loop_join;
 pub mod ordered_coalesce;
+mod own_time;
 pub mod parquet_scan;
 pub mod partitioned_top_n;
 #[warn(missing_docs, reason = "`swath` re-exports from it")]

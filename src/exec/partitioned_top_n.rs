@@ -49,8 +49,8 @@ const SPARE_ROWS_MAX: usize = 1 << 19;
 #[derive(Debug)]
 pub struct PartitionedTopNExec {
     input: Arc<dyn ExecutionPlan>,
-    keys: Vec<Arc<dyn PhysicalExpr>>,
-    order: PhysicalSortExpr,
+    pub(crate) keys: Vec<Arc<dyn PhysicalExpr>>,
+    pub(crate) order: PhysicalSortExpr,
     limit: GroupLimit,
     /// After the exchange: all rows of a group come to one task.
     is_final: bool,
@@ -114,18 +114,21 @@ impl PartitionedTopNExec {
     }
 }
 
+impl PartitionedTopNExec {
+    /// Its title and subject in a plan, given its order and keys as text.
+    pub(crate) fn describe(&self, order: &str, keys: &str) -> (String, String) {
+        let mode = if self.is_final { "final" } else { "partial" };
+        let ties = if self.limit.keeps_ties { " with ties" } else { "" };
+        let subject = format!("{order}, top {}{ties} by {keys}", self.limit.count);
+        (format!("Partitioned top-N ({mode})"), subject)
+    }
+}
+
 impl DisplayAs for PartitionedTopNExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let keys: Vec<String> = self.keys.iter().map(ToString::to_string).collect();
-        let mode = if self.is_final { "final" } else { "partial" };
-        write!(
-            f,
-            "Partitioned top-N ({mode}): {}, top {}{} by {}",
-            self.order,
-            self.limit.count,
-            if self.limit.keeps_ties { " with ties" } else { "" },
-            keys.join(", ")
-        )
+        let (title, subject) = self.describe(&self.order.to_string(), &keys.join(", "));
+        write!(f, "{title}: {subject}")
     }
 }
 

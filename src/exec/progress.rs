@@ -129,6 +129,8 @@ impl Progress {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(share) = self.share() {
+            // The statement still runs, even if it has read all its input.
+            let share = share.min(0.99);
             let full = (share * BAR_LEN as f64) as usize;
             let bar: String = (0..BAR_LEN).map(|idx| if idx < full { '█' } else { '░' }).collect();
             write!(f, "{bar} {:.0} %  ", share * 100.0)?;
@@ -165,6 +167,8 @@ mod tests {
         assert_eq!(progress.remaining(), Some(Duration::from_secs(6)));
         assert!(progress.to_string().starts_with("██████░░"), "{progress}");
         assert_eq!(Progress { bytes_total: 0, ..progress.clone() }.remaining(), None);
-        assert_eq!(Progress { bytes_read: 1000, ..progress }.remaining(), None);
+        let all_read = Progress { bytes_read: 1000, ..progress };
+        assert_eq!(all_read.remaining(), None);
+        assert!(all_read.to_string().contains("░ 99 %"), "{all_read}");
     }
 }

@@ -3,6 +3,9 @@
 //! The same graph serves EXPLAIN, EXPLAIN ANALYZE, progress reporting and cluster execution.
 
 use serde::{Deserialize, Serialize};
+use swath_common::units::format_counted;
+
+use crate::explain::{Columns, Description};
 
 /// The stages of a plan in topological order: each comes after the stages that it reads.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -47,6 +50,37 @@ pub struct Stage {
     /// Where it runs, if the session has a cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
+    /// Its last operator, with all others below it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub source: Source,
+    /// Its output columns, for the descriptions of the stages that read them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub columns: Columns,
+}
+
+/// Where rows within a stage come from.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq)]
+pub enum Source {
+    /// The stage with this number.
+    Stage(usize),
+    Operator(Box<Operator>),
+}
+
+/// An operator of a stage.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Operator {
+    pub description: Description,
+    /// What follows the description if the operator has left some work to DataFusion.
+    pub mark: String,
+    pub row_count: Option<u64>,
+    pub seconds: Option<f64>,
+    pub inputs: Vec<Source>,
+    /// The position of the input whose rows stream through it: for a join, the probe side.
+    pub main_input: usize,
 }
 
 /// Where a stage of a statement on a cluster runs.
@@ -139,6 +173,50 @@ impl StageGraph {
     /// The number of tasks in all stages.
     pub fn task_count(&self) -> usize {
         self.stages.iter().map(|stage| stage.task_count).sum()
+    }
+}
+
+impl Stage {
+    /// A stage of one task, without scans, estimates and metrics.
+    #[doc(hidden)]
+    pub fn new(id: usize, source: Source, exchange: Exchange) -> Self {
+        let mut inputs = Vec::new();
+        let mut pipelines = Vec::new();
+        source.flatten(&mut inputs, &mut pipelines);
+        Stage {
+            id,
+            task_count: 1,
+            inputs,
+            scans: Vec::new(),
+            pipelines,
+            exchange,
+            row_estimate: None,
+            len_estimate_bytes: None,
+            measured: None,
+            placement: None,
+            source,
+            columns: Columns::default(),
+        }
+    }
+}
+
+impl Source {
+    /// Adds to [`Stage::inputs`] and [`Stage::pipelines`].
+    fn flatten(&self, stages: &mut Vec<usize>, pipelines: &mut Vec<Vec<String>>) {
+        let operator = match self {
+            Source::Stage(id) => {
+                stages.push(*id);
+                return pipelines.push(vec![format!("stage {id}")]);
+            }
+            Source::Operator(operator) => operator,
+        };
+        operator.inputs.iter().for_each(|input| input.flatten(stages, pipelines));
+        let rows = operator.row_count.map(|count| format!(" [{}]", format_counted(count, "row")));
+        let text = format!("{}{}{}", operator.description, rows.unwrap_or_default(), operator.mark);
+        match pipelines.last_mut() {
+            Some(pipeline) if !operator.inputs.is_empty() => pipeline.push(text),
+            _ => pipelines.push(vec![text]),
+        }
     }
 }
 

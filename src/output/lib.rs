@@ -34,5 +34,6 @@ pub use self::partition::names::{is_code, is_null_partition_word, key_and_value,
 pub use self::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile,
 };
+pub use self::terminal::draw::truncate_end;
 pub use self::terminal::line::text_lines;
-pub use self::terminal::table::{Table, TableOptions, VERTICAL_LINES_MAX, truncate_end};
+pub use self::terminal::table::{Table, TableOptions, TableStyle};

@@ -9,7 +9,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::sql::sqlparser::ast::{CastKind, DataType as SqlType, Expr, Spanned};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, CastKind, DataType as SqlType, Expr, Spanned,
+};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::sql_type::sql_type_name;
@@ -17,6 +19,7 @@ use swath_common::units::quote_literal;
 
 use super::parser::dialect::SwathDialect;
 use super::statement::Statement;
+use crate::ast::inspect::text_in;
 use crate::ast::visit::visit_expressions;
 
 /// Adds its position in `text` to an error, if that can be determined. `index` is the number of the
@@ -67,6 +70,8 @@ pub fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
 pub struct StatementCasts {
     text: Arc<str>,
     casts: Vec<StatementCast>,
+    /// The strings that are compared with something, and so may be cast implicitly.
+    compared: Vec<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -101,17 +106,24 @@ impl StatementCasts {
                 casts.push(StatementCast { value, to, start });
             }
         };
+        let mut compared = Vec::new();
         let _ = visit_expressions(statement, |expr| {
             add(expr);
+            let strings = compared_operands(expr).into_iter().filter_map(text_in);
+            compared.extend(strings.map(|text| text.trim().to_string()));
             ControlFlow::<()>::Continue(())
         });
-        StatementCasts { text: Arc::clone(text), casts }
+        StatementCasts { text: Arc::clone(text), casts, compared }
     }
 
     /// Adds the position of the failed cast to an error, unless several casts may have caused it.
     pub fn locate(&self, error: Error) -> Error {
         const SHOWN_LEN_MAX: usize = 40;
-        if error.kind() != ErrorKind::Data || error.place().is_some() {
+        let is_invalid = |text: &String| error.has_detail(&Detail::InvalidValue(text.clone()));
+        if error.kind() != ErrorKind::Data
+            || error.place().is_some()
+            || self.compared.iter().any(is_invalid)
+        {
             return error;
         }
         let is_to = |cast: &&StatementCast| error.has_detail(&Detail::CastTarget(cast.to.clone()));
@@ -134,6 +146,20 @@ impl StatementCasts {
             true => error.at(Place::Sql { line: cast.start.line, column: cast.start.column }),
             false => error,
         }
+    }
+}
+
+fn compared_operands(expr: &Expr) -> Vec<&Expr> {
+    match expr {
+        Expr::BinaryOp { left, op, right } if *op != BinaryOperator::StringConcat => {
+            vec![left, right]
+        }
+        Expr::IsDistinctFrom(left, right) | Expr::IsNotDistinctFrom(left, right) => {
+            vec![left, right]
+        }
+        Expr::Between { expr, low, high, .. } => vec![expr, low, high],
+        Expr::InList { list, .. } => list.iter().collect(),
+        _ => Vec::new(),
     }
 }
 

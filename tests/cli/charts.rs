@@ -125,3 +125,17 @@ fn svg_has_no_characters_that_xml_forbids() {
         image("SELECT 'a' || chr(1) || chr(65535) || '<' AS \"x\u{1}\u{fffe}\", 1", "svg");
     assert!(svg.contains("&lt;") && !svg.contains(['\u{1}', '\u{fffe}', '\u{ffff}']), "{svg}");
 }
+
+#[test]
+fn numeric_bars_are_sorted_unless_they_rank_their_values() {
+    for (rows, expected) in [
+        ("(1, 5), (11, 9), (12, 2), (3, 7)", "1 3 11 12"),
+        ("(11, 9), (3, 7), (1, 5), (12, 2)", "11 3 1 12"),
+        ("(12, 2), (11, 9), (3, 7), (1, 8)", "12 11 3 1"),
+    ] {
+        let drawn = chart(&format!("FROM (VALUES {rows}) t(month, n)"), "bar");
+        let bars = drawn.lines().filter(|line| line.contains('█'));
+        let labels = Vec::from_iter(bars.filter_map(|line| line.split_whitespace().next()));
+        assert_eq!(labels.join(" "), expected, "{drawn}");
+    }
+}

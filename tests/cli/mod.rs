@@ -1,6 +1,7 @@
 //! The command line and the shell.
 
 mod agent;
+mod arguments;
 mod charts;
 mod completion;
 mod diagnostics;
@@ -9,6 +10,8 @@ mod first_steps;
 mod job_log;
 pub(crate) mod one_shot;
 mod runner;
+#[cfg(unix)]
+mod screens;
 mod scripts;
 #[cfg(unix)]
 mod shell;

@@ -574,7 +574,8 @@ fn subcommands_expand_to_statements() {
     {
         let run = swath(words);
         assert_eq!(run.code, code, "{words:?}: {}", run.stderr);
-        assert!(run.stderr.contains("hint:"), "{words:?}: {}", run.stderr);
+        let has_advice = run.stderr.contains("hint:") || run.stderr.contains("try '--help'");
+        assert!(has_advice, "{words:?}: {}", run.stderr);
     }
     assert!(swath(&["completions", "bash"]).stdout.contains("--max-scan-bytes"));
     assert!(swath(&["man"]).stdout.contains(".TH swath"));
@@ -869,9 +870,10 @@ fn help_lists_the_subcommands_before_the_flags() {
     for flag in ["-h", "--help"] {
         let help = swath(&[flag]).stdout;
         let at = |text| help.find(text).unwrap_or_else(|| panic!("no {text} in {help}"));
-        assert!(at("Usage:") < at("convert PATH") && at("convert PATH") < at("--format"));
+        assert!(at("Usage:") < at("\n  convert ") && at("\n  convert ") < at("--format"));
     }
-    assert!(swath(&["man"]).stdout.contains("convert PATH"));
+    assert!(swath(&["-h"]).stdout.lines().count() <= 50);
+    assert!(swath(&["man"]).stdout.contains("swath convert [OPTIONS] <PATH>"));
 }
 
 /// Rows written to a path that names stdout go to stdout. If it is redirected to a file, they

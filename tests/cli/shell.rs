@@ -334,20 +334,23 @@ fn no_external_pager_is_started_under_allow_dir() {
 }
 
 #[test]
-fn large_results_are_paged_or_shown_vertically() {
+fn large_results_are_paged_only_on_request() {
     let state = tempfile::tempdir().expect("dir");
     let narrow = [("COLUMNS", "80"), ("LINES", "24"), ("PAGER", "head -n 5; echo paged")];
     let mut shell = shell_with(state.path(), "dumb", 60_000, &narrow);
     check_lines(
         &mut shell,
         &[
+            ("SELECT * FROM generate_series(1, 30) t(v);", "30 rows (14 shown). Type .last"),
+            (".last", "paged"),
+            (".pager on", "swath> "),
             ("SELECT * FROM generate_series(1, 30) t(v);", "paged"),
             ("SELECT * FROM generate_series(1, 3) t(v);", "3 rows"),
             (".pager off", "swath> "),
-            ("SELECT * FROM 'testdata/tpch/lineitem.csv' LIMIT 1;", " row 1 "),
+            ("SELECT * FROM 'testdata/tpch/lineitem.csv' LIMIT 1;", "l_shipinstruct"),
         ],
     );
-    shell.exp_regex("l_shipinstruct .{1,4} DELIVER IN PERSON").expect("one value a line");
+    shell.exp_string("1 row").expect("the footer");
     send(&mut shell, ".quit");
     shell.exp_eof().expect("the end");
     let wide = [("COLUMNS", "400"), ("LINES", "24")];
@@ -436,7 +439,7 @@ fn results_can_be_piped_to_commands() {
 
 /// Decodes terminal output, which arrives as one character for each byte, and removes the escape
 /// sequences for colors and cursor movement.
-fn uncolored(text: &str) -> String {
+pub(super) fn uncolored(text: &str) -> String {
     let bytes: Vec<u8> = text.chars().filter_map(|c| u8::try_from(c).ok()).collect();
     let text = String::from_utf8_lossy(&bytes);
     let mut plain = String::new();
@@ -453,7 +456,7 @@ fn uncolored(text: &str) -> String {
 
 #[test]
 fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
-    for (width, vertical) in [("80", true), ("200", false)] {
+    for (width, has_bands) in [("80", true), ("200", false)] {
         for (terminal, plain) in some_of([("dumb", true), ("xterm", true), ("xterm", false)]) {
             let state = tempfile::tempdir().expect("dir");
             let mut environment = vec![("COLUMNS", width), ("LINES", "500")];
@@ -479,7 +482,6 @@ fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
                 let output = send_and_wait(&mut shell, line, expected);
                 assert_eq!(plain, !output.contains("\u{1b}[2m"), "{line}: {output:?}");
                 let shown = uncolored(&output);
-                let is_vertical = shown.contains("── row 1 ");
                 // The input line is redrawn repeatedly as it is typed.
                 let shown = shown.split_once("\r\n").map_or("", |(_, shown)| shown);
                 let output_lines = shown.lines().filter(|line| !line.contains("swath> "));
@@ -488,13 +490,10 @@ fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
                 let written = output_lines.flat_map(|line| line.split('\r'));
                 let widest = written.map(|line| line.chars().count()).max();
                 let max = width.parse().expect("a number");
-                // Plans and vertical output are not truncated, because users may copy them.
-                let is_untruncated = line.starts_with(".explain") || is_vertical;
-                assert!(is_untruncated || widest <= Some(max), "{line}: {shown}");
+                assert!(widest <= Some(max), "{line}: {shown}");
                 if line.contains("customer") {
-                    let both = ["Customer#000000001", "Customer#000000002"];
-                    let is_transposed = |line: &str| both.iter().all(|name| line.contains(name));
-                    assert_eq!(shown.lines().any(is_transposed), vertical, "{shown}");
+                    assert!(shown.contains("c_comment") && !shown.contains('…'), "{shown}");
+                    assert_eq!(shown.contains("\n\r\n"), has_bands, "{shown}");
                 }
             }
             send(&mut shell, ".quit");
@@ -937,8 +936,7 @@ fn a_location_opens_as_a_table_and_secrets_stay_out_of_the_history() {
     let mut command = command(state.path(), "dumb");
     command.arg("testdata/sales");
     let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
-    for expected in ["amount", "The table sales is", "year: 2 values, from 2023 to 2024", "swath> "]
-    {
+    for expected in ["sales  8 files", "amount", "year (2023, 2024)", "Try: ", "swath> "] {
         shell.exp_string(expected).expect(expected);
     }
     send_and_wait(&mut shell, "SELECT 'has ' || 'rows' FROM sales LIMIT 1;", "has rows");

@@ -643,3 +643,19 @@ fn progress_counts_what_executors_have_read() {
     assert!(midway.bytes_total > 0 && midway.bytes_read > 0, "{midway:?}");
     assert!(seen.iter().all(|progress| progress.bytes_read <= progress.bytes_total), "{seen:?}");
 }
+
+#[test]
+fn a_volatile_query_is_not_verified() {
+    let builder = Engine::builder().cluster(address()).expect("an address");
+    let engine = builder.verify_local(1.0).expect("a share").build().expect("an engine");
+    for (query, expected) in [
+        ("SELECT sum(l_quantity * random())", "not verified"),
+        ("SELECT count(*) FILTER (random() < 0.5)", "not verified"),
+        ("SELECT l_orderkey WHERE random() < 0.5", "not verified"),
+        ("SELECT sum(l_quantity)", "verified"),
+    ] {
+        let answer = engine.query(&format!("FROM 'testdata/tpch/lineitem.csv' {query}"));
+        let notes = answer.expect(query).notes().to_vec();
+        assert!(notes.iter().any(|note| note.message.starts_with(expected)), "{query}: {notes:?}");
+    }
+}

@@ -136,21 +136,34 @@ fn stages_are_drawn_measured_and_told() {
     let show = |view: &str| engine.query(&format!("{view} {sql}")).expect("plans").to_string();
     insta::assert_snapshot!(show("EXPLAIN STAGES"), @r"
     Stage 1: 1 task, about 5,578 rows, 178 kB
-      Scan csv testdata/tpch/lineitem.csv: 1 of 1 file, 714 kB in 1 task; columns l_quantity, l_returnflag; filter l_quantity > 10
+      Scan csv testdata/tpch/lineitem.csv: 1 of 1 file, 714 kB in 1 task
+          columns l_quantity, l_returnflag
+          filter l_quantity > 10
       exchange: repartition into 2 tasks
+
     Stage 2: 2 tasks, about 5,578 rows, 268 kB
-      stage 1 -> Filter: l_quantity > 10 -> Aggregate (partial): sum(lineitem.l_quantity) by l_returnflag
+      from stage 1
+      Filter: l_quantity > 10
+      Aggregate (partial): sum(l_quantity) by l_returnflag
       exchange: hash(l_returnflag) into 2 tasks
+
     Stage 3: 2 tasks, about 5,578 rows, 178 kB
-      stage 2 -> Aggregate (final): sum(lineitem.l_quantity) by l_returnflag -> Sort: sum(lineitem.l_quantity) -> Project: l_returnflag, q
+      from stage 2
+      Aggregate (final): sum(l_quantity) by l_returnflag
+      Sort: sum(l_quantity)
+      Project: l_returnflag, sum(l_quantity) AS q
       exchange: merge into 1 task, ordered by q
+
     Stage 4: 1 task, about 5,578 rows, 178 kB
-      stage 3
+      from stage 3
       output: query result
     ");
     let measured = show("EXPLAIN ANALYZE");
-    assert!(measured.contains("[6,005 rows]"), "{measured}");
-    assert!(measured.contains("Stage 4: 1 task  [3 rows"), "{measured}");
+    let has_rows = |operator: &str, rows: &str| {
+        let has_both = |line: &str| line.contains(operator) && line.split(' ').any(|it| it == rows);
+        measured.lines().any(has_both)
+    };
+    assert!(has_rows("Scan csv", "6,005") && has_rows("output:", "3"), "{measured}");
     let json: serde_json::Value =
         serde_json::from_str(&show("EXPLAIN (FORMAT json)")).expect("JSON");
     assert_eq!(json["stages"][1]["exchange"]["keys"][0], "l_returnflag");

@@ -2,4 +2,5 @@
 
 mod constant_rows;
 mod plans;
+pub(crate) mod readable;
 mod tpch_plans;

@@ -12,6 +12,7 @@ pub(crate) use swath_testing::rows_of;
 
 pub(crate) use self::column_type::ColumnType;
 pub(crate) use self::setting::Setting;
+use crate::planning::readable::find_fault;
 
 struct Database {
     session: Session,
@@ -96,6 +97,9 @@ impl DB for Database {
         let is_query = ["SELECT", "WITH", "FROM"].iter().any(|it| sql.starts_with(*it));
         if is_query && self.setting == Setting::AllRules {
             self.compare_plans(sql)?;
+        }
+        if is_query && self.setting == Setting::Explained {
+            find_fault(&self.session, sql).map_or(Ok(()), |fault| Err(Failed(fault)))?;
         }
         let types = ColumnType::of_columns(answer.schema());
         let rows = rows(&answer).into_iter();
@@ -209,4 +213,10 @@ fn frugal_plans() {
 #[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
 fn triggers_change_no_plan() {
     check(Setting::AllRules);
+}
+
+#[test]
+#[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
+fn explained() {
+    check(Setting::Explained);
 }

@@ -25,6 +25,8 @@ pub(crate) enum Setting {
     AllRules,
     PostgresProtocol,
     FlightProtocol,
+    /// The plan of each query is checked for readability. All files run under it.
+    Explained,
 }
 
 const REPETITIONS: [Setting; 10] = [
@@ -62,7 +64,8 @@ impl Setting {
                 assert!(!files.is_empty(), "no path of a SQL test contains `{part}`");
                 files.retain(|file| self.affects(file));
             }
-            Err(_) => files.retain(|file| self == Setting::Defaults || self == assigned(file)),
+            Err(_) if !REPETITIONS.contains(&self) => {}
+            Err(_) => files.retain(|file| self == assigned(file)),
         }
         files
     }

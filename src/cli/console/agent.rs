@@ -135,6 +135,43 @@ pub(super) fn truncate_error(error: &mut Value, limit_bytes: usize) {
     }
 }
 
+/// Collects what COPY writes to stdout, and prints it as one line at the end.
+pub(super) struct Text {
+    bytes: Vec<u8>,
+    limit_bytes: usize,
+}
+
+impl Text {
+    pub(super) fn new(limit_bytes: usize) -> Self {
+        Text { bytes: Vec::new(), limit_bytes }
+    }
+}
+
+impl Write for Text {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.bytes.len() <= self.limit_bytes {
+            self.bytes.extend_from_slice(bytes);
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Drop for Text {
+    fn drop(&mut self) {
+        print_text(&String::from_utf8_lossy(&self.bytes), self.limit_bytes);
+    }
+}
+
+/// Prints output that is not a result.
+pub(super) fn print_text(text: &str, limit_bytes: usize) {
+    let shown = &text[..text.floor_char_boundary(limit_bytes)];
+    let _ = print_line(&json!({"text": shown, "truncated": shown != text}).to_string());
+}
+
 pub(super) fn print_line(line: &str) -> io::Result<()> {
     let mut out: Box<dyn Write> = match io::stdout().is_terminal() {
         true => Box::new(TerminalWriter::new(io::stdout())),

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::fmt::Write;
 
-use swath_common::units::{format_bytes, format_count, format_counted};
-use swath_exec::explain::stages::{show_exchange, show_measured};
+use swath_common::units::format_counted;
+use swath_exec::explain::stage_text::{Entry, list_entries, show_time, show_title, show_total};
 use swath_exec::stage_graph::{Stage, StageGraph};
 use swath_output::escape;
 
@@ -15,9 +15,12 @@ pre { background: #fff; border: 1px solid #d8dde6; padding: .8rem; overflow: aut
 .stage { background: #fff; border: 1px solid #b9c2d0; border-radius: 8px; padding: .8rem 1rem;
   min-width: 18rem; max-width: 44rem; box-shadow: 0 1px 3px #0001; }
 .stage h2 { font-size: 1rem; margin: 0 0 .4rem; }
-.stage ol { margin: .2rem 0; padding-left: 1.2rem; }
-.measured { color: #2a6b3c; }
-.bar { height: 6px; background: #3f7fd9; border-radius: 3px; margin: .3rem 0; }
+.stage table { border-collapse: collapse; width: 100%; }
+.stage td { padding: .15rem .4rem; vertical-align: baseline; overflow-wrap: anywhere; }
+.stage .figure { text-align: right; white-space: nowrap; font-variant-numeric: tabular-nums; }
+.detail { margin-left: 1rem; opacity: .7; }
+.share { width: 5rem; }
+.bar { height: 8px; background: #3f7fd9; border-radius: 4px; }
 .exchange { text-align: center; color: #57627a; margin: .6rem; }
 @media (prefers-color-scheme: dark) {
   body { background: #14171c; color: #e4e8ef; } pre, .stage { background: #1d2229; border-color: #39424f; }
@@ -31,16 +34,12 @@ pub(super) fn render_stage_page(sql: &str, graph: &StageGraph) -> String {
         escape(sql.trim())
     );
     let depths = depths(graph);
-    let slowest = graph
-        .stages
-        .iter()
-        .filter_map(|stage| stage.measured.as_ref())
-        .map(|measured| measured.work_seconds)
-        .fold(0.0, f64::max);
+    let measured = graph.stages.iter().filter_map(|stage| stage.measured.as_ref());
+    let total_seconds: f64 = measured.map(|measured| measured.work_seconds).sum();
     for depth in (0..=depths.values().copied().max().unwrap_or(0)).rev() {
         let row = || graph.stages.iter().filter(|stage| depths[&stage.id] == depth);
         page.push_str("<div class=\"column\">\n");
-        row().for_each(|stage| write_stage(&mut page, stage, slowest));
+        row().for_each(|stage| write_stage(&mut page, stage, total_seconds));
         page.push_str("</div>\n");
         for stage in row() {
             let readers: Vec<String> = graph
@@ -49,16 +48,13 @@ pub(super) fn render_stage_page(sql: &str, graph: &StageGraph) -> String {
                 .filter(|reader| reader.inputs.contains(&stage.id))
                 .map(|reader| format!("stage {}", reader.id))
                 .collect();
-            let to = if readers.is_empty() { String::new() } else { " to ".to_string() };
-            let _ = writeln!(
-                page,
-                "<div class=\"exchange\">▼ stage {}: {}{to}{}</div>",
-                stage.id,
-                escape(&show_exchange(&stage.exchange)),
-                readers.join(", ")
-            );
+            if !readers.is_empty() {
+                let arrow = format!("▼ stage {} to {}", stage.id, readers.join(", "));
+                let _ = writeln!(page, "<div class=\"exchange\">{arrow}</div>");
+            }
         }
     }
+    page.extend(show_total(graph).map(|total| format!("<p>{total}</p>\n")));
     page.push_str("</html>\n");
     page
 }
@@ -77,54 +73,45 @@ fn depths(graph: &StageGraph) -> HashMap<usize, usize> {
     depths
 }
 
-fn write_stage(page: &mut String, stage: &Stage, slowest: f64) {
-    let tasks = format_counted(stage.task_count as u64, "task");
-    let mark = swath_exec::explain::stages::show_placement(stage);
-    let _ = writeln!(page, "<div class=\"stage\"><h2>Stage {}: {tasks}{mark}</h2>", stage.id);
-    for scan in &stage.scans {
-        let _ = writeln!(
-            page,
-            "<div>scans {} of {}, {}</div>",
-            format_count(scan.file_count as u64),
-            format_counted(scan.file_total as u64, "file"),
-            format_bytes(scan.len_bytes)
-        );
+fn write_stage(page: &mut String, stage: &Stage, total_seconds: f64) {
+    let _ = writeln!(page, "<div class=\"stage\"><h2>{}</h2><table>", show_title(stage));
+    list_entries(stage).iter().for_each(|entry| write_entry(page, entry, total_seconds));
+    page.push_str("</table></div>\n");
+}
+
+fn write_entry(page: &mut String, entry: &Entry, total_seconds: f64) {
+    let indent = entry.depth;
+    let _ = write!(page, "<tr><td style=\"padding-left:{indent}rem\">{}", escape(&entry.heading));
+    for detail in &entry.details {
+        let _ = write!(page, "<div class=\"detail\">{}</div>", escape(detail));
     }
-    if let Some(measured) = &stage.measured {
-        let width = 100.0 * measured.work_seconds / slowest.max(f64::MIN_POSITIVE);
-        let _ = writeln!(page, "<div class=\"bar\" style=\"width:{width:.1}%\"></div>");
-        let _ =
-            writeln!(page, "<div class=\"measured\">{}</div>", escape(&show_measured(measured)));
-    }
-    for pipeline in &stage.pipelines {
-        page.push_str("<ol>");
-        for operator in pipeline {
-            let _ = write!(page, "<li>{}</li>", escape(operator));
-        }
-        page.push_str("</ol>\n");
-    }
-    page.push_str("</div>\n");
+    let rows = entry.row_count.map(|count| format_counted(count, "row")).unwrap_or_default();
+    let time = entry.seconds.map(show_time).unwrap_or_default();
+    let percent = 100.0 * entry.seconds.unwrap_or(0.0) / total_seconds.max(f64::MIN_POSITIVE);
+    let _ = writeln!(
+        page,
+        "</td><td class=\"figure\">{rows}</td><td class=\"figure\">{time}</td>\
+         <td class=\"share\"><div class=\"bar\" style=\"width:{percent:.1}%\"></div></td></tr>"
+    );
 }
 
 #[cfg(test)]
 mod tests {
-    use swath_exec::stage_graph::Exchange;
+    use swath_exec::explain::Description;
+    use swath_exec::stage_graph::{Exchange, Operator, Source};
 
     use super::*;
 
     #[test]
     fn inputs_come_first_and_text_is_escaped() {
-        let stage = |id, inputs: &[usize], exchange| Stage {
-            id,
-            task_count: 2,
-            inputs: inputs.to_vec(),
-            scans: Vec::new(),
-            pipelines: vec![vec![format!("a < b in stage {id}")]],
-            exchange,
-            row_estimate: None,
-            len_estimate_bytes: None,
-            measured: None,
-            placement: None,
+        let stage = |id, inputs: &[usize], exchange| {
+            let heading = format!("a < b in stage {id}");
+            let operator = Operator {
+                description: Description { heading, details: Vec::new() },
+                inputs: inputs.iter().copied().map(Source::Stage).collect(),
+                ..Operator::default()
+            };
+            Stage::new(id, Source::Operator(Box::new(operator)), exchange)
         };
         let graph = StageGraph {
             stages: vec![

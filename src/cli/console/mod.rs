@@ -11,6 +11,7 @@ mod explain_html;
 pub(crate) mod inspect_queries;
 mod interrupt;
 mod last_result;
+mod message;
 mod open_transaction;
 mod pager;
 mod pipe;
@@ -27,8 +28,8 @@ use std::io::Write;
 pub(crate) use last_result::LastResult;
 pub(crate) use progress::{Bar, ProgressForm};
 pub(crate) use run_statement::{
-    Destination, Failure, RunSummary, StatementRunner, open_output, query_with_progress, show_rows,
-    show_text,
+    Destination, Failure, RunSummary, StatementRunner, query_with_notes, query_with_progress,
+    show_rows, show_text,
 };
 use swath_common::error::{Error, Result};
 use swath_engine::Params;
@@ -54,6 +55,14 @@ pub(crate) struct Settings {
     pub format: Option<OutputFormat>,
     /// Bound parameters.
     pub params: Params,
+}
+
+impl Settings {
+    /// The width of the terminal, if results go there as tables for people.
+    pub(crate) fn shown_width(&self) -> Option<usize> {
+        let is_table = self.format.is_none() && self.report.agent_limit_bytes.is_none();
+        self.table.width.filter(|_| is_table)
+    }
 }
 
 /// Statements and dot-commands to run.

@@ -33,9 +33,9 @@ impl Screen {
         Screen { width, height, is_confined: false }
     }
 
-    /// Whether the text fits on the screen, together with the prompt and a summary.
-    pub(super) fn fits(self, text: &[u8]) -> bool {
-        !Paged::new(self, true).is_too_large(text)
+    /// The lines for a result, between the statement and its summary and the next prompt.
+    pub(crate) fn result_height(self) -> usize {
+        self.height.saturating_sub(4)
     }
 }
 
@@ -71,6 +71,8 @@ pub(super) struct Paged {
     line_count: usize,
     /// The number of characters in the current line so far.
     line_len: usize,
+    /// Whether a color code has begun, which takes no columns.
+    is_in_escape: bool,
     state: PagerState,
 }
 
@@ -135,7 +137,7 @@ fn read_key() -> io::Result<KeyCode> {
 impl Paged {
     pub(super) fn new(screen: Screen, wraps: bool) -> Self {
         let (buffer, state) = (Vec::new(), PagerState::Undecided);
-        Paged { screen, wraps, buffer, line_count: 0, line_len: 0, state }
+        Paged { screen, wraps, buffer, line_count: 0, line_len: 0, is_in_escape: false, state }
     }
 
     /// Adds `bytes` to the line counts, and returns whether the output no longer fits on the screen
@@ -144,6 +146,8 @@ impl Paged {
         let mut is_too_wide = false;
         for &byte in bytes {
             match byte {
+                0x1b => self.is_in_escape = true,
+                _ if self.is_in_escape => self.is_in_escape = !byte.is_ascii_alphabetic(),
                 b'\n' => {
                     self.line_count += 1;
                     self.line_len = 0;
@@ -159,8 +163,7 @@ impl Paged {
                     }
                 }
             }
-            // The margin allows for color codes, which take bytes but no columns.
-            is_too_wide |= self.line_len > self.screen.width + 16;
+            is_too_wide |= self.line_len > self.screen.width;
         }
         is_too_wide && !self.wraps || self.line_count + 3 > self.screen.height
     }
@@ -260,8 +263,8 @@ mod tests {
         let is_too_large = |text: &str| Paged::new(screen, false).is_too_large(text.as_bytes());
         assert!(!is_too_large("1\n2\n3\n4\n5\n6\n7\n"));
         assert!(is_too_large("1\n2\n3\n4\n5\n6\n7\n8\n"));
-        assert!(!is_too_large(&"ä".repeat(26)));
-        assert!(is_too_large(&"ä".repeat(27)));
+        assert!(!is_too_large(&"\x1b[2mä\x1b[0m".repeat(10)));
+        assert!(is_too_large(&"ä".repeat(11)));
         let is_too_long = |len| Paged::new(screen, true).is_too_large("a".repeat(len).as_bytes());
         assert!(!is_too_long(80) && is_too_long(81));
     }

@@ -9,13 +9,18 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use swath_common::error::Error;
 use swath_common::notes::{Note, NoteKind, Notes};
+use swath_common::platform::files::is_stdout;
 use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use swath_common::units::{format_bytes, format_count, format_counted, format_seconds};
+use swath_engine::OpenOutput;
+use swath_output::OutputFile;
 
 use super::agent;
 use super::debug_build::take_reminder;
+use super::message;
 use super::pager::terminal_width;
 use super::progress::ProgressForm;
+use super::run_statement::open_output;
 use super::snippet::SourceSnippet;
 
 /// Writes a line to stderr, and ignores errors such as a closed pipe.
@@ -69,18 +74,20 @@ impl Report {
             self.print_json(&object);
             return;
         }
-        let message = printable(error.message());
         match SourceSnippet::from_place(
             error.place(),
             sql,
             self.script.as_deref().unwrap_or("statement"),
         ) {
             Some(snippet) => {
-                let width = std::io::stderr().is_terminal().then(terminal_width).flatten();
+                let width = stderr_width();
+                // The snippet indents the later lines itself.
+                let room = width.map(|width| width.saturating_sub("error: ".len()));
+                let message = message::wrap("", &printable(error.message()), room);
                 say!("{}", snippet.draw(&message, self.color, width));
             }
             None => {
-                say!("{} {}", self.paint("1;31", "error:"), message);
+                self.say_labeled("1;31", "error:", error.message());
                 if let Some(place) = error.place() {
                     say!(
                         "  {} {}",
@@ -91,15 +98,16 @@ impl Report {
             }
         }
         for hint in error.hints() {
-            say!("{} {}", self.paint("1;36", "hint:"), printable(hint));
+            self.say_labeled("1;36", "hint:", hint);
         }
     }
 
     /// Prints the output of a dot-command. With `--agent` it is a JSON object like all other output.
     pub(crate) fn print(&self, text: &str) {
-        let Some(limit_bytes) = self.agent_limit_bytes else { return super::print_line(text) };
-        let shown = &text[..text.floor_char_boundary(limit_bytes)];
-        self.print_json(&serde_json::json!({"text": shown, "truncated": shown != text}));
+        match self.agent_limit_bytes {
+            Some(limit_bytes) => agent::print_text(text, limit_bytes),
+            None => super::print_line(text),
+        }
     }
 
     /// Shows a warning of the program itself.
@@ -107,36 +115,53 @@ impl Report {
         if self.json {
             self.print_json(&serde_json::json!({"warning": message}));
         } else if !self.hides_notes {
-            say!("{} {}", self.paint("33", "note:"), printable(message));
+            self.say_labeled("33", "note:", message);
         }
     }
 
-    /// Shows the notes, the summary and the time of one statement.
-    pub(crate) fn statement(&self, notes: &Notes, row_count: u64, elapsed: Duration) {
+    /// Shows the notes, the summary and the time of one statement. `written` says what it wrote, for
+    /// a terminal on stdout, and takes the place of the summary.
+    pub(crate) fn statement(
+        &self,
+        notes: &Notes,
+        row_count: u64,
+        elapsed: Duration,
+        written: Option<&str>,
+    ) {
+        if let Some(written) = written {
+            let line = format!("{} in {}", escape_control(written, &[]), format_seconds(elapsed));
+            super::print_line(&message::wrap("", &line, terminal_width()));
+        }
         if self.json {
             self.print_json(&summary_object(notes, row_count, elapsed));
             return;
         }
         self.show_notes(&notes.list());
-        if let Some(outcome) = notes.outcome().filter(|_| self.logs_outcomes && !self.hides_notes) {
+        let is_repeated = written.is_some() && std::io::stderr().is_terminal();
+        if self.logs_outcomes
+            && !self.hides_notes
+            && !is_repeated
+            && let Some(outcome) = notes.outcome()
+        {
             say!("{}", escape_control(&outcome, &[]));
         }
         if self.summary
+            && written.is_none()
             && let Some(summary) = summary(notes, elapsed)
         {
-            say!("{}", self.paint("2", &summary));
+            say!("{}", self.paint("2", &message::wrap("", &summary, stderr_width())));
         }
         self.time(elapsed);
         if self.summary
             && !self.hides_notes
             && let Some(reminder) = take_reminder(elapsed)
         {
-            say!("{}", self.paint("2", reminder));
+            say!("{}", self.paint("2", &message::wrap("", reminder, stderr_width())));
         }
     }
 
     /// Shows the notes that the settings do not hide.
-    pub(super) fn show_notes(&self, notes: &[Note]) {
+    pub(crate) fn show_notes(&self, notes: &[Note]) {
         for note in notes {
             let is_wanted = self.summary || note.kind.is_about_the_cluster() && !self.quiet;
             if (note.kind.changes_the_answer() || is_wanted)
@@ -172,8 +197,24 @@ impl Report {
         }
     }
 
+    fn say_labeled(&self, code: &str, label: &str, text: &str) {
+        let text = message::wrap(label, &printable(text), stderr_width());
+        say!("{} {text}", self.paint(code, label));
+    }
+
     fn paint(&self, code: &str, text: &str) -> String {
         if self.color { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
+    }
+}
+
+impl OpenOutput for Report {
+    fn open(&self, file: &OutputFile) -> Box<dyn Write + Send> {
+        match self.agent_limit_bytes {
+            Some(limit_bytes) if is_stdout(file.target()) => {
+                Box::new(agent::Text::new(limit_bytes))
+            }
+            _ => open_output(file),
+        }
     }
 }
 
@@ -192,6 +233,10 @@ pub(super) fn summary_object(
     object
 }
 
+fn stderr_width() -> Option<usize> {
+    std::io::stderr().is_terminal().then(terminal_width).flatten()
+}
+
 /// Messages quote file names, column names and values, which may contain control characters.
 fn printable(message: &str) -> std::borrow::Cow<'_, str> {
     escape_control(message, LINE_BREAK_AND_TAB)
@@ -203,9 +248,10 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
     let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
     let total = load(&counts.files_total);
     let read = counts.distinct_files_read();
-    // There is no summary if no files were to be read, as for DESCRIBE.
+    // There is no summary if no files were to be read, as for DESCRIBE, unless all were pruned.
     let is_idle = read == 0 && load(&counts.files_reused) == 0;
-    if total == 0 || (is_idle && load(&counts.partitions_total) == 0) {
+    let is_pruned = counts.distinct_partitions_read() < load(&counts.partitions_total);
+    if total == 0 || (is_idle && !is_pruned) {
         return None;
     }
     let partitions = match load(&counts.partitions_total) {

@@ -11,8 +11,14 @@ use datafusion::arrow::datatypes::SchemaRef;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use swath_engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, Statement};
-use swath_output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
+use swath_common::units::{format_counted, quote_literal};
+use swath_engine::{
+    Answer, AnswerKind, AnswerStream, Handle, OutcomeKind, Params, Session, Statement,
+};
+use swath_output::{
+    FileOptions, OutputFile, OutputFormat, RowWriter, Table, TableOptions, TableStyle,
+};
+use swath_storage::object_store::shown;
 use swath_storage::sandbox::Sandbox;
 
 use super::agent::{self, Preview};
@@ -31,7 +37,10 @@ use super::terminal_writer::TerminalWriter;
 pub(crate) struct StatementRunner<'a> {
     pub session: &'a Session,
     pub params: &'a Params,
+    pub outcome: OutcomeKind,
     pub destination: Destination<'a>,
+    /// Tells, once a write has run, whether the file for its count must stay as it is.
+    pub keeps_file: Option<&'a dyn Fn() -> bool>,
     /// The requested output format. By default it depends on the destination.
     pub format: Option<OutputFormat>,
     pub table: TableOptions,
@@ -41,6 +50,8 @@ pub(crate) struct StatementRunner<'a> {
     pub last_result: Option<&'a RefCell<LastResult>>,
     /// Whether the rows are those of `diff`, and get a note that counts them.
     pub is_diff: bool,
+    /// Whether the user is at the prompt, and can type `.last`.
+    pub is_interactive: bool,
 }
 
 /// Where a result is written.
@@ -50,7 +61,7 @@ pub(crate) enum Destination<'a> {
     Stdout,
     /// It is discarded.
     Nowhere,
-    /// To a terminal; through a pager if it does not fit.
+    /// To a terminal, in full: through a pager if it does not fit.
     Screen(Screen),
     /// To a file, atomically.
     File(&'a Path),
@@ -113,11 +124,13 @@ impl StatementRunner<'_> {
             form => form,
         };
         let bar = Bar::start(progress, &handle);
-        let table = TableOptions {
-            wraps: statement.is_summary(),
-            thread_count: self.session.thread_count(),
-            ..self.table.clone()
-        };
+        if let (Some(width), Destination::Stdout | Destination::Screen(_)) =
+            (self.table.width, self.destination)
+        {
+            handle.set_text_width(width);
+        }
+        let table =
+            TableOptions { thread_count: self.session.thread_count(), ..self.table.clone() };
         let result =
             StatementRunner { table, ..*self }.execute(statement, &handle, bar, started, report);
         interrupt.end();
@@ -146,9 +159,25 @@ impl StatementRunner<'_> {
                 agent::print_statement(ran.preview.as_ref(), summary, limit_bytes)
                     .map_err(write_failure)?;
             }
-            None => report.statement(&ran.notes, ran.row_count, ran.elapsed),
+            None => {
+                let written = self.describe_write(&ran);
+                report.statement(&ran.notes, ran.row_count, ran.elapsed, written.as_deref());
+            }
         }
         Ok(ran)
+    }
+
+    /// What a terminal shows instead of a count, or of rows that went to a file.
+    fn describe_write(&self, ran: &RunSummary) -> Option<String> {
+        match (self.outcome, self.destination) {
+            _ if !io::stdout().is_terminal() => None,
+            (OutcomeKind::Write, _) => ran.notes.outcome(),
+            (OutcomeKind::Rows, Destination::File(path) | Destination::Append(path)) => {
+                let target = quote_literal(&shown(&path.to_string_lossy()));
+                Some(format!("wrote {} to {target}", format_counted(ran.row_count, "row")))
+            }
+            _ => None,
+        }
     }
 
     fn execute(
@@ -160,6 +189,21 @@ impl StatementRunner<'_> {
         report: &Report,
     ) -> Result<RunSummary, Failure> {
         let answer = self.session.run(statement, self.params, handle)?;
+        if self.keeps_file.is_some_and(|keeps_file| keeps_file()) {
+            let table = self.table.clone();
+            let runner = StatementRunner { destination: Destination::Nowhere, table, ..*self };
+            return runner.deliver(answer, bar, started, report);
+        }
+        self.deliver(answer, bar, started, report)
+    }
+
+    fn deliver(
+        &self,
+        answer: AnswerStream,
+        bar: Bar,
+        started: Instant,
+        report: &Report,
+    ) -> Result<RunSummary, Failure> {
         let is_shown = match self.destination {
             Destination::Stdout => io::stdout().is_terminal(),
             Destination::Screen(_) => true,
@@ -213,8 +257,8 @@ impl StatementRunner<'_> {
                     timed(self.to_file(answer, path)?)
                 }
                 Destination::Append(path) => timed(self.append_to_file(answer, path)?),
-                Destination::Screen(screen) if self.format.is_none() => {
-                    self.to_screen(answer, screen, &bar, timed)?
+                Destination::Stdout if is_shown && let Some(style) = self.preview_style() => {
+                    timed(self.to_terminal(answer, style, &bar)?)
                 }
                 _ => self.with_output(|out| {
                     let resumes = matches!(self.destination, Destination::Stdout);
@@ -246,7 +290,7 @@ impl StatementRunner<'_> {
             }
             Destination::Pipe(pipe) => work(pipe.stdin()),
             Destination::Screen(screen) => {
-                let mut paged = Paged::new(screen, true);
+                let mut paged = Paged::new(screen, false);
                 let result = work(Box::new(&mut paged))?;
                 paged.finish().map_err(write_failure)?;
                 Ok(result)
@@ -283,6 +327,7 @@ impl StatementRunner<'_> {
         let schema = std::sync::Arc::clone(answer.schema());
         let table = match self.destination {
             Destination::Command(_) | Destination::Pipe(_) => self.untruncated_table(),
+            Destination::Screen(_) => self.table.without_limits(),
             _ => self.table.clone(),
         };
         let writer = if format == OutputFormat::Parquet {
@@ -384,36 +429,38 @@ impl StatementRunner<'_> {
         Ok(row_count)
     }
 
-    /// Prints a table. If it does not fit on the screen, pages all rows and then prints their
-    /// count.
-    fn to_screen(
+    /// The style of the table, if the result is one with a limit on its rows.
+    fn preview_style(&self) -> Option<TableStyle> {
+        match self.format {
+            _ if self.table.rows_max == usize::MAX => None,
+            None | Some(OutputFormat::Table) => Some(TableStyle::Light),
+            Some(OutputFormat::Box) => Some(TableStyle::Box),
+            Some(_) => None,
+        }
+    }
+
+    /// Prints a table that fits the terminal. Whether `.last` can show the rest is known only after
+    /// the last row.
+    fn to_terminal(
         &self,
         answer: AnswerStream,
-        screen: Screen,
+        style: TableStyle,
         bar: &Bar,
-        timed: impl Fn(u64) -> (u64, Duration),
-    ) -> Result<(u64, Duration), Failure> {
-        let schema = std::sync::Arc::clone(answer.schema());
-        let mut text = Vec::new();
-        let writer = OutputFormat::Table.writer(Box::new(&mut text), &schema, &self.table, false);
-        let writer = writer.map_err(write_failure)?;
-        let done = timed(self.write_rows(writer, answer, OutputFormat::Table)?);
+    ) -> Result<u64, Failure> {
+        let mut table = Table::new(answer.schema(), TableOptions { style, ..self.table.clone() });
+        let row_count = self.write_rows(Box::new(&mut table), answer, OutputFormat::Table)?;
         bar.hide();
-        let last_result = self.last_result.map(|last_result| last_result.borrow());
-        let rows = last_result.as_ref().and_then(|last_result| last_result.rows().ok());
-        match rows.filter(|_| !screen.fits(&text)) {
-            Some((schema, batches)) => {
-                let table = match self.table.wraps {
-                    true => TableOptions { rows_max: usize::MAX, ..self.table.clone() },
-                    false => self.table.without_limits(),
-                };
-                show_rows(schema, batches, OutputFormat::Table, &table, Some(screen))?;
-                let count = swath_common::units::format_counted(done.0, "row");
-                println_bytes(count.as_bytes())?;
-            }
-            None => println_bytes(&text)?,
+        if self.is_interactive {
+            let is_kept = self.last_result.is_some_and(|kept| kept.borrow().rows().is_ok());
+            table.options.hint = Some(if is_kept {
+                "Type .last to page through all."
+            } else {
+                "To see all, end the query with | less -S"
+            });
         }
-        Ok(done)
+        let mut out = io::stdout().lock();
+        write!(out, "{table}").and_then(|()| out.flush()).map_err(write_failure)?;
+        Ok(row_count)
     }
 
     /// Appends a result to a file in a text format.
@@ -494,11 +541,26 @@ pub(crate) fn query_with_progress(
     report: &Report,
     interrupt: &Interrupt,
 ) -> Result<Answer> {
+    query_with_notes(session, sql, report, interrupt).map(|(answer, _)| answer)
+}
+
+/// Like [`query_with_progress`], with the notes and their tags.
+///
+/// # Errors
+/// When the statement fails.
+pub(crate) fn query_with_notes(
+    session: &Session,
+    sql: &str,
+    report: &Report,
+    interrupt: &Interrupt,
+) -> Result<(Answer, Notes)> {
     let statement = session.parse(sql)?.remove(0);
     let handle = interrupt.start();
     let _bar = Bar::start(report.progress, &handle);
-    let answer =
-        session.run(&statement, &Params::new(), &handle).and_then(AnswerStream::collect_all);
+    let answer = session.run(&statement, &Params::new(), &handle).and_then(|stream| {
+        let notes = stream.notes().clone();
+        Ok((stream.collect_all()?, notes))
+    });
     interrupt.end();
     answer
 }
@@ -512,18 +574,11 @@ fn for_terminal<'a>(
 }
 
 /// The writer for the content of a file, which may be a terminal, such as `/dev/stdout`.
-pub(crate) fn open_output(file: &OutputFile) -> Box<dyn Write + Send> {
+pub(super) fn open_output(file: &OutputFile) -> Box<dyn Write + Send> {
     match file.direct_file().is_some_and(IsTerminal::is_terminal) {
         true => Box::new(TerminalWriter::new(file.handle())),
         false => Box::new(file.handle()),
     }
-}
-
-fn println_bytes(text: &[u8]) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
-    let ends = text.ends_with(b"\n");
-    let written = out.write_all(text).and_then(|()| out.write_all(if ends { b"" } else { b"\n" }));
-    written.and_then(|()| out.flush()).map_err(write_failure)
 }
 
 /// Shows text, through a pager if it does not fit on the screen.

@@ -10,11 +10,10 @@ use swath_engine::{Answer, Handle, Session};
 use swath_output::{OutputFormat, Table, TableOptions};
 
 use super::platform::terminal::wait_for_closed_stdout;
-use super::{Interrupt, Screen, Settings};
+use super::{Interrupt, Screen, Settings, message};
 
-/// The screen lines that rows cannot use: names, types, a rule, the marker of omitted rows, the row
-/// count, an empty line, the time and the cursor.
-const RESERVED_LINES: usize = 8;
+/// The screen lines below the table and its notes: an empty one, the time and the cursor.
+const RESERVED_LINES: usize = 3;
 
 /// Watches until Ctrl-C, or until stdout is closed. A terminal gets a table that is redrawn, and a
 /// pipe one JSON object per result.
@@ -85,18 +84,19 @@ fn show_results(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
 /// Renders a table that replaces the previous one on the screen.
 fn render_table(answer: &Answer, settings: &Settings) -> String {
     let notes = answer.notes().iter().filter(|_| !settings.report.hides_notes);
-    let notes: Vec<String> =
-        notes.map(|note| format!("note: {}\n", escape_control(&note.message, &[]))).collect();
+    let screen = Screen::from_terminal();
+    let width = screen.map(|screen| screen.width);
+    let wrap = |note: &Note| message::wrap("note:", &escape_control(&note.message, &[]), width);
+    let notes: String = notes.map(|note| format!("note: {}\n", wrap(note))).collect();
     // Limit the rows to the screen: lines that scroll away cannot be redrawn.
-    let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
-    let room = height.saturating_sub(notes.len() + RESERVED_LINES).max(2);
-    let rows_max = settings.table.rows_max.min(room);
-    let options = TableOptions { rows_max, ..settings.table.clone() };
+    let reserved = notes.lines().count() + RESERVED_LINES;
+    let height = screen.map(|screen| screen.height.saturating_sub(reserved));
+    let options = TableOptions { height, hint: None, ..settings.table.clone() };
     let table = Table::format_batches(answer.schema(), answer.batches(), &options);
     let now = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     let now = now.format("%H:%M:%S");
     let clear = if super::pager::is_dumb() { "\n" } else { "\x1b[H\x1b[2J" };
-    format!("{clear}{table}\n{}updated at {now} UTC; press Ctrl-C to stop\n", notes.concat())
+    format!("{clear}{table}\n{notes}updated at {now} UTC; press Ctrl-C to stop\n")
 }
 
 /// Renders a result in the requested format. JSON, the default, is one object with rows and notes.

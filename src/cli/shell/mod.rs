@@ -11,9 +11,11 @@ mod history;
 mod input;
 mod lexer;
 mod overview;
+mod result_file;
 mod script;
 
 use std::cell::RefCell;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -27,10 +29,10 @@ use rustyline::{CompletionType, Config, EditMode, Editor};
 use swath_common::error::{Error, ErrorKind, Place, Result};
 use swath_common::notes::Note;
 use swath_common::terminal::is_control;
-use swath_engine::{Session, Statement};
+use swath_engine::{OutcomeKind, Session, Statement};
 use swath_output::{OutputFormat, TableOptions};
 
-pub(crate) use self::batch::{Batch, Findings, ResultFile, run_scripts};
+pub(crate) use self::batch::{Batch, Generated, run_scripts, without_statement};
 use self::command::Outcome;
 pub(crate) use self::command::is_known_command;
 use self::complete::Completion;
@@ -38,15 +40,16 @@ pub use self::complete::{KEYWORDS, completions};
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::EditorHelper;
-pub(crate) use self::overview::OpenedTable;
+pub(crate) use self::overview::{OpenedTable, Part, to_identifier};
+pub(crate) use self::result_file::ResultFile;
 use crate::console::{
     Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, RunSummary, Screen,
     Settings, StatementRunner, is_dumb, print_line, terminal_width,
 };
 
 const HISTORY_LEN_MAX: usize = 10_000;
-/// The screen lines that rows cannot use: the header, the row count, a summary and the prompt.
-const RESERVED_LINES: usize = 5;
+/// A description of tables or settings is useful only in full, so it may exceed the screen.
+const DESCRIPTION_ROWS_MAX: usize = 200;
 /// The table name of the last result.
 const LAST: &str = "_";
 
@@ -74,6 +77,10 @@ pub(crate) fn run(
     let (session, report) = (shell.session.clone(), shell.settings.report.clone());
     let _end = OpenTransaction { session: &session, report: &report };
     interrupt.set_interactive();
+    shell.is_interactive = true;
+    if !is_dumb() || std::env::var_os("PAGER").is_some() {
+        shell.paging = Paging::OnRequest;
+    }
     let terminal = |error: ReadlineError| {
         Error::new(ErrorKind::Usage, format!("cannot use the terminal: {error}"))
     };
@@ -110,7 +117,7 @@ pub(crate) fn run(
         }
         _ => Outcome::Continue,
     };
-    let _ = tables.iter().try_for_each(|table| shell.show_overview(table));
+    let _ = shell.show_overview(tables);
     let from_rc = shell.session.temporary_names();
     // Set to `None` after the first failure to save.
     let mut history = files.history.as_ref();
@@ -188,7 +195,8 @@ struct Shell<'a> {
     has_commands: bool,
     /// Whether `swath check` or `swath diff` has found a reason to fail.
     has_findings: bool,
-    has_pager: bool,
+    is_interactive: bool,
+    paging: Paging,
     /// The maximum table width, if it is not that of the terminal.
     width_max: Option<usize>,
     palette: Option<Palette>,
@@ -206,6 +214,15 @@ struct Shell<'a> {
     depth: usize,
     /// The number of script lines before the current statements, for error positions.
     lines_before: usize,
+}
+
+/// When output that does not fit the screen goes to a pager.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Paging {
+    Never,
+    /// Only for `.last`.
+    OnRequest,
+    Always,
 }
 
 /// The destination of results.
@@ -270,7 +287,8 @@ impl<'a> Shell<'a> {
             result_file: None,
             has_commands: true,
             has_findings: false,
-            has_pager: !is_dumb() || std::env::var_os("PAGER").is_some(),
+            is_interactive: false,
+            paging: Paging::Never,
             width_max: None,
             palette: None,
             edit_mode: EditMode::Emacs,
@@ -334,6 +352,10 @@ impl<'a> Shell<'a> {
         })
     }
 
+    fn bold(&self, text: &str) -> String {
+        if self.settings.table.color { format!("\x1b[1m{text}\x1b[0m") } else { text.to_string() }
+    }
+
     /// Shows an error that has no position.
     fn fail<T>(&mut self, error: Error) -> Option<T> {
         self.report_outcome(Err(error));
@@ -349,7 +371,8 @@ impl<'a> Shell<'a> {
     fn run_sql_to(&mut self, text: &str, command: &str) -> bool {
         let output = Output::Command(command.to_string());
         self.run_each(text, |shell, it| {
-            shell.execute(it, &output, StatementRole::default()).map(drop)
+            let outcome = shell.session.outcome_kind(it, std::iter::empty());
+            shell.execute(it, outcome, &output, StatementRole::default()).map(drop)
         })
     }
 
@@ -373,9 +396,14 @@ impl<'a> Shell<'a> {
         std::mem::replace(&mut self.output, Output::Terminal).end()
     }
 
-    /// Runs a statement and returns its row count. Its result goes to `once` if that is set, which
-    /// clears it, and otherwise to `output`.
+    /// Runs a statement and returns its row count. Its rows go to `once` if that is set, which clears
+    /// it, and otherwise to `output`.
     fn run_next(&mut self, statement: &Statement, role: StatementRole<'_>) -> Result<u64, Failure> {
+        let outcome = self.session.outcome_kind(statement, std::iter::empty());
+        if outcome != OutcomeKind::Rows {
+            let output = self.take_count_output(statement);
+            return self.execute(statement, outcome, &output, role).map(|ran| ran.row_count);
+        }
         let output = self.once.clone().unwrap_or_else(|| self.output.clone());
         if let Some(full) =
             output.single_result_name(self.settings.format).filter(|_| self.has_results)
@@ -383,7 +411,7 @@ impl<'a> Shell<'a> {
             let error = Error::usage(format!("{full} can hold only one result"));
             return Err(error.hint("to send results to the terminal again: .output").into());
         }
-        match self.execute(statement, &output, role) {
+        match self.execute(statement, outcome, &output, role) {
             Ok(ran) => {
                 if ran.has_result {
                     self.once = None;
@@ -404,21 +432,43 @@ impl<'a> Shell<'a> {
         }
     }
 
+    /// Where the count of a write goes. It is no data, so it stays out of what collects rows. A
+    /// terminal gets a sentence instead.
+    fn take_count_output(&mut self, statement: &Statement) -> Output {
+        let takes_count = |once: &mut Output| matches!(once, Output::Result(file) if file.accepts_count() && statement.gives_rows());
+        if let Some(file) = self.once.take_if(takes_count) {
+            return file;
+        }
+        let is_redirected = self.once.is_some() || !matches!(self.output, Output::Terminal);
+        let is_shown = std::io::stdout().is_terminal() && !self.is_agent();
+        if is_redirected || is_shown { Output::Nowhere } else { Output::Terminal }
+    }
+
+    /// The options of the table for a statement. The terminal may have been resized.
+    fn table_options(&self, statement: &Statement) -> TableOptions {
+        let mut table = self.settings.table.clone();
+        table.width = self.width_max.or_else(|| table.width.and(terminal_width()));
+        table.height = table.height.and(Screen::from_terminal()).map(Screen::result_height);
+        if table.height.is_some() && statement.is_description() {
+            table.height = None;
+            table.rows_max = DESCRIPTION_ROWS_MAX;
+        }
+        table
+    }
+
     fn execute(
         &mut self,
         statement: &Statement,
+        outcome: OutcomeKind,
         output: &Output,
         role: StatementRole<'_>,
     ) -> Result<RunSummary, Failure> {
         self.free_last_name(statement);
-        // The terminal may have been resized.
-        let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
-        let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
-        let vertical_lines_max =
-            self.settings.table.vertical_lines_max.min(height.saturating_sub(RESERVED_LINES));
         let destination = match output {
             Output::Terminal if role.is_hidden => Destination::Nowhere,
-            Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
+            Output::Terminal => {
+                self.screen(Paging::Always).map_or(Destination::Stdout, Destination::Screen)
+            }
             Output::Nowhere => Destination::Nowhere,
             Output::Result(file) if file.is_for_job => Destination::JobResult(&file.path),
             Output::Result(file) => Destination::File(&file.path),
@@ -428,10 +478,15 @@ impl<'a> Shell<'a> {
             Output::Command(line) => Destination::Command(line),
             Output::Pipe(pipe) => Destination::Pipe(pipe),
         };
+        let keeps_file =
+            || matches!(output, Output::Result(file) if file.is_written(&self.session));
+        let has_rows = outcome == OutcomeKind::Rows;
         let job = StatementRunner {
             session: &self.session,
             params: &self.settings.params,
+            outcome,
             destination,
+            keeps_file: (!has_rows).then_some(&keeps_file as _),
             format: match output {
                 Output::Nowhere => None,
                 Output::Result(file) => file.format,
@@ -440,10 +495,11 @@ impl<'a> Shell<'a> {
                 }
                 _ => self.settings.format,
             },
-            table: TableOptions { width, vertical_lines_max, ..self.settings.table.clone() },
+            table: self.table_options(statement),
             stage_page: role.stage_page,
-            last_result: self.has_commands.then_some(&self.last_result),
+            last_result: (self.has_commands && has_rows).then_some(&self.last_result),
             is_diff: role.is_diff,
+            is_interactive: self.is_interactive,
         };
         let result = job.run(statement, &self.settings.report, self.interrupt);
         if self.has_commands {

@@ -159,6 +159,8 @@ pub enum NoteTag {
     OtherDelimiter(Option<u8>),
     /// A workbook has sheets that were not read. Like `Routine`, this is not a problem.
     OtherSheets,
+    /// The files of a location seem to be different tables.
+    Unrelated,
     /// Rows seem to belong to the header or to another table, and make columns VARCHAR.
     OtherRange,
     /// Typed values of a file lost digits when they were read, so they must not be written back.

@@ -60,6 +60,8 @@ pub(super) fn report_unrelated(
     let layout_count = filled().count();
     let are_events = filled().all(|(_, layout)| layout.json().is_some())
         && columns.iter().any(|column| column.layouts().count() == layout_count);
-    let note = FileNote::new(NoteKind::MissingColumn, message.to_string());
-    notes.add_file_note(&FileNote { tag: are_events.then_some(NoteTag::Routine), ..note });
+    notes.add_tagged(NoteKind::MissingColumn, NoteTag::Unrelated, message);
+    if are_events {
+        notes.add_tagged(NoteKind::MissingColumn, NoteTag::Routine, message);
+    }
 }

@@ -1,4 +1,4 @@
-//! The `files('path')`, `partitions('path')` and `parquet_metadata('path')` table functions.
+//! The `files('path')` and `partitions('path')` table functions.
 //!
 //! They describe a location from its listing and the inspection of its files, without scanning
 //! them.
@@ -6,14 +6,12 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, Int64Array, RecordBatch, StringArray, TimestampSecondArray, UInt64Array,
+    ArrayRef, RecordBatch, StringArray, TimestampSecondArray, UInt64Array,
 };
-use datafusion::arrow::compute::{cast, concat_batches};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::scalar::ScalarValue;
-use parquet::file::metadata::ParquetMetaData;
-use parquet::file::statistics::Statistics;
 use swath_common::error::{Error, Result};
 
 use crate::listing::SkipReason;
@@ -112,105 +110,6 @@ pub fn partitions_table(dataset: &Dataset) -> Result<RecordBatch, DataFusionErro
     columns.push(("files", counts(|row| row.1), true));
     columns.push(("bytes", counts(|row| row.2), true));
     Ok(RecordBatch::try_from_iter_with_nullable(columns)?)
-}
-
-/// One row for each column of each row group of the Parquet files.
-///
-/// # Errors
-/// When a footer cannot be read.
-pub fn parquet_table(dataset: &Dataset) -> datafusion::error::Result<RecordBatch> {
-    let mut batches = vec![chunks_table([])?];
-    for DatasetFile { source, layout, .. } in &dataset.files {
-        if let Some(layout) = layout.as_ref().ok().and_then(|layout| layout.parquet()) {
-            batches
-                .push(chunks_table([(source.name.as_str(), &*layout.footer(source)?.metadata)])?);
-        }
-    }
-    Ok(concat_batches(&batches[0].schema(), &batches)?)
-}
-
-/// The rows of `parquet_metadata` for the names and footers of some files.
-pub(super) fn chunks_table<'a>(
-    footers: impl IntoIterator<Item = (&'a str, &'a ParquetMetaData)>,
-) -> Result<RecordBatch, ArrowError> {
-    struct Chunk<'a> {
-        file: &'a str,
-        group: usize,
-        group_rows: i64,
-        column: &'a parquet::file::metadata::ColumnChunkMetaData,
-    }
-    let mut chunks = Vec::new();
-    for (file, footer) in footers {
-        for (group, of) in footer.row_groups().iter().enumerate() {
-            let group_rows = of.num_rows();
-            let columns = of.columns().iter();
-            chunks.extend(columns.map(|column| Chunk { file, group, group_rows, column }));
-        }
-    }
-    let number = |of: &dyn Fn(&Chunk<'_>) -> Option<i64>| -> ArrayRef {
-        Arc::new(chunks.iter().map(of).collect::<Int64Array>())
-    };
-    let text = |of: &dyn Fn(&Chunk<'_>) -> Option<String>| strings(&chunks, of);
-    RecordBatch::try_from_iter_with_nullable([
-        ("file", text(&|chunk| Some(chunk.file.to_string())), false),
-        ("row_group", number(&|chunk| i64::try_from(chunk.group).ok()), true),
-        ("row_group_rows", number(&|chunk| Some(chunk.group_rows)), true),
-        ("column", text(&|chunk| Some(chunk.column.column_path().string())), true),
-        ("type", text(&|chunk| Some(chunk.column.column_type().to_string())), true),
-        (
-            "encodings",
-            text(&|chunk| {
-                let encodings = chunk.column.encodings().map(|encoding| encoding.to_string());
-                Some(encodings.collect::<Vec<_>>().join(", "))
-            }),
-            true,
-        ),
-        (
-            "compression",
-            text(&|chunk| {
-                let name = chunk.column.compression().to_string().to_lowercase();
-                Some(name.split('(').next().unwrap_or_default().to_string())
-            }),
-            true,
-        ),
-        ("values", number(&|chunk| Some(chunk.column.num_values())), true),
-        (
-            "nulls",
-            number(&|chunk| i64::try_from(chunk.column.statistics()?.null_count_opt()?).ok()),
-            true,
-        ),
-        ("min", text(&|chunk| bound(chunk.column.statistics()?, false)), true),
-        ("max", text(&|chunk| bound(chunk.column.statistics()?, true)), true),
-        ("compressed_bytes", number(&|chunk| Some(chunk.column.compressed_size())), true),
-        ("uncompressed_bytes", number(&|chunk| Some(chunk.column.uncompressed_size())), true),
-        (
-            "bloom_filter",
-            text(&|chunk| chunk.column.bloom_filter_offset().map(|_| "yes".into())),
-            true,
-        ),
-    ])
-}
-
-/// A bound as the file stores it: dates and decimals are numbers here.
-fn bound(statistics: &Statistics, is_max: bool) -> Option<String> {
-    macro_rules! shown {
-        ($typed:expr) => {
-            if is_max { $typed.max_opt() } else { $typed.min_opt() }.map(ToString::to_string)
-        };
-    }
-    match statistics {
-        Statistics::Boolean(typed) => shown!(typed),
-        Statistics::Int32(typed) => shown!(typed),
-        Statistics::Int64(typed) => shown!(typed),
-        Statistics::Float(typed) => shown!(typed),
-        Statistics::Double(typed) => shown!(typed),
-        Statistics::Int96(_) => None,
-        Statistics::ByteArray(_) | Statistics::FixedLenByteArray(_) => {
-            let bytes =
-                if is_max { statistics.max_bytes_opt() } else { statistics.min_bytes_opt() };
-            Some(String::from_utf8_lossy(bytes?).into_owned())
-        }
-    }
 }
 
 /// A VARCHAR column.

@@ -6,6 +6,7 @@ pub(super) mod contents;
 pub mod files;
 mod json_objects;
 pub mod listed;
+pub mod parquet_chunks;
 mod parquet_footer;
 pub mod sniff;
 pub mod sniff_csv;

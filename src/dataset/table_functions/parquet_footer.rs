@@ -20,7 +20,8 @@ use swath_formats::parquet::Footer;
 use swath_formats::source_file::SourceFile;
 
 use super::contents::read_each;
-use super::files::{chunks_table, numbers, strings};
+use super::files::{numbers, strings};
+use super::parquet_chunks::chunks_table;
 
 /// What a function shows of a footer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! The entries of a directory as tables; see `EngineBuilder::table_directory`.
+//! Tables that nobody has created: the entries of `EngineBuilder::table_directory`, and the parts
+//! of a location that the shell has opened. Any other table of the same name hides them.
 //!
 //! The directory is listed whenever a name is looked up, so new files appear at once.
 
@@ -11,7 +12,7 @@ use swath_common::units::quote_literal;
 use swath_dataset::listing::is_hidden;
 use swath_formats::InputFormat;
 use swath_formats::compression::Compression;
-use swath_sql::ast::{ObjectName, build};
+use swath_sql::ast::{ObjectName, Query, build};
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::statement::table_names::location_name;
 
@@ -23,8 +24,19 @@ const SEARCHED_ENTRIES_MAX: usize = 10_000;
 impl SessionCatalog {
     /// The lower-case names of the tables in the directory, including those that others hide.
     pub(crate) fn directory_table_names(&self) -> Vec<String> {
-        let entries = self.directory_entries().into_iter();
-        entries.filter(|(_, path)| self.is_readable_data(path)).map(|(name, _)| name).collect()
+        let entries = self.table_directory().map(|it| self.tables_in(it)).unwrap_or_default();
+        entries.into_keys().chain(self.implicit_views.lock().keys().cloned()).collect()
+    }
+
+    /// The entries with data in a directory, by table name.
+    pub(crate) fn tables_in(&self, directory: &Path) -> BTreeMap<String, PathBuf> {
+        let mut entries = self.entries_in(directory);
+        entries.retain(|_, path| self.is_readable_data(path));
+        entries
+    }
+
+    pub(crate) fn add_implicit_view(&self, name: &str, query: Query) {
+        self.implicit_views.lock().insert(name.to_lowercase(), View::new(query, false));
     }
 
     /// The entries with data in the current directory whose table names pass a test, as SQL
@@ -43,6 +55,10 @@ impl SessionCatalog {
 
     /// The view that reads the entry with this lower-case name, unless another table hides it.
     pub(crate) fn directory_table(&self, name: &str) -> Option<View> {
+        let implicit = self.implicit_views.lock().get(name).cloned();
+        if implicit.is_some() && self.relation_kind(name).is_none() {
+            return implicit;
+        }
         let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
         Some(View::new(build::select_table(location_name(location)), false))
     }

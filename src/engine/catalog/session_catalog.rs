@@ -44,6 +44,8 @@ pub(crate) struct SessionCatalog {
     search_path: Mutex<Vec<String>>,
     /// Views by lower-case name: their locations are opened anew by each statement.
     pub(super) views: Mutex<BTreeMap<String, View>>,
+    /// Views that any other table of their name hides, like the entries of `table_directory`.
+    pub(super) implicit_views: Mutex<BTreeMap<String, View>>,
     macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
     prepared: Mutex<HashMap<String, Prepared>>,
@@ -96,6 +98,7 @@ impl SessionCatalog {
             schemas: Mutex::default(),
             search_path: Mutex::default(),
             views: Mutex::default(),
+            implicit_views: Mutex::default(),
             macros: Mutex::default(),
             prepared: Mutex::default(),
             transaction: Mutex::default(),
@@ -211,6 +214,10 @@ impl SessionCatalog {
 
     pub(crate) fn search_path(&self) -> Vec<String> {
         self.search_path.lock().clone()
+    }
+
+    pub(crate) fn prepared(&self, name: &str) -> Option<Prepared> {
+        self.prepared.lock().get(name).cloned()
     }
 
     /// Stores or removes a prepared statement, or returns the one to execute.

@@ -14,6 +14,7 @@ use swath_dataset::file_selection::ScanHints;
 use swath_dataset::listing::is_stdin;
 use swath_dataset::options::ReadOptions;
 use swath_dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
+use swath_dataset::table_functions::parquet_chunks;
 use swath_formats::InputFormat;
 use swath_formats::csv::reject::OnError;
 use swath_sql::ast::inspect::text_in;
@@ -245,7 +246,7 @@ impl<'a> Planner<'a> {
             source.options.format.csv.on_error = OnError::Reject;
         }
         let mut hidden = add_virtual_columns(&mut source.options, mentioned);
-        let name = source.table.clone();
+        let (name, purpose) = (source.table.clone(), source.purpose);
         let usage = SourceUse {
             mentioned: mentioned.clone(),
             spelling: spelling.clone(),
@@ -266,6 +267,9 @@ impl<'a> Planner<'a> {
         drop(paused);
         // A column of the files takes precedence over a virtual column of the same name.
         hidden.retain(|name| !stored.iter().any(|column| column.eq_ignore_ascii_case(name)));
+        if purpose == Purpose::Parquet {
+            hidden.extend(parquet_chunks::virtual_columns());
+        }
         Ok(OpenTable { name, provider, hidden })
     }
 }

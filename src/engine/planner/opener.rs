@@ -16,7 +16,7 @@ use swath_dataset::options::ReadOptions;
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::schema_merge::{TypeMismatches, format_widening_note};
 use swath_dataset::snapshot::missing_feature;
-use swath_dataset::table_functions::{check, files, sniff, sniff_csv};
+use swath_dataset::table_functions::{check, files, parquet_chunks, sniff, sniff_csv};
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 use swath_dataset::table_log::TableLog;
 use swath_dataset::{Dataset, LayoutCache, OpenRequest};
@@ -306,7 +306,7 @@ fn dataset_table(
         Purpose::Check => check::findings_table(&dataset, thread_count)?,
         Purpose::Files => files::files_table(&dataset)?,
         Purpose::Partitions => files::partitions_table(&dataset)?,
-        Purpose::Parquet => files::parquet_table(&dataset)?,
+        Purpose::Parquet => parquet_chunks::parquet_table(&dataset)?,
     };
     Ok((memory_table(description)?, stored))
 }

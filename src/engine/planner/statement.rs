@@ -44,6 +44,28 @@ pub struct Statement {
     pub(crate) update_check: Option<UpdateCheck>,
 }
 
+/// What a statement gives to whoever runs it.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OutcomeKind {
+    Rows,
+    /// It writes to a table or a file. Its result, if any, only counts what it wrote.
+    Write,
+    Nothing,
+}
+
+impl OutcomeKind {
+    pub(crate) fn of(statement: &SqlStatement) -> Self {
+        match statement {
+            _ if statement.gives_count() => OutcomeKind::Write,
+            SqlStatement::CreateTable(table) if table.query.is_some() => OutcomeKind::Write,
+            _ if !statement.gives_rows() => OutcomeKind::Nothing,
+            SqlStatement::Maintenance(it) if !it.command.only_reads() => OutcomeKind::Write,
+            _ => OutcomeKind::Rows,
+        }
+    }
+}
+
 /// What a statement is planned for.
 #[derive(Debug, Clone)]
 pub(crate) enum Mode {
@@ -153,6 +175,12 @@ impl Statement {
     pub fn changes_table(&self) -> bool {
         self.parsed.written_table().is_some()
             && !matches!(self.parsed, SqlStatement::CreateTable(_) | SqlStatement::Rename(_))
+    }
+
+    /// Whether it describes tables or settings, as DESCRIBE, SUMMARIZE and SHOW do.
+    #[doc(hidden)]
+    pub fn is_description(&self) -> bool {
+        self.is_summary() || self.parsed.only_inspects()
     }
 
     /// Whether it is a SUMMARIZE.

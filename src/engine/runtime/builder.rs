@@ -24,8 +24,11 @@ use super::remote::Remote;
 use super::shared::Inner;
 use super::workers::Workers;
 
-/// Returns the writer for the content of a file.
-pub(crate) type OpenOutput = fn(&OutputFile) -> Box<dyn Write + Send>;
+/// Decides how the content of a file is written.
+pub trait OpenOutput: std::fmt::Debug + Send + Sync {
+    /// Returns the writer for the content.
+    fn open(&self, file: &OutputFile) -> Box<dyn Write + Send>;
+}
 
 /// Configures an [`crate::Engine`].
 #[derive(Debug, Clone, Default)]
@@ -58,7 +61,7 @@ pub struct EngineBuilder {
     pub has_duckdb_names: bool,
     /// Lets the command line escape what COPY writes to a terminal, which the engine never detects.
     #[doc(hidden)]
-    pub open_output: Option<OpenOutput>,
+    pub open_output: Option<Arc<dyn OpenOutput>>,
     pub(crate) plain_plans: bool,
     pub(crate) remote: Remote,
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use datafusion::execution::memory_pool::MemoryPool;
@@ -31,6 +31,7 @@ struct HandleState {
     running: Mutex<Option<Running>>,
     /// The `refused_bytes` of each account, which close when its last task has ended.
     accounts: Mutex<Vec<watch::Receiver<Option<usize>>>>,
+    text_width: OnceLock<usize>,
 }
 
 /// The source of a statement's progress.
@@ -102,8 +103,12 @@ fn release_plan(handle: &HandleState, ended: &Weak<dyn ExecutionPlan>) {
 
 impl Default for Handle {
     fn default() -> Self {
-        let (stop, running) = (watch::Sender::new(false), Mutex::default());
-        Handle(Arc::new(HandleState { stop, running, accounts: Mutex::default() }))
+        Handle(Arc::new(HandleState {
+            stop: watch::Sender::new(false),
+            running: Mutex::default(),
+            accounts: Mutex::default(),
+            text_width: OnceLock::new(),
+        }))
     }
 }
 
@@ -118,6 +123,16 @@ impl Handle {
     /// that is already being committed completes normally.
     pub fn cancel(&self) {
         self.0.stop.send_replace(true);
+    }
+
+    /// Sets the width of the terminal that will show the plan of an EXPLAIN.
+    #[doc(hidden)]
+    pub fn set_text_width(&self, width: usize) {
+        self.0.text_width.get_or_init(|| width);
+    }
+
+    pub(crate) fn text_width(&self) -> Option<usize> {
+        self.0.text_width.get().copied()
     }
 
     /// Whether [`Handle::cancel`] has been called.

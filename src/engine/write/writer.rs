@@ -116,13 +116,13 @@ impl Target {
             let Some(batch) = batches.try_next().await? else { return Ok(staged) };
             first = (batch.num_rows() > 0).then_some(batch);
         }
-        let (format, open_output) = (self.format, runtime.engine().options.open_output);
+        let (format, open_output) = (self.format, runtime.engine().options.open_output.clone());
         let given = Arc::clone(&schema);
         let begin = move || {
             if self.overwrites_file {
                 replaced.observe_file(&self.path);
             }
-            Writer::begin(&self, &given, commit_point, &notes, open_output)
+            Writer::begin(&self, &given, commit_point, &notes, open_output.as_deref())
         };
         let Some(writer) = blocking(begin).await? else {
             return Ok(StagedWrite { files: Unpublished::Duplicate, ..staged });
@@ -287,7 +287,7 @@ impl Writer {
         schema: &SchemaRef,
         commit_point: CommitPoint,
         notes: &Notes,
-        open_output: Option<OpenOutput>,
+        open_output: Option<&dyn OpenOutput>,
     ) -> Result<Option<Self>> {
         let (format, sandbox) = (target.format, target.storage.sandbox.clone());
         if let Some(directory) = &target.directory {
@@ -312,7 +312,7 @@ impl Writer {
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
         file.configure_compression(format, &target.file)?;
         let out: Box<dyn io::Write + Send> = match open_output {
-            Some(open) => open(&file),
+            Some(opener) => opener.open(&file),
             None => Box::new(file.handle()),
         };
         let rows = format.file_writer(out, schema, &target.file).map_err(fail)?;

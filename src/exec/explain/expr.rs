@@ -1,238 +1,245 @@
-//! Expression formatting for EXPLAIN: turns DataFusion's display names of expressions back into
-//! SQL.
+//! Prints physical expressions as SQL, from their trees.
+//!
+//! A column is printed as what [`super::columns`] says of it, and never by its name in the plan,
+//! which DataFusion derives from the internal form of an expression.
 
-use std::borrow::Cow;
-use std::sync::LazyLock;
+use std::fmt;
+use std::sync::Arc;
 
-use datafusion::arrow::array::types::{Decimal128Type, DecimalType};
-use datafusion::physical_expr::PhysicalSortExpr;
-use regex::{Captures, Regex};
-use swath_functions::registry::{Property, has_property};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::expressions::{
+    BinaryExpr, CaseExpr, CastExpr, Column, DynamicFilterPhysicalExpr, InListExpr, IsNotNullExpr,
+    IsNullExpr, LambdaExpr, LambdaVariable, LikeExpr, Literal, NegativeExpr, NotExpr, TryCastExpr,
+    UnKnownColumn,
+};
+use datafusion::physical_expr::scalar_subquery::ScalarSubqueryExpr;
+use datafusion::physical_expr::{HigherOrderFunctionExpr, PhysicalSortExpr, ScalarFunctionExpr};
+use datafusion::physical_plan::joins::HashTableLookupExpr;
+use swath_common::sql_type::sql_type_name;
 
-/// Column indices: `region@0`.
-static INDEXES: LazyLock<Regex> = LazyLock::new(|| regex("@[0-9]+"));
-/// Literals with their types: `Int64(1)`, `Utf8("a")`, `Decimal128(Some(15),2,1)`.
-static LITERALS: LazyLock<Regex> = LazyLock::new(|| {
-    regex(concat!(
-        r"(?-u:\b)(?:Decimal128\(Some\((?<digits>-?[0-9]+)\),(?<precision>[0-9]+),(?<scale>[0-9]+)\)",
-        r#"|[A-Z][A-Za-z0-9]+\((?:"(?<text>[^"]*)"|(?<plain>-?[0-9][0-9.eE+-]*|NULL|true|false))\))"#
-    ))
-});
-/// Windows: `sum(x) PARTITION BY [a] ORDER BY [b] ROWS BETWEEN 1 PRECEDING AND CURRENT ROW`.
-static WINDOWS: LazyLock<Regex> = LazyLock::new(|| {
-    regex(concat!(
-        r"(?: PARTITION BY \[(?<keys>.*?)\])?(?: ORDER BY \[(?<order>.*?)\])?",
-        r" (?<frame>(?:ROWS|RANGE|GROUPS) BETWEEN (?:UNBOUNDED|CURRENT|[^ ]+) (?:PRECEDING|FOLLOWING|ROW)",
-        r" AND (?:UNBOUNDED|CURRENT|[^ ]+) (?:PRECEDING|FOLLOWING|ROW))"
-    ))
-});
-/// Qualifiers of generated table names: `__swath_1.amount`, `__scalar_sq_2.total`.
-static TABLES: LazyLock<Regex> = LazyLock::new(|| {
-    regex(r"(?-u:\b)(?:__swath_[0-9]+|__(?:scalar|correlated)_sq_[0-9]+|unnamed_subquery[0-9]*)\.")
-});
-/// DataFusion's alias for the argument of `count(DISTINCT x)`, after it has been rewritten to a
-/// GROUP BY.
-static DISTINCT: LazyLock<Regex> = LazyLock::new(|| regex(r"(?-u:\b)alias1(?-u:\b)"));
-/// The default window frames, which are not shown: the first with ORDER BY, and either without it.
-const DEFAULT_FRAMES: [&str; 2] = [
-    "RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW",
-    "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
-];
-/// Replacements for default sort options and for internal names.
-const REPLACEMENTS: [(&str, &str); 20] = [
-    ("count(1)", "count(*)"),
-    (" ASC NULLS LAST", ""),
-    (" DESC NULLS LAST", " DESC"),
-    (" ASC NULLS FIRST", " NULLS FIRST"),
-    ("__unnest_placeholder(", "unnest("),
-    (",depth=1)", ")"),
-    ("__common_expr_", "#"),
-    ("group_alias_", "#key"),
-    ("__datafusion_extracted_", "#"),
-    ("__always_true", "true"),
-    ("__grouping_id", "grouping"),
-    ("scalar_subquery(<pending>)", "(scalar subquery)"),
-    ("DynamicFilter [ empty ]", "(dynamic filter)"),
-    ("DynamicFilter [", "[dynamic filter:"),
-    (swath_common::units::HIDDEN, ""),
-    (swath_common::row_edits::ROW_ID, "#row"),
-    ("__swath_first_row_id", "#file"),
-    ("__swath_text_", "#text_"),
-    ("__swath_position", "#position"),
-    (swath_functions::comparison::keyed::PREFIX, ""),
-];
+use super::{call, literal, names};
+use crate::Expr;
+use crate::expr::adaptive_filter::AdaptiveFilterExpr;
+use crate::expr::cancelable::CancelableExpr;
+use crate::hash_join::KeyFilterExpr;
 
-/// The name prefix of the functions with which optimizer rules replace SQL operators.
-const INTERNAL_PREFIX: &str = "swath_";
+/// Longer expressions are cut off. A column that stands for its expression can double the length of
+/// the text at each projection.
+const LEN_MAX_BYTES: usize = 1_000;
 
-fn regex(pattern: &str) -> Regex {
-    Regex::new(pattern).expect("the pattern is a valid constant")
+/// How tightly the outermost operator of an expression binds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Precedence {
+    Or,
+    And,
+    Not,
+    Comparison,
+    /// `||`, and the operators on bits, lists and patterns.
+    Other,
+    Sum,
+    Product,
+    Sign,
+    /// A name, a literal or a call.
+    Atom,
 }
 
-/// Rewrites DataFusion's display form or name of an expression as SQL.
-pub(crate) fn to_sql(text: &str) -> String {
-    let text = as_operators(&INDEXES.replace_all(text, ""));
-    let text = TABLES.replace_all(&text, "");
-    let text = DISTINCT.replace_all(&text, "#distinct");
-    let text = LITERALS.replace_all(&text, |literal: &Captures<'_>| {
-        let part = |name| literal.name(name).map(|part| part.as_str());
-        if let Some(text) = part("text") {
-            return format!("'{text}'");
+/// An expression as SQL.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Sql {
+    text: Arc<str>,
+    precedence: Precedence,
+}
+
+impl Sql {
+    pub(super) fn new(mut text: String, precedence: Precedence) -> Self {
+        if text.len() > LEN_MAX_BYTES {
+            text.truncate(text.floor_char_boundary(LEN_MAX_BYTES));
+            text.push('…');
         }
-        let decimal = || {
-            let value = part("digits")?.parse().ok()?;
-            let (precision, scale) =
-                (part("precision")?.parse().ok()?, part("scale")?.parse().ok()?);
-            Some(Decimal128Type::format_decimal(value, precision, scale))
+        Sql { text: text.into(), precedence }
+    }
+
+    pub(super) fn atom(text: impl Into<String>) -> Self {
+        Sql::new(text.into(), Precedence::Atom)
+    }
+
+    pub(super) fn call(name: &str, args: &[Sql]) -> Self {
+        Sql::atom(format!("{name}({})", list(args)))
+    }
+
+    pub(super) fn cast(keyword: &str, value: &Sql, type_name: &str) -> Self {
+        Sql::atom(format!("{keyword}({value} AS {type_name})"))
+    }
+
+    /// Applies an operator that associates to the left.
+    pub(super) fn binary(&self, symbol: &str, precedence: Precedence, right: &Sql) -> Self {
+        let is_associative = matches!(precedence, Precedence::And | Precedence::Or);
+        let left = match precedence {
+            Precedence::Comparison => self.above(precedence),
+            _ => self.at_least(precedence),
         };
-        part("plain").map(str::to_string).or_else(decimal).unwrap_or_else(|| literal[0].to_string())
-    });
-    let text = WINDOWS.replace_all(&text, |window: &Captures<'_>| {
-        let part =
-            |word: &str, name| window.name(name).map(|part| format!("{word}{}", part.as_str()));
-        let frame = part("", "frame").filter(|frame| match part("", "order") {
-            Some(_) => frame != DEFAULT_FRAMES[0],
-            None => !DEFAULT_FRAMES.contains(&frame.as_str()),
-        });
-        let parts = [part("PARTITION BY ", "keys"), part("ORDER BY ", "order"), frame];
-        format!(" OVER ({})", parts.into_iter().flatten().collect::<Vec<_>>().join(" "))
-    });
-    REPLACEMENTS
-        .iter()
-        .fold(text, |text, (from, to)| match text.contains(from) {
-            true => Cow::Owned(text.replace(from, to)),
-            false => text,
-        })
-        .into_owned()
+        let right =
+            if is_associative { right.at_least(precedence) } else { right.above(precedence) };
+        Sql::new(format!("{left} {symbol} {right}"), precedence)
+    }
+
+    pub(super) fn negative(&self) -> Self {
+        Sql::new(format!("-{}", self.above(Precedence::Sign)), Precedence::Sign)
+    }
+
+    /// Appends a test such as `IS NULL`.
+    fn tested(&self, test: &str) -> Self {
+        Sql::new(format!("{} {test}", self.above(Precedence::Comparison)), Precedence::Comparison)
+    }
+
+    /// The text, in parentheses if it binds less tightly than `precedence`.
+    pub(super) fn at_least(&self, precedence: Precedence) -> String {
+        if self.precedence >= precedence { self.to_string() } else { format!("({self})") }
+    }
+
+    fn above(&self, precedence: Precedence) -> String {
+        if self.precedence > precedence { self.to_string() } else { format!("({self})") }
+    }
 }
 
-/// Formats expressions as a comma-separated list.
-pub(crate) fn list<T: ToString>(exprs: impl IntoIterator<Item = T>) -> String {
-    let strings: Vec<_> = exprs.into_iter().map(|expr| to_sql(&expr.to_string())).collect();
-    strings.join(", ")
+impl fmt::Display for Sql {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
 }
 
-/// Formats a sort order as in ORDER BY.
-pub(crate) fn order<'a>(exprs: impl IntoIterator<Item = &'a PhysicalSortExpr>) -> String {
-    list(exprs.into_iter().map(|sort| {
-        let nulls = if sort.options.nulls_first { " NULLS FIRST" } else { "" };
-        let direction = if sort.options.descending { " DESC" } else { "" };
-        format!("{}{direction}{nulls}", sort.expr)
+/// Separates items by commas.
+pub(super) fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(", ")
+}
+
+pub(super) fn conjunction(conditions: impl IntoIterator<Item = Sql>) -> Option<Sql> {
+    conditions.into_iter().reduce(|left, right| left.binary("AND", Precedence::And, &right))
+}
+
+/// Prints a sort order as in ORDER BY.
+pub(super) fn order<'a>(
+    keys: impl IntoIterator<Item = &'a PhysicalSortExpr>,
+    columns: &[Sql],
+) -> String {
+    list(keys.into_iter().map(|key| {
+        let nulls = if key.options.nulls_first { " NULLS FIRST" } else { "" };
+        let direction = if key.options.descending { " DESC" } else { "" };
+        format!("{}{direction}{nulls}", print(&key.expr, columns))
     }))
 }
 
-/// Turns the calls of internal functions back into the operators that they replace.
-fn as_operators(text: &str) -> String {
-    let (mut shown, mut rest) = (String::with_capacity(text.len()), text);
-    while let Some(start) = rest.find(INTERNAL_PREFIX) {
-        shown.push_str(&rest[..start]);
-        let call = &rest[start + INTERNAL_PREFIX.len()..];
-        rest = match as_operator(call) {
-            Some((operator, after)) => {
-                shown.push_str(&operator);
-                after
-            }
-            None => {
-                shown.push_str(INTERNAL_PREFIX);
-                call
-            }
-        };
-    }
-    shown + rest
+pub(super) fn print_all<'a>(
+    exprs: impl IntoIterator<Item = &'a Expr>,
+    columns: &[Sql],
+) -> Vec<Sql> {
+    exprs.into_iter().map(|expr| print(expr, columns)).collect()
 }
 
-/// Formats the call at the start of `call` as an operator, and returns the text after it.
-fn as_operator(call: &str) -> Option<(String, &str)> {
-    let (name, after) = call.split_once('(')?;
-    let (mut args, mut start, mut depth) = (Vec::new(), 0, 0);
-    let end = after.char_indices().find_map(|(idx, c)| {
-        match c {
-            '(' | '[' | '{' => depth += 1,
-            ')' if depth == 0 => return Some(idx),
-            ')' | ']' | '}' => depth -= 1,
-            ',' if depth == 0 => {
-                args.push(&after[start..idx]);
-                start = idx + 1;
-            }
-            _ => {}
+/// Prints an expression over these input columns. Without any, a column has its stored name.
+pub(super) fn print(expr: &Expr, columns: &[Sql]) -> Sql {
+    let expr = skip_wrappers(expr);
+    let operand = |expr: &Expr| print(expr, columns);
+    if let Some(column) = expr.downcast_ref::<Column>() {
+        columns.get(column.index()).cloned().unwrap_or_else(|| names::stored(column.name()))
+    } else if let Some(literal) = expr.downcast_ref::<Literal>() {
+        literal::print(literal.value())
+    } else if let Some(binary) = expr.downcast_ref::<BinaryExpr>() {
+        let (symbol, precedence) = describe_operator(*binary.op());
+        operand(binary.left()).binary(&symbol, precedence, &operand(binary.right()))
+    } else if let Some(function) = expr.downcast_ref::<ScalarFunctionExpr>() {
+        call::scalar(function, columns)
+    } else if let Some(cast) = expr.downcast_ref::<CastExpr>() {
+        print_cast("CAST", operand(cast.expr()), cast.cast_type())
+    } else if let Some(cast) = expr.downcast_ref::<TryCastExpr>() {
+        print_cast("TRY_CAST", operand(cast.expr()), cast.cast_type())
+    } else if let Some(not) = expr.downcast_ref::<NotExpr>() {
+        Sql::new(format!("NOT {}", operand(not.arg()).at_least(Precedence::Not)), Precedence::Not)
+    } else if let Some(negative) = expr.downcast_ref::<NegativeExpr>() {
+        operand(negative.arg()).negative()
+    } else if let Some(test) = expr.downcast_ref::<IsNullExpr>() {
+        operand(test.arg()).tested("IS NULL")
+    } else if let Some(test) = expr.downcast_ref::<IsNotNullExpr>() {
+        operand(test.arg()).tested("IS NOT NULL")
+    } else if let Some(test) = expr.downcast_ref::<InListExpr>() {
+        let not = if test.negated() { "NOT " } else { "" };
+        operand(test.expr()).tested(&format!("{not}IN ({})", list(print_all(test.list(), columns))))
+    } else if let Some(like) = expr.downcast_ref::<LikeExpr>() {
+        let not = if like.negated() { "NOT " } else { "" };
+        let symbol = format!("{not}{}", if like.case_insensitive() { "ILIKE" } else { "LIKE" });
+        operand(like.expr()).binary(&symbol, Precedence::Comparison, &operand(like.pattern()))
+    } else if let Some(case) = expr.downcast_ref::<CaseExpr>() {
+        print_case(case, columns)
+    } else if let Some(function) = expr.downcast_ref::<HigherOrderFunctionExpr>() {
+        Sql::call(names::function(function.name()), &print_all(function.args(), columns))
+    } else if let Some(lambda) = expr.downcast_ref::<LambdaExpr>() {
+        let parameters = list(lambda.params().iter().map(|name| names::stored(name)));
+        Sql::new(format!("lambda {parameters}: {}", operand(lambda.body())), Precedence::Or)
+    } else if let Some(variable) = expr.downcast_ref::<LambdaVariable>() {
+        names::stored(variable.name())
+    } else if let Some(column) = expr.downcast_ref::<UnKnownColumn>() {
+        names::stored(column.name())
+    } else if let Some(filter) = expr.downcast_ref::<DynamicFilterPhysicalExpr>() {
+        filter.current().map_or_else(|_| Sql::atom("true"), |current| operand(&current))
+    } else if expr.is::<ScalarSubqueryExpr>() {
+        Sql::atom("(scalar subquery)")
+    } else if expr.is::<KeyFilterExpr>() || expr.is::<HashTableLookupExpr>() {
+        match &print_all(expr.children(), columns)[..] {
+            [key] => key.tested("IN (join keys)"),
+            keys => Sql::call("", keys).tested("IN (join keys)"),
         }
-        None
-    })?;
-    args.push(&after[start..end]);
-    let args: Vec<String> = args.iter().map(|arg| as_operators(arg.trim())).collect();
-    let operator = match (name, &args[..]) {
-        (name, [arg])
-            if has_property(&format!("swath_{name}"), Property::HiddenInExplain)
-                && arg.contains(' ') =>
-        {
-            format!("({arg})")
+    } else {
+        // Such as the hash by which a partitioned join chooses its filter.
+        Sql::call("expression", &print_all(expr.children(), columns))
+    }
+}
+
+/// The expression that is left without the wrappers that only evaluate it in another way.
+pub(super) fn skip_wrappers(mut expr: &Expr) -> &Expr {
+    while crate::expr::is_wrapper(expr)
+        || expr.is::<AdaptiveFilterExpr>()
+        || expr.is::<CancelableExpr>()
+    {
+        expr = expr.children()[0];
+    }
+    expr
+}
+
+/// A cast to a dictionary changes only the encoding, for which SQL has no type.
+fn print_cast(keyword: &str, value: Sql, target: &DataType) -> Sql {
+    match target {
+        DataType::Dictionary(..) => value,
+        _ => Sql::cast(keyword, &value, &sql_type_name(target)),
+    }
+}
+
+fn print_case(case: &CaseExpr, columns: &[Sql]) -> Sql {
+    let mut words = vec!["CASE".to_string()];
+    words.extend(case.expr().map(|operand| print(operand, columns).to_string()));
+    for (condition, result) in case.when_then_expr() {
+        words.push(format!("WHEN {} THEN {}", print(condition, columns), print(result, columns)));
+    }
+    words.extend(case.else_expr().map(|result| format!("ELSE {}", print(result, columns))));
+    Sql::atom(words.join(" ") + " END")
+}
+
+fn describe_operator(operator: Operator) -> (String, Precedence) {
+    use Operator::*;
+    let (symbol, precedence) = match operator {
+        Or => ("OR", Precedence::Or),
+        And => ("AND", Precedence::And),
+        NotEq => ("<>", Precedence::Comparison),
+        LikeMatch => ("LIKE", Precedence::Comparison),
+        ILikeMatch => ("ILIKE", Precedence::Comparison),
+        NotLikeMatch => ("NOT LIKE", Precedence::Comparison),
+        NotILikeMatch => ("NOT ILIKE", Precedence::Comparison),
+        Eq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom => {
+            return (operator.to_string(), Precedence::Comparison);
         }
-        (name, [arg]) if has_property(&format!("swath_{name}"), Property::HiddenInExplain) => {
-            arg.clone()
-        }
-        ("cast" | "try_cast", [value, target, _]) => {
-            format!("{}({value} AS {})", name.to_uppercase(), target.trim_matches('\''))
-        }
-        ("only_value" | "decode_with_key", [value, _]) => value.clone(),
-        ("negative", [arg]) => format!("(- {arg})"),
-        (symbols, [first, others @ ..])
-            if symbols.len() == others.len() && symbols.chars().all(|c| "+-*".contains(c)) =>
-        {
-            let others =
-                symbols.chars().zip(others).map(|(symbol, arg)| format!(" {symbol} {arg}"));
-            format!("({first}{})", others.collect::<String>())
-        }
-        _ => return None,
+        Plus | Minus => return (operator.to_string(), Precedence::Sum),
+        Multiply | Divide | Modulo => return (operator.to_string(), Precedence::Product),
+        _ => return (operator.to_string(), Precedence::Other),
     };
-    Some((operator, &after[end + 1..]))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn internal_functions_are_shown_as_operators() {
-        for (text, shown) in [
-            ("swath_*(k@0, 2) > 3 AND b@1", "(k * 2) > 3 AND b"),
-            ("swath_+-(a@0, swath_negative(b@1), f(c, 2))", "(a + (- b) - f(c, 2))"),
-            ("swath_one_nan(x@0) > 5 OR swath_one_nan(x@0 / y@1) > 1", "x > 5 OR (x / y) > 1"),
-            ("swath_sort_key(l@0) <= swath_sort_key(m@2) AND b@1", "l <= m AND b"),
-            ("swath_keyed_greatest(l@0, swath_whole(b@1)) < 3", "greatest(l, b) < 3"),
-            ("a@0 = swath_+(b", "a = swath_+(b"),
-            ("swath_x(1, 2) swath_", "swath_x(1, 2) swath_"),
-        ] {
-            assert_eq!(to_sql(text), shown);
-        }
-    }
-
-    #[test]
-    fn plan_names_are_shown_as_sql() {
-        for (name, shown) in [
-            ("count(Int64(1))", "count(*)"),
-            (r#"t.a = Utf8("x") AND b@2 > Decimal128(Some(150),3,2)"#, "t.a = 'x' AND b > 1.50"),
-            ("CAST(a AS Int64) IS NOT NULL", "CAST(a AS Int64) IS NOT NULL"),
-            ("__swath_12.a = __scalar_sq_1.max(t.b)", "a = max(t.b)"),
-            ("count(alias1) + group_alias_0", "count(#distinct) + #key0"),
-            ("x ASC NULLS LAST, y DESC NULLS LAST", "x, y DESC"),
-            (
-                "sum(t.x) ORDER BY [t.y ASC NULLS LAST] RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW",
-                "sum(t.x) OVER (ORDER BY t.y)",
-            ),
-            (
-                "lag(x) PARTITION BY [a, b] ORDER BY [c DESC NULLS LAST] ROWS BETWEEN 1 PRECEDING AND CURRENT ROW > 1",
-                "lag(x) OVER (PARTITION BY a, b ORDER BY c DESC ROWS BETWEEN 1 PRECEDING AND CURRENT ROW) > 1",
-            ),
-            (
-                "sum(x) ORDER BY [y ASC NULLS LAST] ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
-                "sum(x) OVER (ORDER BY y ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING)",
-            ),
-            (
-                "count(*) ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
-                "count(*) OVER ()",
-            ),
-        ] {
-            assert_eq!(to_sql(name), shown);
-        }
-    }
+    (symbol.to_string(), precedence)
 }

@@ -1,15 +1,15 @@
-//! One-line descriptions of physical operators for EXPLAIN.
+//! Descriptions of physical operators, which all forms of EXPLAIN share.
 
-use std::collections::HashSet;
-use std::fmt::Write;
+use std::fmt;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::common::{JoinType, NullEquality};
 use datafusion::datasource::memory::MemorySourceConfig;
-use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::physical_plan::ParquetSource;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_expr::expressions::Literal;
+use datafusion::physical_expr::projection::ProjectionExpr;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::coop::CooperativeExec;
@@ -23,141 +23,251 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::partial_sort::PartialSortExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
-use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
-use swath_common::units::{format_bytes, format_count, format_counted};
-use swath_formats::file_bundle::scanned_files;
-use swath_formats::file_source::{FilePlan, SkippedRanges};
+use swath_common::units::{format_count, format_counted};
 use swath_plan::work_table::WorkTableScanExec;
 
-use super::expr;
+use super::columns::{
+    ColumnNames, as_aggregate, as_file_scan, is_unnest, window_calls, written_alias,
+};
+use super::expr::{Precedence, Sql, conjunction, list, order, print, print_all};
+use super::{call, scan};
 use crate::aggregate_cache::AggregateCacheExec;
 use crate::external_sort::{ExternalSortExec, SortedMergeExec};
-use crate::hash_aggregate::{AggregatePhaseExec, HashAggregateExec, PartialHashAggregateExec};
+use crate::hash_aggregate::HashAggregateExec;
 use crate::hash_join::SharedHashJoinExec;
 use crate::loop_join::LoopJoinExec;
 use crate::ordered_coalesce::MorselExec;
 use crate::parquet_scan::count_fallback_files;
+use crate::partitioned_top_n::PartitionedTopNExec;
 use crate::property_barrier::PropertyBarrierExec;
-use crate::range_join::{JoinSpec, RangeJoinExec};
+use crate::range_join::RangeJoinExec;
 use crate::recursive_cte::RecursiveCteExec;
 use crate::shared_subplan::SharedSubplanExec;
-use crate::stage_graph::Scan;
 use crate::window::HashWindowExec;
 
-/// How DataFusion displays a dynamic filter that has not been set yet.
-const EMPTY_DYNAMIC_FILTER: &str = "DynamicFilter [ empty ]";
-/// Filters are truncated, because the key list of a join's dynamic filter can be long.
-const FILTER_CHARS_MAX: usize = 160;
+type Plan = Arc<dyn ExecutionPlan>;
 
-/// Describes an operator in one line.
-pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
-    let (title, details) = if let Some(scan) = plan.downcast_ref::<DataSourceExec>() {
-        if let Some(config) = scan.data_source().downcast_ref::<FileScanConfig>() {
-            return describe_scan(config);
-        }
-        let Some(table) = scan.data_source().downcast_ref::<MemorySourceConfig>() else {
-            return describe_other(plan);
-        };
-        let batches = table.partitions().iter().flatten();
-        let row_count: usize = batches.map(RecordBatch::num_rows).sum();
-        let schema = plan.schema();
-        let columns = expr::list(schema.fields().iter().map(|field| field.name()));
-        (
-            "Scan memory".into(),
-            format!("{}; columns {columns}", format_counted(row_count as u64, "row")),
-        )
-    } else if let Some(reuse) = plan.downcast_ref::<AggregateCacheExec>() {
-        return describe_aggregate_cache(reuse);
-    } else if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() {
-        return format!("Shared subplan {}, computed once", shared.id());
-    } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
-        return describe_aggregate(aggregate, mode_name(aggregate));
-    } else if let Some(groups) = plan.downcast_ref::<HashAggregateExec>() {
-        let mode = if groups.exchange().is_some() { "final" } else { "single" };
-        let top = groups.top_count_limit().map(|limit| format!(", top {limit} by count"));
-        return describe_aggregate(groups.aggregate(), mode) + top.as_deref().unwrap_or("");
-    } else if let Some(phase) = plan.downcast_ref::<AggregatePhaseExec>() {
-        return describe_aggregate(phase.aggregate(), mode_name(phase.aggregate()));
-    } else if let Some(groups) = plan.downcast_ref::<PartialHashAggregateExec>() {
-        return describe_aggregate(groups.aggregate(), "partial");
+/// What an operator does. It displays as one line.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Description {
+    pub heading: String,
+    /// Further facts, which a list of stages shows below the heading.
+    pub details: Vec<String>,
+}
+
+impl Description {
+    pub(super) fn new(title: &str, subject: &str) -> Self {
+        let heading = if subject.is_empty() { title.into() } else { format!("{title}: {subject}") };
+        Description { heading, details: Vec::new() }
+    }
+}
+
+impl fmt::Display for Description {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.heading)?;
+        self.details.iter().try_for_each(|detail| write!(f, "; {detail}"))
+    }
+}
+
+pub(super) fn describe(plan: &Plan, names: &ColumnNames) -> Description {
+    if let Some(config) = as_file_scan(plan) {
+        return scan::describe(config);
+    }
+    let memory = plan.downcast_ref::<DataSourceExec>();
+    if let Some(table) = memory.and_then(|it| it.data_source().downcast_ref::<MemorySourceConfig>())
+    {
+        let row_count = table.partitions().iter().flatten().map(RecordBatch::num_rows).sum();
+        let mut description = Description::new("Scan memory", &show_rows(row_count));
+        description.details.push(scan::describe_columns(&names.of(plan)));
+        return description;
+    }
+    let (title, subject) = describe_join(plan, names)
+        .or_else(|| describe_computation(plan, names))
+        .or_else(|| describe_flow(plan, names))
+        .unwrap_or_else(|| describe_other(plan, names));
+    Description::new(&title, &subject)
+}
+
+/// The title and the subject of an operator that evaluates expressions over one input.
+fn describe_computation(plan: &Plan, names: &ColumnNames) -> Option<(String, String)> {
+    let input = names.of_input(plan);
+    let top = || plan.fetch().map(|count| format!(", top {count}")).unwrap_or_default();
+    Some(if let Some(aggregate) = as_aggregate(plan) {
+        describe_aggregate(plan, aggregate, names)
+    } else if let Some(cache) = plan.downcast_ref::<AggregateCacheExec>() {
+        ("Aggregate cache".into(), describe_aggregate_cache(cache, names))
+    } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
+        let limit = filter.fetch().map(|count| format!(", limit {count}")).unwrap_or_default();
+        ("Filter".into(), format!("{}{limit}", print(filter.predicate(), &input)))
+    } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+        ("Project".into(), list(projection.expr().iter().map(|item| describe_item(item, &input))))
+    } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
+        ("Sort".into(), order(sort.expr(), &input) + &top())
+    } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
+        ("Sort".into(), order(sort.order(), &input) + &top())
+    } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {
+        ("Partial sort".into(), order(sort.expr(), &input))
+    } else if let Some(top_n) = plan.downcast_ref::<PartitionedTopNExec>() {
+        let keys = list(print_all(&top_n.keys, &input));
+        top_n.describe(&order([&top_n.order], &input), &keys)
+    } else if let calls @ [_, ..] = window_calls(plan) {
+        let is_hashed = plan.downcast_ref::<HashWindowExec>().is_some_and(|it| !it.is_streaming());
+        let calls = list(calls.iter().map(|window| call::window(window.as_ref(), &input)));
+        (if is_hashed { "Hash window" } else { "Window" }.into(), calls)
+    } else {
+        return None;
+    })
+}
+
+/// The same for an operator that only passes on, drops or generates rows.
+fn describe_flow(plan: &Plan, names: &ColumnNames) -> Option<(String, String)> {
+    let input = names.of_input(plan);
+    let (title, subject) = if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() {
+        return Some((format!("Shared subplan {}, computed once", shared.id()), String::new()));
     } else if let Some(exchange) = plan.downcast_ref::<RepartitionExec>() {
-        return describe_exchange(exchange.partitioning());
+        ("Exchange", describe_exchange(exchange.partitioning(), &input))
     } else if plan.is::<MorselExec>() {
         let task_count = plan.output_partitioning().partition_count();
-        return describe_exchange(&Partitioning::RoundRobinBatch(task_count));
-    } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-        let first = filter.fetch().map_or_else(String::new, |count| format!(", limit {count}"));
-        ("Filter".into(), expr::to_sql(&filter.predicate().to_string()) + &first)
-    } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
-        let columns =
-            projection.expr().iter().map(|item| match item.alias.starts_with("__common") {
-                true => format!("{} AS {}", item.expr, item.alias),
-                false => item.alias.clone(),
-            });
-        ("Project".into(), expr::list(columns))
-    } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
-        let top = sort.fetch().map_or_else(String::new, |count| format!(", top {count}"));
-        ("Sort".into(), expr::order(sort.expr()) + &top)
-    } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
-        let top = plan.fetch().map_or_else(String::new, |count| format!(", top {count}"));
-        ("Sort".into(), expr::order(sort.order()) + &top)
-    } else if let Some(sort) = plan.downcast_ref::<PartialSortExec>() {
-        ("Partial sort".into(), expr::order(sort.expr()))
+        ("Exchange", describe_exchange(&Partitioning::RoundRobinBatch(task_count), &input))
     } else if let Some(merge) = SortedMergeExec::original(plan) {
-        ("Sort-preserving merge".into(), expr::order(merge.expr()))
-    } else if let Some(join) = SharedHashJoinExec::original(plan) {
-        (
-            format!("Hash join ({})", join.join_type()),
-            format_join_condition(join.on(), join.filter()),
-        )
-    } else if let Some(join) = plan.downcast_ref::<LoopJoinExec>() {
-        return describe(join.original());
-    } else if let Some(join) = plan.downcast_ref::<RangeJoinExec>() {
-        describe_range_join("Range join", join.spec())
-    } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
-        (
-            format!("Nested loop join ({})", join.join_type()),
-            format_join_condition(&[], join.filter()),
-        )
-    } else if let Some(window) = plan.downcast_ref::<BoundedWindowAggExec>() {
-        ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
-    } else if let Some(window) = plan.downcast_ref::<WindowAggExec>() {
-        ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
-    } else if let Some(window) = plan.downcast_ref::<HashWindowExec>() {
-        let name = if window.is_streaming() { "Window" } else { "Hash window" };
-        (name.into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
+        ("Sort-preserving merge", order(merge.expr(), &input))
     } else if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
-        let skipped = Some(limit.skip()).filter(|count| *count > 0);
-        let parts = [limit.fetch().map(show_rows), skipped.map(|count| format!("offset {count}"))];
-        ("Limit".into(), parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+        let offset = (limit.skip() > 0).then(|| format!("offset {}", limit.skip()));
+        ("Limit", list(limit.fetch().map(show_rows).into_iter().chain(offset)))
     } else if let Some(limit) = plan.downcast_ref::<LocalLimitExec>() {
-        ("Limit".into(), format!("{} per task", show_rows(limit.fetch())))
+        ("Limit", format!("{} per task", show_rows(limit.fetch())))
     } else if let Some(gather) = plan.downcast_ref::<CoalescePartitionsExec>() {
-        ("Gather".into(), gather.fetch().map(show_rows).unwrap_or_default())
+        ("Gather", gather.fetch().map(show_rows).unwrap_or_default())
     } else if let Some(series) = plan.downcast_ref::<LazyMemoryExec>() {
         let generators = series.generators().iter();
         let strings = generators.map(|generator| generator.read().to_string());
         let bare = |text: String| text.split(", batch_size").next().unwrap_or_default().to_string();
-        ("Generate".into(), strings.map(bare).collect::<Vec<_>>().join("; "))
+        ("Generate", strings.map(bare).collect::<Vec<_>>().join("; "))
     } else if let Some(cte) = plan.downcast_ref::<RecursiveCteExec>() {
-        ("Recursive CTE".into(), cte.cte_name().to_string())
-    } else if let Some(work_table) = plan.downcast_ref::<WorkTableScanExec>() {
-        ("Recursive CTE work table".into(), work_table.cte_name().to_string())
+        ("Recursive CTE", cte.cte_name().to_string())
     } else {
-        return describe_other(plan);
+        ("Recursive CTE work table", plan.downcast_ref::<WorkTableScanExec>()?.cte_name().into())
     };
-    if details.is_empty() { title } else { format!("{title}: {details}") }
+    Some((title.into(), subject))
+}
+
+/// The operators that have only a name. Those of other crates describe themselves.
+fn describe_other(plan: &Plan, names: &ColumnNames) -> (String, String) {
+    let title = match plan.name() {
+        "UnionExec" | "InterleaveExec" => "Union",
+        "PlaceholderRowExec" => "Single row",
+        "EmptyExec" => "Empty result",
+        _ if is_unnest(plan) => "Unnest",
+        "SpoolScanExec" => return ("Scan memory".into(), scan::describe_columns(&names.of(plan))),
+        "UnpivotExec" => "Unpivot",
+        "CrossJoinExec" => "Cross join",
+        "ScalarSubqueryExec" => "Scalar subqueries",
+        _ => {
+            let text = DisplayableExecutionPlan::new(plan.as_ref()).one_line().to_string();
+            return (text.trim_end().replacen("Exec", "", 1), String::new());
+        }
+    };
+    (title.into(), String::new())
+}
+
+fn describe_item(item: &ProjectionExpr, input: &[Sql]) -> String {
+    let value = print(&item.expr, input);
+    match written_alias(item) {
+        Some(alias) if alias != value => format!("{value} AS {alias}"),
+        _ => value.to_string(),
+    }
+}
+
+fn describe_join(plan: &Plan, names: &ColumnNames) -> Option<(String, String)> {
+    let describe = |name: &str,
+                    join_type: JoinType,
+                    on: JoinOnRef<'_>,
+                    nulls: NullEquality,
+                    filter: Option<&JoinFilter>| {
+        let [left, right] = [0, 1].map(|idx| names.of(plan.children()[idx]));
+        let equals = match nulls {
+            NullEquality::NullEqualsNothing => "=",
+            NullEquality::NullEqualsNull => "IS NOT DISTINCT FROM",
+        };
+        // A join without keys may run on a constant one.
+        let keys = on.iter().filter(|(one, other)| !(one.is::<Literal>() && one.eq(other)));
+        let keys = keys.map(|(one, other)| {
+            print(one, &left).binary(equals, Precedence::Comparison, &print(other, &right))
+        });
+        let filter =
+            filter.map(|it| print(it.expression(), &names.of_join(plan, it.column_indices())));
+        (format!("{name} ({join_type})"), list(conjunction(keys.chain(filter))))
+    };
+    if let Some(spec) = plan.downcast_ref().map(RangeJoinExec::spec) {
+        let filter = Some(&spec.filter);
+        return Some(describe("Range join", spec.join_type, &spec.on, spec.null_equality, filter));
+    }
+    let original = plan.downcast_ref().map_or(plan, LoopJoinExec::original);
+    if let Some(join) = SharedHashJoinExec::original(original) {
+        let nulls = join.null_equality();
+        return Some(describe("Hash join", join.join_type, join.on(), nulls, join.filter()));
+    }
+    if let Some(join) = original.downcast_ref::<NestedLoopJoinExec>() {
+        let nulls = NullEquality::NullEqualsNothing;
+        return Some(describe("Nested loop join", *join.join_type(), &[], nulls, join.filter()));
+    }
+    plan.is::<LoopJoinExec>().then(|| describe_other(original, names))
+}
+
+fn describe_aggregate(
+    plan: &Plan,
+    aggregate: &AggregateExec,
+    names: &ColumnNames,
+) -> (String, String) {
+    let ours = plan.downcast_ref::<HashAggregateExec>();
+    let mode = match aggregate.mode() {
+        _ if ours.is_some_and(|ours| ours.exchange().is_none()) => "single",
+        AggregateMode::Partial => "partial",
+        AggregateMode::Final | AggregateMode::FinalPartitioned => "final",
+        AggregateMode::Single | AggregateMode::SinglePartitioned => "single",
+        AggregateMode::PartialReduce => "partial reduce",
+    };
+    let (keys, calls) = names.keys_and_calls(aggregate);
+    let mut subject = if calls.is_empty() { "distinct".to_string() } else { list(calls) };
+    if !keys.is_empty() {
+        subject += &format!(" by {}", list(keys));
+    }
+    if let Some(limit) = ours.and_then(HashAggregateExec::top_count_limit) {
+        subject += &format!(", top {limit} by count");
+    }
+    (format!("Aggregate ({mode})"), subject)
+}
+
+/// Describes the partial aggregate that is cached per file, and how many files were cache hits.
+fn describe_aggregate_cache(cache: &AggregateCacheExec, names: &ColumnNames) -> String {
+    let aggregate = describe(&cache.template(), names);
+    let files = format_count(cache.file_count() as u64);
+    match cache.reused_count() {
+        0 => format!("{aggregate} over {files} files"),
+        count => format!("{aggregate} over {files} files, {} cached", format_count(count as u64)),
+    }
+}
+
+pub(super) fn describe_exchange(partitioning: &Partitioning, columns: &[Sql]) -> String {
+    match partitioning {
+        Partitioning::Hash(keys, count) => {
+            format!("hash({}) into {count} tasks", list(print_all(keys, columns)))
+        }
+        other => format!("round robin into {} tasks", other.partition_count()),
+    }
+}
+
+fn show_rows(count: usize) -> String {
+    format_counted(count as u64, "row")
 }
 
 /// The mark of an operator that is DataFusion's, or that leaves some files to DataFusion's scan.
-pub(super) fn fallback_mark(plan: &Arc<dyn ExecutionPlan>) -> String {
+pub(super) fn fallback_mark(plan: &Plan) -> String {
     if is_fallback(plan) {
         return " [fallback]".into();
     }
-    let scan = plan.downcast_ref::<DataSourceExec>();
-    let config = scan.and_then(|scan| scan.data_source().downcast_ref::<FileScanConfig>());
-    file_fallback_mark(config.map_or(0, count_fallback_files))
+    file_fallback_mark(as_file_scan(plan).map_or(0, count_fallback_files))
 }
 
 pub(super) fn file_fallback_mark(file_count: usize) -> String {
@@ -169,7 +279,7 @@ pub(super) fn file_fallback_mark(file_count: usize) -> String {
 
 /// Whether this is DataFusion's operator for work that ours usually does. An aggregate without
 /// groups does not count.
-fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
+fn is_fallback(plan: &Plan) -> bool {
     const NAMES: [&str; 7] = [
         "BoundedWindowAggExec",
         "CrossJoinExec",
@@ -189,198 +299,13 @@ fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
             .is_some_and(|scan| scan.downcast_to_file_source::<ParquetSource>().is_some())
 }
 
-/// Describes the operators that have only a name, and falls back to DataFusion's display for
-/// unknown ones.
-fn describe_other(plan: &Arc<dyn ExecutionPlan>) -> String {
-    match plan.name() {
-        "UnionExec" | "InterleaveExec" => "Union".into(),
-        "PlaceholderRowExec" => "Single row".into(),
-        "EmptyExec" => "Empty result".into(),
-        "UnnestExec" | "ListUnnestExec" => "Unnest".into(),
-        "SpoolScanExec" => {
-            let schema = plan.schema();
-            let columns = expr::list(schema.fields().iter().map(|field| field.name()));
-            format!("Scan memory: columns {columns}")
-        }
-        "UnpivotExec" => "Unpivot".into(),
-        "CrossJoinExec" => "Cross join".into(),
-        "ScalarSubqueryExec" => "Scalar subqueries".into(),
-        _ => {
-            let text = DisplayableExecutionPlan::new(plan.as_ref()).one_line().to_string();
-            expr::to_sql(text.trim_end()).replacen("Exec", "", 1)
-        }
-    }
-}
-
 /// Skips the wrapper operators that pass their rows through unchanged.
-pub(crate) fn skip_wrappers(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
+pub(super) fn skip_wrappers(plan: &Plan) -> &Plan {
     let is_wrapper = plan.is::<PropertyBarrierExec>()
         || plan.is::<CooperativeExec>()
         || plan.is::<MorselExec>() && MorselExec::batch_input(plan).is_none();
     match plan.children()[..] {
         [input] if is_wrapper => skip_wrappers(input),
         _ => plan,
-    }
-}
-
-fn describe_range_join(name: &str, spec: &JoinSpec) -> (String, String) {
-    (format!("{name} ({})", spec.join_type), format_join_condition(&spec.on, Some(&spec.filter)))
-}
-
-fn format_join_condition(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {
-    // A join without keys may run on a constant one.
-    let keys = on.iter().filter(|(left, right)| !(left.is::<Literal>() && left.eq(right)));
-    let keys = keys.map(|(left, right)| format!("{left} = {right}"));
-    let conditions = keys.chain(filter.map(|filter| filter.expression().to_string()));
-    conditions.map(|text| expr::to_sql(&text)).collect::<Vec<_>>().join(" and ")
-}
-
-fn show_rows(count: usize) -> String {
-    format_counted(count as u64, "row")
-}
-
-/// Describes the partial aggregate that is cached per file, and how many files were cache hits.
-fn describe_aggregate_cache(reuse: &AggregateCacheExec) -> String {
-    let aggregate = describe(&reuse.template());
-    let files = format_count(reuse.file_count() as u64);
-    match reuse.reused_count() {
-        0 => format!("Aggregate cache: {aggregate} over {files} files"),
-        count => {
-            let count = format_count(count as u64);
-            format!("Aggregate cache: {aggregate} over {files} files, {count} cached")
-        }
-    }
-}
-
-pub(crate) fn describe_exchange(partitioning: &Partitioning) -> String {
-    match partitioning {
-        Partitioning::Hash(keys, count) => {
-            format!("Exchange: hash({}) into {count} tasks", expr::list(keys))
-        }
-        other => format!("Exchange: round robin into {} tasks", other.partition_count()),
-    }
-}
-
-fn mode_name(aggregate: &AggregateExec) -> &'static str {
-    match aggregate.mode() {
-        AggregateMode::Partial => "partial",
-        AggregateMode::Final | AggregateMode::FinalPartitioned => "final",
-        AggregateMode::Single | AggregateMode::SinglePartitioned => "single",
-        AggregateMode::PartialReduce => "partial reduce",
-    }
-}
-
-fn describe_aggregate(aggregate: &AggregateExec, mode: &str) -> String {
-    let values: Vec<_> =
-        aggregate.aggr_expr().iter().map(|expr| expr::to_sql(expr.name())).collect();
-    let keys: Vec<_> = aggregate
-        .group_expr()
-        .expr()
-        .iter()
-        .map(|(expr, name)| {
-            let name = expr::to_sql(name);
-            match expr::to_sql(&expr.to_string()) {
-                // An internal alias is defined once, at the operator that creates it.
-                expr if name.starts_with('#') && expr != name => format!("{expr} AS {name}"),
-                _ => name,
-            }
-        })
-        .collect();
-    let values = if values.is_empty() { "distinct".to_string() } else { values.join(", ") };
-    if keys.is_empty() {
-        return format!("Aggregate ({mode}): {values}");
-    }
-    format!("Aggregate ({mode}): {values} by {}", keys.join(", "))
-}
-
-/// Summarizes the files and columns that a scan reads.
-pub(crate) fn summarize_scan(config: &FileScanConfig) -> Scan {
-    let files = config.file_groups.iter().flat_map(|group| group.files());
-    let plans = scanned_files(config).filter_map(|file| {
-        file.extension::<FilePlan>().map(|plan| (Arc::clone(&plan.file), plan.dataset_file_count))
-    });
-    let plans = Vec::from_iter(plans);
-    let names: HashSet<&str> = plans.iter().map(|(file, _)| file.name.as_str()).collect();
-    let show =
-        |name: &str| if name.starts_with("__swath_") { expr::to_sql(name) } else { name.into() };
-    let columns = match config.projected_schema() {
-        Ok(schema) => schema.fields().iter().map(|field| show(field.name())).collect(),
-        Err(_) => Vec::new(),
-    };
-    Scan {
-        format: config.file_source().file_type().to_string(),
-        location: common_directory(&names),
-        file_count: names.len(),
-        file_total: plans.iter().map(|(_, count)| *count).max().unwrap_or(0),
-        len_bytes: files.map(|file| file.effective_size()).sum(),
-        columns,
-    }
-}
-
-/// The name of the only file, or the directory that contains all files.
-fn common_directory(names: &HashSet<&str>) -> String {
-    let mut names = names.iter();
-    let first = names.next().copied().unwrap_or_default();
-    let shared = names.fold(first, |shared, name| {
-        let same = shared.bytes().zip(name.bytes()).take_while(|(one, other)| one == other);
-        let slash = same.enumerate().filter(|(_, (byte, _))| *byte == b'/').last();
-        slash.map_or("", |(end, _)| &shared[..=end])
-    });
-    shared.to_string()
-}
-
-/// The number of byte ranges that zone maps have pruned, and the total.
-fn skipped_ranges(config: &FileScanConfig) -> SkippedRanges {
-    let mut names = HashSet::new();
-    let mut sum = SkippedRanges::default();
-    for file in config.file_groups.iter().flat_map(|group| group.files()) {
-        if let Some(plan) = file.extension::<FilePlan>()
-            && names.insert(plan.file.name.as_str())
-        {
-            sum.count += plan.skipped_ranges.count;
-            sum.total += plan.skipped_ranges.total;
-        }
-    }
-    sum
-}
-
-fn describe_scan(config: &FileScanConfig) -> String {
-    let scan = summarize_scan(config);
-    let columns =
-        if scan.columns.is_empty() { "none".to_string() } else { scan.columns.join(", ") };
-    let mut text = format!(
-        "Scan {} {}: {} of {}, {} in {}; columns {columns}",
-        scan.format,
-        scan.location,
-        format_count(scan.file_count as u64),
-        format_counted(scan.file_total as u64, "file"),
-        format_bytes(scan.len_bytes),
-        format_counted(config.file_groups.len() as u64, "task"),
-    );
-    let skipped = skipped_ranges(config);
-    if skipped.count > 0 {
-        let _ =
-            write!(text, "; {} of {} ranges skipped by zone maps", skipped.count, skipped.total);
-    }
-    if let Some(filter) = config.file_source().filter() {
-        let filter = filter.to_string();
-        // The dynamic filter of a join or a sort has no value before execution.
-        if filter != EMPTY_DYNAMIC_FILTER {
-            let _ = write!(text, "; filter {}", shorten(&expr::to_sql(&filter)));
-        }
-    }
-    if let Some(limit) = config.limit {
-        let _ = write!(text, "; limit {limit}");
-    }
-    if let Some(Partitioning::Hash(keys, _)) = &config.output_partitioning {
-        let _ = write!(text, "; partitioned by {}", expr::list(keys));
-    }
-    text
-}
-
-fn shorten(text: &str) -> String {
-    match text.char_indices().nth(FILTER_CHARS_MAX) {
-        Some((end, _)) => format!("{} ...", &text[..end]),
-        None => text.to_string(),
     }
 }

@@ -18,7 +18,7 @@ pub(crate) fn cancelable(inner: &Expr, bounds: &Bounds) -> Expr {
 }
 
 #[derive(Debug)]
-struct CancelableExpr {
+pub(crate) struct CancelableExpr {
     inner: Expr,
     bounds: Bounds,
 }

@@ -145,12 +145,8 @@ impl Aggregation {
         self.count_bound.as_ref().map(|bound| &bound.deferred)
     }
 
-    fn evaluate_input(
-        &self,
-        input: SendableRecordBatchStream,
-        metrics: &BaselineMetrics,
-    ) -> RowStream {
-        let input = Input::new(&self.context.spec, input, metrics.elapsed_compute().clone());
+    fn evaluate_input(&self, input: SendableRecordBatchStream) -> RowStream {
+        let input = Input::new(&self.context.spec, input);
         let next = |mut input: Input| async move {
             let rows = input.next_rows().await.transpose()?;
             Some((rows, input))
@@ -165,9 +161,8 @@ impl Aggregation {
         input: SendableRecordBatchStream,
         metrics: BaselineMetrics,
     ) -> Result<()> {
-        let input = self.evaluate_input(input, &metrics);
+        let input = self.evaluate_input(input);
         let table = self.aggregate_input(input_partition, input, &metrics).await?;
-        let _timer = metrics.elapsed_compute().timer();
         metrics.record_output(self.hand_over(table)?);
         Ok(())
     }
@@ -179,14 +174,14 @@ impl Aggregation {
         metrics: BaselineMetrics,
         schema: SchemaRef,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let input = self.evaluate_input(input, &metrics);
+        let input = self.evaluate_input(input);
         let table = self.aggregate_input(0, input, &metrics.intermediate()).await?;
         let has_all_groups = !self.is_spilling() && self.shared.lock().is_none();
         let batches = if has_all_groups {
             table.into_results(&schema, self.context.batch_size)?
         } else {
             self.hand_over(table)?;
-            self.aggregate_deferred().await?;
+            self.aggregate_deferred(metrics.elapsed_compute()).await?;
             self.finalize_output(&self.finish_input()?, 0, &schema)?
         };
         let batches = self.drop_incomplete_groups(batches);

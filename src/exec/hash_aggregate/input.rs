@@ -11,7 +11,6 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::aggregates::PhysicalGroupBy;
-use datafusion::physical_plan::metrics::Time;
 use futures::stream::Fuse;
 use futures::{StreamExt, TryStreamExt};
 
@@ -62,20 +61,15 @@ impl GroupingSet {
 pub(super) struct Input {
     spec: Arc<GroupingSpec>,
     batches: Fuse<SendableRecordBatchStream>,
-    compute_time: Time,
     /// The rows that are being repeated, and the index of their next set.
     repeated: Option<(Rows, usize)>,
     has_rows: bool,
 }
 
 impl Input {
-    pub(super) fn new(
-        spec: &Arc<GroupingSpec>,
-        batches: SendableRecordBatchStream,
-        compute_time: Time,
-    ) -> Self {
+    pub(super) fn new(spec: &Arc<GroupingSpec>, batches: SendableRecordBatchStream) -> Self {
         let (spec, batches) = (Arc::clone(spec), batches.fuse());
-        Input { spec, batches, compute_time, repeated: None, has_rows: false }
+        Input { spec, batches, repeated: None, has_rows: false }
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -91,7 +85,6 @@ impl Input {
                 return Ok(None);
             }
             let batch = self.batches.try_next().await?;
-            let _timer = self.compute_time.timer();
             let rows = match batch {
                 Some(batch) if self.spec.sets.is_empty() => {
                     return self.spec.evaluate(&batch).map(Some);

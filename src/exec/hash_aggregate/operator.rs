@@ -11,7 +11,7 @@ use datafusion::physical_expr::{Partitioning, PhysicalExpr};
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::metrics::{
-    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet, SpillMetrics,
 };
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -30,6 +30,7 @@ use super::spill::SpillContext;
 use super::top_counts::TopCounts;
 use super::top_keys::{KeyBound, TopKeys};
 use super::{Plan, with_new_input};
+use crate::own_time::{excluded, timed};
 use crate::shared_subplan;
 
 /// The DataFusion operators that a [`HashAggregateExec`] replaces. They still supply its
@@ -227,21 +228,23 @@ impl HashAggregateExec {
     ) -> Result<Execution> {
         let aggregation = self.new_aggregation(0, output_count, context)?;
         let spawn_input = |partition: usize| {
-            let input = partial_exec.input.execute(partition, Arc::clone(context))?;
+            let input = excluded(partial_exec.input.execute(partition, Arc::clone(context))?);
             let metrics = BaselineMetrics::new(&partial_exec.metrics, partition);
             let aggregation = Arc::clone(&aggregation);
-            Ok(SpawnedTask::spawn(async move {
-                aggregation.run_input_partition(partition, input, metrics).await
-            }))
+            let time = metrics.elapsed_compute().clone();
+            let run =
+                async move { aggregation.run_input_partition(partition, input, metrics).await };
+            Ok(SpawnedTask::spawn(timed(run, &time)))
         };
         let input_count = partial_exec.input.output_partitioning().partition_count();
         let tasks = (0..input_count).map(spawn_input).collect::<Result<Vec<_>>>()?;
         let shared_aggregation = Arc::clone(&aggregation);
+        let time = MetricBuilder::new(&self.metrics).elapsed_compute(0);
         let input_result = async move {
             for task in tasks {
                 shared_subplan::finished(task).await?;
             }
-            shared_aggregation.aggregate_deferred().await?;
+            shared_aggregation.aggregate_deferred(&time).await?;
             shared_aggregation.finish_input().map(Arc::new)
         };
         let input_result = input_result.map_err(Arc::new).boxed().shared();
@@ -384,13 +387,12 @@ impl ExecutionPlan for HashAggregateExec {
         let schema = self.schema();
         let output_schema = Arc::clone(&schema);
         let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let time = metrics.elapsed_compute().clone();
         let Some(partial_exec) = self.input.downcast_ref::<PartialHashAggregateExec>() else {
-            let input = self.input.execute(partition, Arc::clone(&context))?;
+            let input = excluded(self.input.execute(partition, Arc::clone(&context))?);
             let aggregation = self.new_aggregation(partition, 1, &context)?;
-            let batches = aggregation
-                .run_single_partition(input, metrics, output_schema)
-                .try_flatten_stream()
-                .boxed();
+            let batches = aggregation.run_single_partition(input, metrics, output_schema);
+            let batches = timed(batches.try_flatten_stream(), &time).boxed();
             return Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(schema, batches))));
         };
         let Execution { aggregation, input_result } =
@@ -404,8 +406,8 @@ impl ExecutionPlan for HashAggregateExec {
             )?);
             Ok(batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())))
         };
-        let batches = RecordBatchStreamAdapter::new(schema, batches.try_flatten_stream().boxed());
-        Ok(Box::pin(cooperative(batches)))
+        let batches = timed(batches.try_flatten_stream(), &time).boxed();
+        Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(schema, batches))))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

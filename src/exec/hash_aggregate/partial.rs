@@ -9,7 +9,6 @@ use datafusion::common::{DataFusionError, Result};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt, TryStreamExt};
 use swath_functions::registry::{Property, has_property};
@@ -21,6 +20,7 @@ use super::planning::supports_table;
 use super::spec::GroupingSpec;
 use super::table::Table;
 use crate::YieldTimer;
+use crate::own_time::excluded;
 
 /// With fewer groups, it is too early to judge whether pre-aggregation reduces the rows.
 const BYPASS_GROUPS_MIN: usize = 1 << 17;
@@ -54,7 +54,7 @@ pub(super) fn execute_partial(
     let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
     let memory = Arc::new(consumer.register(context.memory_pool()));
     let batch_size = context.session_config().batch_size();
-    let input = Input::new(&spec, partial.input().execute(partition, context)?, Time::new());
+    let input = Input::new(&spec, excluded(partial.input().execute(partition, context)?));
     let may_bypass = may_bypass
         && partial.aggr_expr().iter().all(|call| {
             !call.is_distinct() && has_property(call.fun().name(), Property::OrderInsensitive)

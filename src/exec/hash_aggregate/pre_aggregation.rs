@@ -135,7 +135,6 @@ impl Aggregation {
         let mut bucket_counts = BucketCounts::default();
         while let Some(mut rows) = self.next_rows(&mut input).await? {
             yield_timer.rest().await;
-            let _timer = metrics.elapsed_compute().timer();
             if let Some(bound) = &self.bound {
                 rows = bound.filter_rows(rows, table.groups.len())?;
                 if rows.len() == 0 {
@@ -231,7 +230,6 @@ impl Aggregation {
                 self.spill_shared()?;
             }
         }
-        let _timer = metrics.elapsed_compute().timer();
         self.partition_rows(input_partition, &mut pending, &mut yield_timer).await?;
         if let Some(deferred) = self.deferred() {
             deferred.add_counts(bucket_counts);

@@ -23,6 +23,7 @@ use super::partitioning::KeyHasher;
 use super::spec::GroupingSpec;
 use super::spill::{self, SpillContext};
 use super::{Plan, merges_states, planning, ungrouped, with_new_input};
+use crate::own_time::{excluded, timed};
 use crate::phase;
 
 /// Runs one `AggregateExec` with our tables and spill files.
@@ -103,7 +104,7 @@ impl ExecutionPlan for AggregatePhaseExec {
             let metrics = SpillMetrics::new(&self.metrics, partition);
             let context =
                 Arc::new(SpillContext::new(Arc::new(self.spec()?), &task_context, metrics));
-            let input = aggregate.input().execute(partition, task_context)?;
+            let input = excluded(aggregate.input().execute(partition, task_context)?);
             match has_keys {
                 true if planning::supports_shared_tables(&aggregate) => {
                     let metrics = BaselineMetrics::new(&self.metrics, partition).intermediate();
@@ -121,7 +122,8 @@ impl ExecutionPlan for AggregatePhaseExec {
             }
         };
         let metrics = BaselineMetrics::new(&self.metrics, partition);
-        let batches = batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
+        let batches = timed(batches, metrics.elapsed_compute())
+            .inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
         Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(self.schema(), batches.boxed()))))
     }
 

@@ -17,7 +17,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::metrics::{SpillMetrics, Time};
+use datafusion::physical_plan::metrics::SpillMetrics;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use swath_functions::aggregate::grouped;
@@ -189,7 +189,7 @@ pub(super) async fn aggregate_in_order(
     let (mut table, mut yield_timer) =
         (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
     let mut spilled = LowMemoryMode::is_on(&context.task_context).then(SpillWriter::for_one_output);
-    let mut input = Input::new(&context.spec, input, Time::new());
+    let mut input = Input::new(&context.spec, input);
     while let Some(rows) = input.next_rows().await? {
         yield_timer.rest().await;
         table.groups.update(&rows)?;

@@ -17,12 +17,13 @@ use datafusion::common::Result;
 use datafusion::common::cast::as_int64_array;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet};
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, Time};
 use futures::StreamExt;
 
 use super::deferred_rows::{DeferredBatch, DeferredRows, nth_largest, select_buckets};
 use super::driver::Aggregation;
 use super::table_keys::TableKeys;
+use crate::own_time::timed;
 use crate::shared_subplan;
 
 /// With a larger N, too many buckets reach the threshold.
@@ -98,7 +99,7 @@ fn find_reaching(counts: &[u32], threshold: u32) -> BooleanBuffer {
 
 impl Aggregation {
     /// Aggregates the deferred rows that are needed. All local tables must have been handed over.
-    pub(super) async fn aggregate_deferred(self: &Arc<Self>) -> Result<()> {
+    pub(super) async fn aggregate_deferred(self: &Arc<Self>, time: &Time) -> Result<()> {
         let Some(bound) = &self.count_bound else { return Ok(()) };
         let was_open = bound.deferred.close();
         let (batches, mut counts) = bound.deferred.take_all();
@@ -106,18 +107,20 @@ impl Aggregation {
             return Ok(());
         }
         if !was_open {
-            return self.aggregate_buckets(batches, BooleanBuffer::new_set(counts.len())).await;
+            return self
+                .aggregate_buckets(batches, BooleanBuffer::new_set(counts.len()), time)
+                .await;
         }
         self.add_state_counts(bound.top, &mut counts)?;
         let cutoff = nth_largest(&counts, FIRST_BUCKETS_PER_GROUP * bound.top.limit);
         let fullest = find_reaching(&counts, cutoff);
-        self.aggregate_buckets(batches.clone(), fullest.clone()).await?;
+        self.aggregate_buckets(batches.clone(), fullest.clone(), time).await?;
         let threshold = self.find_threshold(bound.top, &fullest)?;
         let reaching = find_reaching(&counts, threshold);
         let remaining = &reaching & &!&fullest;
         bound.threshold.get_or_init(|| (threshold, reaching));
         if threshold < cutoff {
-            self.aggregate_buckets(batches, remaining).await?;
+            self.aggregate_buckets(batches, remaining, time).await?;
         }
         Ok(())
     }
@@ -161,11 +164,12 @@ impl Aggregation {
         self: &Arc<Self>,
         mut batches: Vec<Arc<DeferredBatch>>,
         buckets: BooleanBuffer,
+        time: &Time,
     ) -> Result<()> {
         let (share, mut tasks) = (batches.len().div_ceil(self.output_count), Vec::new());
         while !batches.is_empty() {
             let own = batches.split_off(batches.len().saturating_sub(share));
-            tasks.push(self.spawn_input(tasks.len(), own, buckets.clone()));
+            tasks.push(self.spawn_input(tasks.len(), own, buckets.clone(), time));
         }
         for task in tasks {
             shared_subplan::finished(task).await?;
@@ -178,14 +182,16 @@ impl Aggregation {
         partition: usize,
         batches: Vec<Arc<DeferredBatch>>,
         buckets: BooleanBuffer,
+        time: &Time,
     ) -> SpawnedTask<Result<()>> {
         let rows = batches.into_iter().filter_map(move |batch| batch.select(&buckets));
         let (aggregation, rows) = (Arc::clone(self), futures::stream::iter(rows).boxed());
         // In the metrics of the plan, the input partitions have already ended.
         let metrics = BaselineMetrics::new(&ExecutionPlanMetricsSet::new(), partition);
-        SpawnedTask::spawn(async move {
+        let run = async move {
             let table = aggregation.aggregate_input(partition, rows, &metrics).await?;
             aggregation.hand_over(table).map(drop)
-        })
+        };
+        SpawnedTask::spawn(timed(run, time))
     }
 }

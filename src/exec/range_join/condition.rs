@@ -30,7 +30,7 @@ type Expr = Arc<dyn PhysicalExpr>;
 #[derive(Debug)]
 pub struct JoinSpec {
     pub join_type: JoinType,
-    pub(super) null_equality: NullEquality,
+    pub(crate) null_equality: NullEquality,
     /// The equality keys, as pairs of a build and a probe expression.
     pub(crate) on: Vec<(Expr, Expr)>,
     /// One or two. The index is sorted by the first.
@@ -39,7 +39,7 @@ pub struct JoinSpec {
     pub filter: JoinFilter,
     /// The conjuncts that the index does not decide.
     pub(super) residual: Option<JoinFilter>,
-    pub(super) columns: Vec<ColumnIndex>,
+    pub(crate) columns: Vec<ColumnIndex>,
     pub(super) schema: SchemaRef,
     pub(super) build_schema: SchemaRef,
 }

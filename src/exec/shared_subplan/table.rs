@@ -15,6 +15,7 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use swath_common::forward_scan;
+use swath_common::units::HIDDEN;
 
 use super::SharedSubplanExec;
 
@@ -123,7 +124,7 @@ impl TableProvider for SharedTable {
 }
 
 pub fn column_name(position: usize) -> String {
-    format!("c{position}")
+    format!("{HIDDEN}column{position}")
 }
 
 /// The same columns, named by [`column_name`].

@@ -145,6 +145,11 @@ pub fn is_combinator(function: &AggregateUDF) -> bool {
     Decomposed::of_combinator(function).is_some()
 }
 
+/// Whether a function is a `_merge` aggregate.
+pub fn is_merge(function: &AggregateUDF) -> bool {
+    function.inner().downcast_ref::<Combinator>().is_some_and(|it| it.step == Step::Merge)
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Step {
     /// From rows to a state.

@@ -44,7 +44,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Lists the key-value metadata of Parquet files.",
         "SELECT * FROM parquet_kv_metadata('testdata/formats/data.parquet')"),
     function("parquet_metadata(location)",
-        "Lists the row groups and column chunks of Parquet files with their statistics.",
+        "Lists the row groups and column chunks of Parquet files with their statistics. DuckDB's columns for names, counts, sizes and offsets, such as path_in_schema and total_compressed_size, can be selected by name.",
         "SELECT * FROM parquet_metadata('testdata/formats/data.parquet')"),
     function("parquet_schema(location)",
         "Lists the schema of each Parquet file with its physical and logical types.",

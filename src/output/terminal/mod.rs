@@ -1,4 +1,6 @@
 //! Terminal output: results laid out for people to read.
 
+pub(super) mod draw;
+mod layout;
 pub(super) mod line;
 pub(super) mod table;

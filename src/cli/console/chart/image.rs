@@ -2,6 +2,7 @@
 //!
 //! Every bar shows its label and value. Bars are horizontal if those do not fit side by side.
 
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::path::Path;
 
@@ -24,22 +25,23 @@ const MARGIN: i32 = 16;
 /// The space between a label and what it describes.
 const GAP: i32 = 6;
 const AXIS_HEIGHT: i32 = 28;
+const LINE_WIDTH: u32 = 2;
 const TICKS_MAX: usize = 8;
 /// Longer labels and captions are truncated, in characters.
 const LABEL_LEN_MAX: usize = 40;
 const CAPTION_LEN_MAX: usize = 130;
 const GRID: RGBColor = RGBColor(220, 220, 220);
-/// Okabe and Ito's palette for color-blind readers, with gray instead of yellow, which is too faint
-/// on white.
+/// Okabe and Ito's palette for color-blind readers, with the most distinct colors first. Gray
+/// replaces black, which looks like the axes, and olive replaces yellow, which is faint on white.
 const PALETTE: [RGBColor; SERIES_MAX] = [
     RGBColor(0x00, 0x72, 0xb2),
     RGBColor(0xe6, 0x9f, 0x00),
-    RGBColor(0x00, 0x00, 0x00),
-    RGBColor(0x56, 0xb4, 0xe9),
-    RGBColor(0xd5, 0x5e, 0x00),
     RGBColor(0x00, 0x9e, 0x73),
     RGBColor(0xcc, 0x79, 0xa7),
-    RGBColor(0xbb, 0xbb, 0xbb),
+    RGBColor(0xd5, 0x5e, 0x00),
+    RGBColor(0x56, 0xb4, 0xe9),
+    RGBColor(0x80, 0x80, 0x80),
+    RGBColor(0x99, 0x99, 0x33),
 ];
 
 /// The file format of a chart image.
@@ -83,7 +85,12 @@ pub(super) fn draw(chart: &Chart, format: ImageFormat) -> Result<Vec<u8>> {
 
 fn svg(chart: &Chart) -> Result<String> {
     let (layout, mut text) = (Layout::new(chart), String::new());
-    paint(chart, &layout, &SVGBackend::with_string(&mut text, layout.size()).into_drawing_area())?;
+    paint(
+        chart,
+        &layout,
+        stroke_path,
+        &SVGBackend::with_string(&mut text, layout.size()).into_drawing_area(),
+    )?;
     Ok(text)
 }
 
@@ -91,7 +98,12 @@ fn png(chart: &Chart) -> Result<Vec<u8>> {
     let layout = Layout::new(chart);
     let size = layout.size();
     let mut pixels = vec![0; size.0 as usize * size.1 as usize * 3];
-    paint(chart, &layout, &BitMapBackend::with_buffer(&mut pixels, size).into_drawing_area())?;
+    paint(
+        chart,
+        &layout,
+        stroke_pixels,
+        &BitMapBackend::with_buffer(&mut pixels, size).into_drawing_area(),
+    )?;
     let mut bytes = Vec::new();
     let mut encoder = png::Encoder::new(&mut bytes, size.0, size.1);
     encoder.set_color(png::ColorType::Rgb);
@@ -99,6 +111,63 @@ fn png(chart: &Chart) -> Result<Vec<u8>> {
     writer.write_image_data(&pixels).map_err(failed)?;
     writer.finish().map_err(failed)?;
     Ok(bytes)
+}
+
+/// Draws a line through points that are given in pixels.
+type Stroke<B> = fn(&DrawingArea<B, Shift>, &[(i32, i32)], RGBColor) -> Result<()>;
+
+/// Segment by segment, because a thick polyline grows spikes at sharp turns.
+fn stroke_path<B: DrawingBackend>(
+    root: &DrawingArea<B, Shift>,
+    points: &[(i32, i32)],
+    color: RGBColor,
+) -> Result<()> {
+    let style = color.stroke_width(LINE_WIDTH);
+    let mut segments = points.windows(2).map(|ends| PathElement::new(ends.to_vec(), style));
+    segments.try_for_each(|segment| root.draw(&segment).map_err(failed))
+}
+
+/// The thick lines of plotters' bitmaps are not antialiased, so each pixel is blended here by its
+/// distance from the line.
+fn stroke_pixels<B: DrawingBackend>(
+    root: &DrawingArea<B, Shift>,
+    points: &[(i32, i32)],
+    color: RGBColor,
+) -> Result<()> {
+    let reach = f64::from(LINE_WIDTH) / 2.0 + 0.5;
+    let mut coverage: HashMap<(i32, i32), f64> = HashMap::new();
+    let segments: HashSet<_> = points.windows(2).map(|ends| (ends[0], ends[1])).collect();
+    for (from, to) in segments {
+        for pixel in pixels_near(from, to) {
+            let share = (reach - distance_from_segment(pixel, from, to)).min(1.0);
+            if share > 0.0 {
+                let covered = coverage.entry(pixel).or_default();
+                *covered = covered.max(share);
+            }
+        }
+    }
+    coverage
+        .iter()
+        .try_for_each(|(at, share)| root.draw_pixel(*at, &color.mix(*share)).map_err(failed))
+}
+
+/// The pixels around a segment, step by step along its longer direction.
+fn pixels_near(from: (i32, i32), to: (i32, i32)) -> impl Iterator<Item = (i32, i32)> {
+    const AROUND: i32 = LINE_WIDTH as i32;
+    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let step_count = dx.abs().max(dy.abs()).max(1);
+    (-1..=step_count + 1).flat_map(move |step| {
+        let (x, y) = (from.0 + dx * step / step_count, from.1 + dy * step / step_count);
+        let is_steep = dy.abs() > dx.abs();
+        (-AROUND..=AROUND).map(move |side| if is_steep { (x + side, y) } else { (x, y + side) })
+    })
+}
+
+fn distance_from_segment(pixel: (i32, i32), from: (i32, i32), to: (i32, i32)) -> f64 {
+    let (x, y) = (f64::from(pixel.0 - from.0), f64::from(pixel.1 - from.1));
+    let (dx, dy) = (f64::from(to.0 - from.0), f64::from(to.1 - from.1));
+    let along = ((x * dx + y * dy) / (dx * dx + dy * dy).max(1.0)).clamp(0.0, 1.0);
+    (x - along * dx).hypot(y - along * dy)
 }
 
 fn failed(error: impl std::fmt::Display) -> Error {
@@ -182,6 +251,7 @@ fn paint_text<B: DrawingBackend>(
 fn paint<B: DrawingBackend>(
     chart: &Chart,
     layout: &Layout,
+    stroke: Stroke<B>,
     root: &DrawingArea<B, Shift>,
 ) -> Result<()> {
     root.fill(&WHITE).map_err(failed)?;
@@ -200,7 +270,7 @@ fn paint<B: DrawingBackend>(
     let plot = root.margin(layout.plot.start, layout.size().1 as i32 - layout.plot.end, 0, 0);
     match &chart.shape {
         Shape::Bars(groups) => paint_bars(groups, layout.is_horizontal, root, &plot),
-        Shape::Points(points) => paint_points(points, root, &plot),
+        Shape::Points(points) => paint_points(points, stroke, root, &plot),
     }?;
     root.present().map_err(failed)
 }
@@ -275,6 +345,7 @@ fn paint_bars<B: DrawingBackend>(
 
 fn paint_points<B: DrawingBackend>(
     points: &Points,
+    stroke: Stroke<B>,
     root: &DrawingArea<B, Shift>,
     plot: &DrawingArea<B, Shift>,
 ) -> Result<()> {
@@ -310,10 +381,8 @@ fn paint_points<B: DrawingBackend>(
     }
     for (series, color) in points.series.iter().zip(PALETTE) {
         if points.is_joined && series.len() > 1 {
-            // Segment by segment, because a thick polyline grows spikes at sharp turns.
-            let style = color.stroke_width(2);
-            let lines = series.windows(2).map(|ends| PathElement::new(ends.to_vec(), style));
-            context.draw_series(lines).map_err(failed)?;
+            let pixels = Vec::from_iter(series.iter().map(|point| context.backend_coord(point)));
+            stroke(root, &pixels, color)?;
         } else {
             let dots = series.iter().map(|point| Circle::new(*point, 3, color.filled()));
             context.draw_series(dots).map_err(failed)?;

@@ -140,6 +140,17 @@ fn bars(
         all.extend(series.values.iter().map(|(row, value)| (place(*row), idx, *value)));
     }
     all.sort_by_key(|(row, ..)| *row);
+    if let [label] = label_columns[..]
+        && role(rows.column(label).data_type()) != Role::Label
+        && !is_ranking(&all)
+    {
+        // Numbers and dates form an axis, whatever the order in which their groups arrived.
+        let xs = numbers(rows.column(label))?;
+        let x = |row: usize| xs[row].unwrap_or(f64::INFINITY);
+        if !all.is_sorted_by(|a, b| x(a.0) >= x(b.0)) {
+            all.sort_by(|a, b| x(a.0).total_cmp(&x(b.0)));
+        }
+    }
     let (mut shown, mut shown_count) = (Vec::new(), 0);
     for group in all.chunk_by(|a, b| a.0 == b.0) {
         if shown_count > 0 && shown_count + group.len() > BARS_MAX {
@@ -154,6 +165,13 @@ fn bars(
         omitted.push(format!("{count} not shown"));
     }
     Ok(Shape::Bars(shown))
+}
+
+/// Whether the bars are ordered by their values, as after `ORDER BY total DESC`.
+fn is_ranking(bars: &[(usize, usize, f64)]) -> bool {
+    let values = || bars.iter().map(|(_, _, value)| *value);
+    // Equal values are in order by chance.
+    values().is_sorted() != values().rev().is_sorted()
 }
 
 fn points(

@@ -14,8 +14,9 @@ use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
 
 /// Eighths of a block, from none to seven.
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-/// The nearest of the 256 terminal colors to Okabe and Ito's palette for color-blind readers.
-const PALETTE: [u8; SERIES_MAX] = [32, 214, 244, 117, 166, 36, 175, 185];
+/// The hues of the images' palette among the 256 terminal colors, in tones that have a contrast of
+/// about 3 to 1 or more against both black and white.
+const PALETTE: [u8; SERIES_MAX] = [32, 172, 36, 169, 160, 99, 244, 100];
 /// The markers that distinguish series without colors.
 const SIGNS: [&str; SERIES_MAX] = ["⠿", "•", "x", "o", "+", "#", "*", "="];
 const RESET: &str = "\x1b[0m";

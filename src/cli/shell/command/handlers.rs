@@ -21,7 +21,7 @@ use crate::console::{
     Screen, Script, inspect_queries, parse_format, parse_separator, show_rows, show_text, watch,
 };
 use crate::shell::highlight::Palette;
-use crate::shell::{LAST, Output, Shell};
+use crate::shell::{LAST, Output, Paging, Shell};
 
 /// The default interval at which `.watch` checks for changed files.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ impl Shell<'_> {
         CONTINUE
     }
 
-    fn is_agent(&self) -> bool {
+    pub(in crate::shell) fn is_agent(&self) -> bool {
         self.settings.report.agent_limit_bytes.is_some()
     }
 
@@ -220,13 +220,23 @@ impl Shell<'_> {
         let (schema, batches) = last_result.rows()?;
         let table = self.settings.table.without_limits();
         let format = self.settings.format.unwrap_or(OutputFormat::Table);
-        show_rows(schema, batches, format, &table, self.screen())?;
+        show_rows(schema, batches, format, &table, self.screen(Paging::OnRequest))?;
         CONTINUE
     }
 
-    /// The size of the terminal, if paging is enabled.
-    pub(in crate::shell) fn screen(&self) -> Option<Screen> {
-        let is_paged = self.has_pager && self.settings.table.width.is_some();
+    pub(super) fn pager(&mut self, word: &str) -> CommandResult {
+        if word.is_empty() && self.paging == Paging::OnRequest {
+            self.print("pager: only for .last");
+            return CONTINUE;
+        }
+        let is_on = self.switch(".pager", word, self.paging == Paging::Always)?;
+        self.paging = if is_on { Paging::Always } else { Paging::Never };
+        CONTINUE
+    }
+
+    /// The size of the terminal, if output is paged that needs at least this setting.
+    pub(in crate::shell) fn screen(&self, needed: Paging) -> Option<Screen> {
+        let is_paged = self.paging >= needed && self.settings.table.width.is_some();
         let screen = Screen::from_terminal().filter(|_| is_paged)?;
         Some(Screen { is_confined: self.session.sandbox().is_confined(), ..screen })
     }
@@ -305,11 +315,14 @@ impl Shell<'_> {
     }
 
     pub(super) fn rows(&mut self, count: &str) -> CommandResult {
+        let table = &mut self.settings.table;
         match count.parse() {
-            Ok(count) => self.settings.table.rows_max = count,
-            Err(_) if count == "-1" => self.settings.table.rows_max = usize::MAX,
+            Ok(count) => table.set_rows_max(count),
+            Err(_) if count == "-1" => table.set_rows_max(usize::MAX),
             Err(_) if count.is_empty() => {
-                self.print(&format!("tables show at most {} rows", self.settings.table.rows_max))
+                let fitting = if table.height.is_some() { ", and no more than fit" } else { "" };
+                let text = format!("tables show at most {} rows{fitting}", table.rows_max);
+                self.print(&text);
             }
             Err(_) => {
                 return Err(
@@ -492,7 +505,7 @@ impl Shell<'_> {
     }
 
     /// Unquotes a path and expands `~`.
-    fn path(&self, text: &str) -> PathBuf {
+    pub(in crate::shell) fn path(&self, text: &str) -> PathBuf {
         let path = unquoted(text);
         match self.session.home().zip(strip_home(&path)) {
             Some((home, rest)) => home.join(rest.trim_start_matches(std::path::is_separator)),

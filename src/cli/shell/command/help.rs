@@ -5,7 +5,7 @@ use swath_functions::registry::FunctionDoc;
 use super::statements::STATEMENTS;
 use super::{COMMANDS, Command, CommandResult, commands, unknown};
 use crate::console::Screen;
-use crate::shell::Shell;
+use crate::shell::{Paging, Shell};
 
 const KEYS: [(&str, &str); 11] = [
     ("Enter", "Run the statement if it ends with `;`, otherwise start a new line"),
@@ -25,7 +25,7 @@ impl Shell<'_> {
     /// Shows the commands, statements and functions of that name, or else lists all commands.
     pub(super) fn help(&self, name: &str) -> CommandResult {
         if name.is_empty() {
-            return self.show(&list_commands(), self.screen());
+            return self.show(&list_commands(), self.screen(Paging::Always));
         }
         let name = name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
         let dotted = format!(".{}", name.trim_start_matches('.'));
@@ -46,7 +46,7 @@ impl Shell<'_> {
                 unknown(&dotted).hint(format!("to search the functions: .functions {name}"))
             );
         }
-        self.show(&parts.join("\n"), self.screen())
+        self.show(&parts.join("\n"), self.screen(Paging::Always))
     }
 }
 

@@ -51,7 +51,12 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 ".files",
                 "'PATH'",
                 "List the files with their sizes and formats",
-                |shell, path| shell.inspect(path, inspect_queries::FILES, ".files 'data/sales'"),
+                |shell, path| {
+                    let is_shown = matches!((&shell.output, &shell.once), (Output::Terminal, None));
+                    let sql =
+                        inspect_queries::files(shell.settings.shown_width().filter(|_| is_shown));
+                    shell.inspect(path, sql, ".files 'data/sales'")
+                },
             ),
             command(".partitions", "'PATH'", "List the partitions", |shell, path| {
                 shell.inspect(path, "SELECT * FROM partitions({})", ".partitions 'data/sales'")
@@ -169,11 +174,8 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             command(
                 ".pager",
                 "[on|off]",
-                "Use a pager for results that do not fit the screen",
-                |shell, word| {
-                    shell.has_pager = shell.switch(".pager", word, shell.has_pager)?;
-                    CONTINUE
-                },
+                "Page all output that does not fit the screen, or none (default: only .last)",
+                |shell, word| shell.pager(word),
             ),
             command(".timer", "[on|off]", "Show the run time of each statement", |shell, word| {
                 shell.settings.report.timer =

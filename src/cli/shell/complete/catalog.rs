@@ -60,14 +60,16 @@ impl Completion {
     ) -> Vec<String> {
         let key = key.replace('"', "\"\"");
         let word = quote_literal(&word.to_lowercase());
-        let of_source = |location: &String| {
+        let of_source = |location: String| {
+            let location = quote_literal(&location);
             let sql = format!(
                 "SELECT DISTINCT \"{key}\" FROM partitions({location}) \
                  WHERE starts_with(lower(CAST(\"{key}\" AS VARCHAR)), {word}) ORDER BY 1 LIMIT {VALUES_MAX}"
             );
             self.first_column(&sql)
         };
-        sources.iter().filter_map(|source| source.location.as_ref()).flat_map(of_source).collect()
+        let locations = sources.iter().filter_map(|it| self.session.whole_location(&it.query));
+        locations.flat_map(of_source).collect()
     }
 
     /// The first column of a query's result as strings. Empty if the query fails.

@@ -14,8 +14,6 @@ use crate::shell::lexer::{Kind, Lexeme, tokenize};
 pub(super) struct Source {
     /// A query that selects all its columns.
     pub(super) query: String,
-    /// The location, if it is one.
-    pub(super) location: Option<String>,
     /// Its name and alias, in lower case.
     pub(super) names: Vec<String>,
 }
@@ -206,8 +204,7 @@ pub(super) fn find_sources(text: &str) -> Vec<Source> {
             Some((name, prefix)) => format!("{prefix} SELECT * FROM {name}"),
             None => format!("SELECT * FROM {written}"),
         };
-        let location = (source.kind == Kind::Text).then(|| written.to_string());
-        found.push(Source { query, location, names });
+        found.push(Source { query, names });
     }
     found
 }

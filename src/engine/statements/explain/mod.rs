@@ -12,7 +12,7 @@ use futures::{Stream, StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_common::secrets::mask_url_secrets;
-use swath_exec::explain::stages;
+use swath_exec::explain::{stage_text, stages};
 use swath_exec::spool::Spool;
 use swath_exec::stage_graph::{Exchange, Placement, Run, StageGraph};
 use swath_optimizer::logical::tie_break;
@@ -36,6 +36,8 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// The plans of a statement so far.
 struct Explanation<'a> {
     explain: &'a Explain,
+    /// The width of the terminal, if one shows the text.
+    width: Option<usize>,
     tree: String,
     graph: StageGraph,
     /// On a cluster, the files that the statement writes, and whether it checks or returns the rows.
@@ -48,8 +50,13 @@ pub(super) async fn plan_explain(
     request: Request<'_>,
 ) -> Result<Planned> {
     planner.views.explain_only();
-    let mut shown =
-        Explanation { explain, tree: String::new(), graph: StageGraph::default(), target: None };
+    let mut shown = Explanation {
+        explain,
+        width: planner.executor.cancellation.handle.text_width(),
+        tree: String::new(),
+        graph: StageGraph::default(),
+        target: None,
+    };
     if let SqlStatement::Change(change) = &explain.statement {
         return Box::pin(explain_change(planner, change, shown, request)).await;
     }
@@ -147,7 +154,7 @@ impl Explanation<'_> {
     /// `written` describes what becomes of the rows of the plan, if they are not the result.
     fn add(&mut self, plan: &Plan, written: Option<String>) {
         if self.is_tree() {
-            self.tree += &swath_exec::explain::draw(plan, written.as_deref());
+            self.tree += &swath_exec::explain::draw(plan, written.as_deref(), self.width);
             return;
         }
         let earlier = std::mem::take(&mut self.graph);
@@ -234,7 +241,7 @@ impl Explanation<'_> {
         }
         let text = match self.explain.view {
             _ if self.is_tree() => self.tree,
-            ExplainView::Tree | ExplainView::Stages => stages::draw(&self.graph),
+            ExplainView::Tree | ExplainView::Stages => stage_text::draw(&self.graph, self.width),
             ExplainView::Json => serde_json::to_string_pretty(&self.graph)
                 .map_err(|error| Error::internal(error.to_string()))?,
         };

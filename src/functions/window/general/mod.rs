@@ -49,7 +49,7 @@ pub(crate) const PREFIX: &str = "swath_window_";
 pub const FILL: &str = "fill";
 
 /// The number of arguments before those of the call.
-const LEADING_COUNT: usize = 5;
+pub const LEADING_COUNT: usize = 5;
 
 /// The arguments of a window call, without those that a general one has before them.
 pub fn written_arguments(call: &WindowFunction) -> &[Expr] {

@@ -70,17 +70,17 @@ fn an_aggregate_is_computed_once_with_the_columns_that_are_read() {
                 TableScan: sales
     -- after
     SubqueryAlias: c
-      Projection: __swath_hidden_shared_cte_1.c0 AS id
-        Filter: __swath_hidden_shared_cte_1.c1 = (<subquery>)
+      Projection: __swath_hidden_shared_cte_1.__swath_hidden_column0 AS id
+        Filter: __swath_hidden_shared_cte_1.__swath_hidden_column1 = (<subquery>)
           Subquery:
             Aggregate: groupBy=[[]], aggr=[[max(c.total)]]
               SubqueryAlias: c
-                Projection: __swath_hidden_shared_cte_1.c1 AS total
-                  TableScan: __swath_hidden_shared_cte_1 projection=[c1]
-          TableScan: __swath_hidden_shared_cte_1 projection=[c0, c1]
+                Projection: __swath_hidden_shared_cte_1.__swath_hidden_column1 AS total
+                  TableScan: __swath_hidden_shared_cte_1 projection=[__swath_hidden_column1]
+          TableScan: __swath_hidden_shared_cte_1 projection=[__swath_hidden_column0, __swath_hidden_column1]
     -- shared
     SubqueryAlias: __swath_hidden_shared_cte_1
-      Projection: __swath_repeated_cte_1.id AS c0, __swath_repeated_cte_1.total AS c1
+      Projection: __swath_repeated_cte_1.id AS __swath_hidden_column0, __swath_repeated_cte_1.total AS __swath_hidden_column1
         SubqueryAlias: __swath_repeated_cte_1
           Projection: sales.customer_id AS id, sum(sales.quantity) AS total
             Aggregate: groupBy=[[sales.customer_id]], aggr=[[sum(sales.quantity)]]
@@ -111,16 +111,16 @@ fn the_shared_plan_keeps_the_rows_that_any_reader_needs() {
     -- after
     Union
       SubqueryAlias: c
-        Projection: __swath_hidden_shared_cte_1.c1 AS total
-          Filter: __swath_hidden_shared_cte_1.c0 < Int64(5)
-            TableScan: __swath_hidden_shared_cte_1 projection=[c0, c1], partial_filters=[__swath_hidden_shared_cte_1.c0 < Int64(5)]
+        Projection: __swath_hidden_shared_cte_1.__swath_hidden_column1 AS total
+          Filter: __swath_hidden_shared_cte_1.__swath_hidden_column0 < Int64(5)
+            TableScan: __swath_hidden_shared_cte_1 projection=[__swath_hidden_column0, __swath_hidden_column1], partial_filters=[__swath_hidden_shared_cte_1.__swath_hidden_column0 < Int64(5)]
       SubqueryAlias: c
-        Projection: __swath_hidden_shared_cte_1.c1 AS total
-          Filter: __swath_hidden_shared_cte_1.c0 > Int64(7)
-            TableScan: __swath_hidden_shared_cte_1 projection=[c0, c1], partial_filters=[__swath_hidden_shared_cte_1.c0 > Int64(7)]
+        Projection: __swath_hidden_shared_cte_1.__swath_hidden_column1 AS total
+          Filter: __swath_hidden_shared_cte_1.__swath_hidden_column0 > Int64(7)
+            TableScan: __swath_hidden_shared_cte_1 projection=[__swath_hidden_column0, __swath_hidden_column1], partial_filters=[__swath_hidden_shared_cte_1.__swath_hidden_column0 > Int64(7)]
     -- shared
     SubqueryAlias: __swath_hidden_shared_cte_1
-      Projection: __swath_repeated_cte_1.id AS c0, __swath_repeated_cte_1.total AS c1
+      Projection: __swath_repeated_cte_1.id AS __swath_hidden_column0, __swath_repeated_cte_1.total AS __swath_hidden_column1
         SubqueryAlias: __swath_repeated_cte_1
           Projection: sales.customer_id AS id, sum(sales.quantity) AS total
             Aggregate: groupBy=[[sales.customer_id]], aggr=[[sum(sales.quantity)]]
