@@ -187,7 +187,7 @@ fn commands_inspect_files_results_and_settings() {
             (".explain SELECT count(*) FROM 'testdata/sales'", "Stage 1"),
             (".set swath.reuse", "off"),
             (".set swath.max_scan_bytes 1kB", "swath> "),
-            ("SELECT sum(amount) FROM 'testdata/sales';", "exceeds the limit of 1.00 kB"),
+            ("SELECT sum(amount) FROM 'testdata/sales';", "exceeds the limit of…1.00 kB"),
             (".rows 3", "swath> "),
             ("SELECT * FROM generate_series(1, 9) t(v);", "9 rows (3 shown)"),
             (".mode", "mode is table; available modes: table, box"),
@@ -493,7 +493,8 @@ fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
                 assert!(widest <= Some(max), "{line}: {shown}");
                 if line.contains("customer") {
                     assert!(shown.contains("c_comment") && !shown.contains('…'), "{shown}");
-                    assert_eq!(shown.contains("\n\r\n"), has_bands, "{shown}");
+                    let rule_count = shown.lines().filter(|line| line.contains('┼')).count();
+                    assert_eq!(rule_count > 1, has_bands, "{shown}");
                 }
             }
             send(&mut shell, ".quit");
@@ -915,7 +916,7 @@ fn a_big_scan_is_announced_and_shows_its_progress() {
 #[test]
 fn limits_stop_the_statement_and_not_the_shell() {
     const LIMITS: &[(&str, &str, &str)] = &[
-        ("--max-scan-bytes=1kB", "FROM 'testdata/sales';", "error:…exceeds the limit of 1.00 kB"),
+        ("--max-scan-bytes=1kB", "FROM 'testdata/sales';", "error:…exceeds the limit of…1.00 kB"),
         (
             "--timeout=50ms",
             "SELECT count(*) FROM range(100000000000) t(v) WHERE v % 7 = 8;",
