@@ -105,7 +105,9 @@ class Trial:
             self.versions.append((deltalake.DeltaTable(self.directory / "t").version(), number))
 
     def expect(self, name: str, sql: str, result: pyarrow.Table) -> None:
-        self.pending.append(f".once {name}.parquet\n{sql}")
+        # A count is not redirected, so it follows its name on stdout.
+        command = f".print {name}" if result.column_names == ["Count"] else f".once {name}.parquet"
+        self.pending.append(f"{command}\n{sql}")
         self.expected[name] = result
 
     def flush(self, refused: str = "") -> None:
@@ -114,6 +116,7 @@ class Trial:
             return
         (self.directory / "script.sql").write_text("\n".join([*self.setup, *self.pending, refused]))
         command = [str(self.program), "--notes", "json", "--timeout", "120s", "--batch-rows", "64", "-f", "script.sql"]
+        command += ["--format", "jsonl"]
         command += ["--catalog", "catalog"] * (self.kind.storage == "catalog")
         done = subprocess.run(
             command, cwd=self.directory, env={"HOME": str(self.directory)}, capture_output=True, check=False
@@ -121,8 +124,12 @@ class Trial:
         error = done.stderr.decode(errors="replace").strip()[-1000:]
         if done.returncode and not (refused and '_violation"' in error):
             raise Mismatch(f"exit code {done.returncode}", error)
+        printed = done.stdout.decode().splitlines()
         for name, expected in self.expected.items():
-            found = pyarrow.parquet.read_table(self.directory / f"{name}.parquet")
+            if name in printed:
+                found = pyarrow.Table.from_pylist([json.loads(printed[printed.index(name) + 1])])
+            else:
+                found = pyarrow.parquet.read_table(self.directory / f"{name}.parquet")
             compare(name.partition("-")[0], found, expected)
             for field in found.schema if name.startswith("rows") and self.kind.is_files else []:
                 # Directory names have no type.
