@@ -8,13 +8,34 @@ use regex::{Captures, Regex};
 
 /// The start of what has secret options.
 static START: LazyLock<Regex> = LazyLock::new(|| {
-    let statement = r#"\battach(?:[\s'"$]|/\*|--)|\b(?:create|replace|temp\w*|persistent)\b(?:\s|--.*\n|/\*(?s:.*?)\*/)*secret\b"#;
-    Regex::new(&format!("(?i){statement}|{SETTING}")).expect("a valid pattern")
+    let attach = r#"\battach(?:[\s'"$]|/\*|--)"#;
+    Regex::new(&format!("(?i){attach}|{CREATE_SECRET}|{SETTING}")).expect("a valid pattern")
 });
-const SETTING: &str = r"\bs3_(?:access_key_id|secret_access_key|session_token)\b";
+const CREATE_SECRET: &str =
+    r"\b(?:create|replace|temp\w*|persistent)\b(?:\s|--.*\n|/\*(?s:.*?)\*/)*secret\b";
+/// One of our credentials anywhere, or a SET of any name that suggests one.
+const SETTING: &str = concat!(
+    r"(?:\bs3_(?:access_key_id|secret_access_key|session_token)\b|",
+    r#"(?:\A|;)(?:\s|--.*\n)*\.?set\s+(?:(?:global|session|local)\s+)?"?"#,
+    r"\w*(?:(?:secret|token|passw|credential|connection_string)\w*|_key|key_id)\b)",
+);
+/// The options of CREATE SECRET whose values are shown. Any other may be a mistyped credential.
+const PUBLIC_OPTIONS: [&str; 11] = [
+    "account_name",
+    "chain",
+    "endpoint",
+    "profile",
+    "provider",
+    "region",
+    "scope",
+    "type",
+    "url_style",
+    "use_ssl",
+    "validation",
+];
 /// An option and its value, which may be misquoted: such a statement is shown with its error.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let options = "token|client_secret|key_id|secret|session_token|connection_string";
+    let options = "token|client_secret|key_id|secret|session_token|connection_string|password";
     let option = format!(r#"(?:[(,]|\*/)(?:\s|--.*\n)*"?(?:{options})\b"?"#);
     let name = format!(r#"(?:{option}|{SETTING}"?(?:\s+to\b)?)"#);
     let gap = r"(?:[\s=>:]|--.*\n|/\*(?:[^*/]|\*+[^*/]|/+[^*/])*\*+/)*";
@@ -57,14 +78,55 @@ pub fn mask_option_secrets(sql: &str) -> Cow<'_, str> {
     let Some((before, rest)) = START.find(sql).map(|found| sql.split_at(found.start())) else {
         return sql.into();
     };
-    let masked = SECRET.replace_all(rest, |found: &Captures<'_>| {
-        let hide = |character| if matches!(character, '\'' | '\n') { character } else { '*' };
-        found[1].chars().chain(found[2].chars().map(hide)).collect::<String>()
+    let masked = SECRET
+        .replace_all(rest, |found: &Captures<'_>| format!("{}{}", &found[1], hide(&found[2])));
+    let masked = mask_other_options(&masked);
+    if masked == rest { sql.into() } else { format!("{before}{masked}").into() }
+}
+
+fn hide(value: &str) -> String {
+    let hide = |character| if matches!(character, '\'' | '\n') { character } else { '*' };
+    value.chars().map(hide).collect()
+}
+
+/// Masks each value in a CREATE SECRET that does not follow one of the [`PUBLIC_OPTIONS`], whatever
+/// is wrong with the statement.
+fn mask_other_options(sql: &str) -> Cow<'_, str> {
+    const LITERAL: &str = r#"e?'(?:[^']|'')*'?|"[^"]*"?|\$\w*\$(?s:.*?)(?:\$\w*\$|\z)"#;
+    const COMMENT: &str = r"--.*|/\*(?s:.*?)\*/";
+    static STATEMENT: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = format!("(?i)({CREATE_SECRET})((?:{LITERAL}|{COMMENT}|[^;])*)");
+        Regex::new(&pattern).expect("a valid pattern")
     });
-    match masked {
-        Cow::Borrowed(_) => sql.into(),
-        Cow::Owned(masked) => format!("{before}{masked}").into(),
-    }
+    static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = format!(r#"(?i)({COMMENT})|({LITERAL})|[(,]|[^\s=>:(),;'"\[\]]+"#);
+        Regex::new(&pattern).expect("a valid pattern")
+    });
+    STATEMENT.replace_all(sql, |statement: &Captures<'_>| {
+        let (mut is_in_list, mut expects_name, mut is_public) = (false, false, false);
+        let options = TOKEN.replace_all(&statement[2], |found: &Captures<'_>| {
+            let token = &found[0];
+            let is_string = found.get(2).is_some() && !token.starts_with('"');
+            let is_shown = match token {
+                _ if found.get(1).is_some() => true,
+                "(" | "," => {
+                    (is_in_list, expects_name) = (true, true);
+                    true
+                }
+                _ if !is_string && (expects_name || !is_in_list) => {
+                    let name = token.trim_matches('"').to_lowercase();
+                    (expects_name, is_public) = (false, PUBLIC_OPTIONS.contains(&name.as_str()));
+                    true
+                }
+                _ => {
+                    expects_name = false;
+                    std::mem::take(&mut is_public)
+                }
+            };
+            if is_shown { token.to_string() } else { hide(token) }
+        });
+        format!("{}{options}", &statement[1])
+    })
 }
 
 #[cfg(test)]
@@ -104,8 +166,24 @@ mod tests {
             ("ATTACH 'w' (x /* token */ 'a')", "ATTACH 'w' (x /* token */ 'a')"),
             (
                 "CREATE SECRET s (KEY_ID 'a', SECRET 'b', X 'c')",
-                "CREATE SECRET s (KEY_ID '*', SECRET '*', X 'c')",
+                "CREATE SECRET s (KEY_ID '*', SECRET '*', X '*')",
             ),
+            (
+                "CREATE SECRET (TYPE s3, REGION 'r' SECRET 'b', PASWORD c); SELECT 'd'",
+                "CREATE SECRET (TYPE s3, REGION 'r' ****** '*', PASWORD *); SELECT 'd'",
+            ),
+            ("CREATE SECRET s TYPE s3 KEY 'a;b'", "CREATE SECRET s TYPE s3 KEY '***'"),
+            (
+                "CREATE SECRET (TYPE s3, PROVIDER credential_chain, SCOPE = 's3://a')",
+                "CREATE SECRET (TYPE s3, PROVIDER credential_chain, SCOPE = 's3://a')",
+            ),
+            (
+                "SET azure_storage_connection_string = 'a'",
+                "SET azure_storage_connection_string = '*'",
+            ),
+            ("SELECT 1; set global hf_token to 'a'", "SELECT 1; set global hf_token to '*'"),
+            ("UPDATE t\nSET order_key = 'a'", "UPDATE t\nSET order_key = 'a'"),
+            ("SET timezone = 'UTC'", "SET timezone = 'UTC'"),
             (
                 "create temp secret(connection_string'a;b')",
                 "create temp secret(connection_string'***')",
