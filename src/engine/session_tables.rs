@@ -184,7 +184,8 @@ impl Session {
         self.register_table(name, Arc::new(table))
     }
 
-    /// Registers a DataFusion table provider. Its floats are compared as it returns them, so a NaN
+    /// Registers a DataFusion table provider. It reads files through the stores of the engine, within
+    /// its allowed directories. Its floats are compared as it returns them, so a NaN
     /// must have the bits of [`f64::NAN`] or [`f32::NAN`].
     ///
     /// # Errors

@@ -98,7 +98,7 @@ pub fn spill_to(parent: Option<&Path>) -> Result<(SpillDirectory, DiskManagerBui
 }
 
 /// Hides the local file system from DataFusion. Only our readers and writers, which enforce the
-/// sandbox, may open files.
+/// sandbox, may open files. An engine replaces the registry by one that enforces it too.
 pub fn hide_local_filesystem(environment: &RuntimeEnv) {
     environment.register_object_store(
         ObjectStoreUrl::local_filesystem().as_ref(),

@@ -10,6 +10,9 @@ mod import;
 #[path = "../../examples/profile.rs"]
 mod profile;
 #[expect(dead_code, reason = "`main` is not called")]
+#[path = "../../examples/provider.rs"]
+mod provider;
+#[expect(dead_code, reason = "`main` is not called")]
 #[path = "../../examples/report.rs"]
 mod report;
 #[expect(dead_code, reason = "`main` is not called")]
@@ -73,4 +76,12 @@ async fn service_answers_each_line() {
     client.shutdown().await.expect("ends");
     client.read_to_string(&mut reply).await.expect("reads");
     assert!(reply.starts_with(&format!("{total}\n0")), "{reply}");
+}
+
+#[tokio::test]
+async fn provider_is_joined_with_a_directory() {
+    let mut out = Vec::new();
+    provider::compare("testdata/sales", &mut out).await.expect("the example runs");
+    let expected = "north has reached its target\nsouth has missed its target\n";
+    assert_eq!(String::from_utf8_lossy(&out), expected);
 }

@@ -7,8 +7,9 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::DataType;
-use object_store::ObjectStore;
 #[cfg(feature = "cluster")]
+use datafusion::execution::runtime_env::RuntimeEnv;
+use object_store::ObjectStore;
 use swath_common::error::Error;
 use swath_common::error::Result;
 use swath_dataset::listing::StorageContext;
@@ -331,7 +332,9 @@ impl EngineBuilder {
         let RuntimeResources { environment, column_cache, footer_cache, spill_directory } =
             swath_exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let pool = Arc::clone(&environment.memory_pool);
-        self.storage.objects = self.storage.objects.with_memory_pool(pool);
+        self.storage.objects = self.storage.objects.with_memory_pool(pool).with_own_threads();
+        let object_store_registry = self.storage.objects.for_datafusion();
+        let environment = Arc::new(RuntimeEnv { object_store_registry, ..(*environment).clone() });
         let workers = Workers::new(
             self.thread_count(),
             self.thread_pools.unwrap_or(1),

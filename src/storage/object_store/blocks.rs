@@ -13,7 +13,8 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, Result};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::{Charge, Object, PendingRequest};
+use super::requests::PendingRequest;
+use super::{Charge, Object};
 
 /// One range request and its response.
 pub(super) struct Block {
@@ -122,7 +123,7 @@ impl Object {
         };
         let Some(charge) = charge else { return Ok(None) };
         let (object, slots) = (Arc::clone(self), self.budget.request_slots(&self.url));
-        let request = PendingRequest::begin(async move {
+        let request = self.requests.begin(async move {
             let _slot = slots.acquire_owned().await;
             object.range_chunks(start..start + len).await
         })?;

@@ -3,7 +3,7 @@
 use futures::StreamExt;
 use swath_common::error::Result;
 
-use super::{Action, Objects, failed, wait};
+use super::{Action, Objects, failed};
 
 impl Objects {
     /// Deletes objects of one bucket. An object that does not exist is not an error.
@@ -14,7 +14,7 @@ impl Objects {
         let Some(first) = urls.first() else { return Ok(()) };
         let (store, _) = self.resolve(first)?;
         let keys = urls.iter().map(|url| Ok(self.resolve(url)?.1)).collect::<Result<Vec<_>>>()?;
-        let results: Vec<_> = wait(async move {
+        let results: Vec<_> = self.wait(async move {
             store.delete_stream(futures::stream::iter(keys).map(Ok).boxed()).collect().await
         })?;
         let mut errors = results.into_iter().filter_map(|result| result.err());

@@ -9,7 +9,7 @@ use object_store::path::Path;
 use object_store::{ListResult, ObjectMeta, ObjectStore};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 
-use super::{Action, Object, Objects, bucket_and_key, failed, is_permanent, shown, wait};
+use super::{Action, Object, Objects, bucket_and_key, failed, is_permanent, shown};
 
 /// How many prefixes are listed at once.
 const CONCURRENT_LISTINGS_MAX: usize = 32;
@@ -89,7 +89,7 @@ impl Objects {
             }));
         }
         let all = futures::stream::iter(listings).buffered(CONCURRENT_LISTINGS_MAX);
-        let listed: Vec<Result<ListResult>> = wait(all.try_collect())??;
+        let listed: Vec<Result<ListResult>> = self.wait(all.try_collect())??;
         let object = |meta: ObjectMeta| {
             let url = format!("{bucket}/{}", meta.location);
             Object::new(url, Arc::clone(&store), meta, self)
@@ -130,7 +130,8 @@ impl Objects {
             let listing = store.list_with_delimiter(Some(&prefix));
             tokio::time::timeout(INTERACTIVE_TIMEOUT, listing).await
         };
-        let listed = wait(request)?
+        let listed = self
+            .wait(request)?
             .map_err(|_| {
                 Error::data("the request to the object store timed out")
                     .with_code(ErrorCode::ConnectionFailure)
@@ -178,7 +179,7 @@ impl Objects {
             }
         };
         let probes: Vec<_> = prefixes.iter().map(probe).collect();
-        wait(futures::future::try_join_all(probes))?
+        self.wait(futures::future::try_join_all(probes))?
             .map_err(|error| failed(Action::List, url, &error))
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! ```text
 //! connect   builds the store for a bucket or host: credentials, retries and timeouts
-//! (here)    the store registry, lookup, and blocking on requests
+//! (here)    the store registry and lookup
+//! requests  the threads that run requests, and blocking on them
+//! registry  the same stores for the table providers of DataFusion
 //! list      listings of prefixes, recursive or of one level
 //! read      range reads of one version of an object
 //! blocks    fetched ranges that readers share; `sequential` reads ahead, within a `budget`
@@ -23,6 +25,8 @@ mod delete;
 mod download;
 mod list;
 mod read;
+mod registry;
+mod requests;
 mod secrets;
 mod sequential;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
@@ -34,11 +38,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
-use std::sync::{Arc, LazyLock, OnceLock};
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
 
 pub use blocks::Lease;
 pub use budget::Charge;
@@ -51,24 +52,15 @@ use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 pub use read::{Object, is_same_version};
+use requests::Requests;
 pub use secrets::Secret;
 pub use sequential::ObjectReader;
-use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
-use swath_common::interruption::check_interruption;
+use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::platform::paths::has_drive;
-use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use trace::{Trace, Traced};
 pub use write::already_exists;
 
 use super::sandbox::Sandbox;
-
-/// The runtime of all requests, which is independent of the runtime or thread that waits for them.
-static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
-    Builder::new_multi_thread().worker_threads(2).thread_name("swath-requests").enable_all().build()
-});
-
-/// How often a thread that waits for a request checks whether its statement is canceled.
-const INTERRUPTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A registry of object stores, each connected on first use. Cheap to clone.
 #[derive(Clone, Default)]
@@ -91,6 +83,7 @@ struct Inner {
     /// Where uploads and downloads are kept, if not in the system's temporary directory.
     temp_dir: Option<PathBuf>,
     budget: Arc<ReadBudget>,
+    requests: Requests,
     trace: OnceLock<Trace>,
     sandbox: Sandbox,
     /// By the part of the URL before the key.
@@ -203,6 +196,20 @@ impl Objects {
         self.derive(Inner { budget: Arc::new(ReadBudget::new(pool)), ..self.copy() })
     }
 
+    /// Returns this registry with threads of its own, which end with its last clone.
+    #[must_use]
+    pub fn with_own_threads(&self) -> Self {
+        self.derive(Inner { requests: Requests::default(), ..self.copy() })
+    }
+
+    /// Runs a request and waits for it.
+    fn wait<T: Send + 'static>(
+        &self,
+        request: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T> {
+        self.0.requests.wait(request)
+    }
+
     fn budget(&self) -> Arc<ReadBudget> {
         Arc::clone(&self.0.budget)
     }
@@ -248,6 +255,7 @@ impl Objects {
             aws_credentials: connect::CredentialCache::default(),
             temp_dir: self.0.temp_dir.clone(),
             budget: self.budget(),
+            requests: self.0.requests.clone(),
             trace: self.0.trace.clone(),
             sandbox: self.0.sandbox.clone(),
             stores: Mutex::new(self.0.stores.lock().clone()),
@@ -269,13 +277,13 @@ impl Objects {
         let (store, key) = self.resolve(url)?;
         if is_web(url) {
             let find = download::find(url.to_string(), store, key, self.clone());
-            return wait(find)?;
+            return self.wait(find)?;
         }
         if key.as_ref().is_empty() {
             return Ok(None);
         }
         let client = Arc::clone(&store);
-        let found = wait(async move { client.head(&key).await })?;
+        let found = self.wait(async move { client.head(&key).await })?;
         match found {
             Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta, self))),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
@@ -344,71 +352,6 @@ impl Objects {
 
 fn lowercase_names(settings: impl IntoIterator<Item = (String, String)>) -> Settings {
     settings.into_iter().map(|(name, value)| (name.to_lowercase(), value)).collect()
-}
-
-/// Runs a request and waits for it.
-fn wait<T: Send + 'static>(request: impl Future<Output = T> + Send + 'static) -> Result<T> {
-    check_interruption()?;
-    PendingRequest::begin(request)?.wait_while(check_interruption)
-}
-
-/// A request in flight. Dropping it cancels the request.
-struct PendingRequest<T> {
-    receiver: Receiver<T>,
-    _abort: AbortOnDrop,
-}
-
-/// Aborts a task when it is dropped.
-struct AbortOnDrop(tokio::task::AbortHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-impl<T: Send + 'static> PendingRequest<T> {
-    fn begin(request: impl Future<Output = T> + Send + 'static) -> Result<Self> {
-        let (sender, receiver) = sync_channel(1);
-        let task = requests()?.spawn(async move {
-            // This fails only if the caller no longer waits.
-            let _ = sender.send(request.await);
-        });
-        Ok(PendingRequest { receiver, _abort: AbortOnDrop(task.abort_handle()) })
-    }
-
-    /// Blocks until the request completes. Other tasks of this worker thread move to another one.
-    fn wait(self) -> Result<T> {
-        self.wait_while(|| Ok(()))
-    }
-
-    /// Cancels the request when `check` fails.
-    fn wait_while(self, check: fn() -> Result<()>) -> Result<T> {
-        if let Ok(done) = self.receiver.try_recv() {
-            return Ok(done);
-        }
-        let receive = || loop {
-            match self.receiver.recv_timeout(INTERRUPTION_POLL_INTERVAL) {
-                Err(RecvTimeoutError::Timeout) => check()?,
-                done => {
-                    break done.map_err(|_| Error::internal("an object store request was aborted"));
-                }
-            }
-        };
-        match Handle::try_current().map(|handle| handle.runtime_flavor()) {
-            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(receive),
-            _ => receive(),
-        }
-    }
-}
-
-fn requests() -> Result<&'static Runtime> {
-    REQUESTS.as_ref().map_err(|error| {
-        Error::new(
-            ErrorKind::Limit,
-            format!("cannot start threads for object store requests: {error}"),
-        )
-    })
 }
 
 /// The purpose of a request, for error messages.

@@ -18,10 +18,8 @@ use super::blocks::Blocks;
 use super::budget::ReadBudget;
 use super::connect::is_azure;
 use super::download::copy_body;
-use super::{
-    AbortOnDrop, Action, ObjectReader, Objects, changed, digest, failed, is_web, reason, shown,
-    wait,
-};
+use super::requests::{AbortOnDrop, Requests};
+use super::{Action, ObjectReader, Objects, changed, digest, failed, is_web, reason, shown};
 
 /// A long range is fetched in requests of this length, ...
 const BLOCK_LEN_BYTES: u64 = 4 << 20;
@@ -47,6 +45,7 @@ pub struct Object {
     fetching: tokio::sync::Mutex<()>,
     pub(super) blocks: Mutex<Blocks>,
     pub(super) budget: Arc<ReadBudget>,
+    pub(super) requests: Requests,
 }
 
 impl fmt::Debug for Object {
@@ -86,7 +85,19 @@ impl Object {
     ) -> Self {
         let (name, temp_dir, budget) = (shown(&url), objects.temp_dir(), objects.budget());
         let (first_tag, local_copy, fetching, blocks) = Default::default();
-        Object { url, name, store, meta, first_tag, local_copy, temp_dir, fetching, blocks, budget }
+        Object {
+            url,
+            name,
+            store,
+            meta,
+            first_tag,
+            local_copy,
+            temp_dir,
+            fetching,
+            blocks,
+            budget,
+            requests: objects.0.requests.clone(),
+        }
     }
 
     /// Returns this object with a local copy of its bytes, from which all reads are served.
@@ -198,7 +209,7 @@ impl Object {
     /// As [`Object::read_exact_at`].
     pub fn bytes(self: &Arc<Self>, range: Range<u64>) -> Result<Bytes> {
         let object = Arc::clone(self);
-        wait(async move { object.fetch_range(range).await })?
+        self.requests.wait(async move { object.fetch_range(range).await })?
     }
 
     /// Reads several ranges, and coalesces nearby ones into one request.
@@ -207,10 +218,10 @@ impl Object {
     /// As [`Object::read_exact_at`].
     pub async fn ranges(self: &Arc<Self>, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>> {
         let object = Arc::clone(self);
-        let read = super::requests()?.spawn(async move {
+        let read = self.requests.spawn(async move {
             let fetch = |range| object.fetch_range(range);
             object_store::coalesce_ranges(&ranges, fetch, GAP_LEN_MAX_BYTES).await
-        });
+        })?;
         let _abort = AbortOnDrop(read.abort_handle());
         read.await.map_err(|_| Error::internal("an object store request was aborted"))?
     }

@@ -11,14 +11,14 @@ use object_store::{GetOptions, ObjectMeta, ObjectStoreExt, PutMode};
 use swath_common::error::{Error, ErrorCode, Place, Result};
 
 use super::read::lacks_range_support;
-use super::{Action, Object, Objects, bucket_and_key, failed, is_unsupported, shown, wait};
+use super::{Action, Object, Objects, bucket_and_key, failed, is_unsupported, shown};
 
 impl Objects {
     /// Reads an object, or a range of it; `None` if it does not exist.
     pub(crate) fn get_bytes(&self, url: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>> {
         let (store, key) = self.resolve(url)?;
         let options = GetOptions::new().with_range(range.clone());
-        match wait(async move { store.get_opts(&key, options).await?.bytes().await })? {
+        match self.wait(async move { store.get_opts(&key, options).await?.bytes().await })? {
             Ok(bytes) => Ok(Some(bytes)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) if range.is_some() && lacks_range_support(&error) => {
@@ -37,7 +37,7 @@ impl Objects {
         let (store, prefix) = self.resolve(directory)?;
         let (listed, offset) = (Arc::clone(&store), prefix.clone().join(name));
         let is_from_start = name.is_empty();
-        let metas: object_store::Result<Vec<ObjectMeta>> = wait(async move {
+        let metas: object_store::Result<Vec<ObjectMeta>> = self.wait(async move {
             match is_from_start {
                 true => listed.list(Some(&prefix)).try_collect().await,
                 false => listed.list_with_offset(Some(&prefix), &offset).try_collect().await,
@@ -55,7 +55,7 @@ impl Objects {
     /// Writes an object, replacing any that exists.
     pub(crate) fn put_bytes(&self, url: &str, bytes: Bytes) -> Result<()> {
         let (store, key) = self.resolve(url)?;
-        let written = wait(async move { store.put(&key, bytes.into()).await })?;
+        let written = self.wait(async move { store.put(&key, bytes.into()).await })?;
         written.map(drop).map_err(|error| failed(Action::Write, url, &error))
     }
 
@@ -70,7 +70,7 @@ impl Objects {
         }
         let (store, key) = self.resolve(url)?;
         let put = async move { store.put_opts(&key, bytes.into(), PutMode::Create.into()).await };
-        match wait(put)? {
+        match self.wait(put)? {
             Ok(_) => Ok(true),
             Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
             Err(error) if is_unsupported(&error) => {
@@ -88,7 +88,7 @@ impl Objects {
     /// Deletes an object, if it exists.
     pub(crate) fn delete_object(&self, url: &str) -> Result<()> {
         let (store, key) = self.resolve(url)?;
-        match wait(async move { store.delete(&key).await })? {
+        match self.wait(async move { store.delete(&key).await })? {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(failed(Action::Write, url, &error)),
         }

@@ -15,7 +15,7 @@ use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use tokio::task::JoinSet;
 
-use super::{Action, Objects, failed, is_unsupported, shown, wait};
+use super::{Action, Objects, failed, is_unsupported, shown};
 
 /// The largest single PUT, and the smallest part.
 const PART_LEN_MIN_BYTES: u64 = 16 << 20;
@@ -42,7 +42,7 @@ impl Objects {
         file.rewind().map_err(|error| unreadable(url, &error))?;
         let (url, commit_point) = (url.to_string(), commit_point.clone());
         let upload = Upload { store, path, url, file, len, may_replace, commit_point };
-        wait(async move {
+        self.wait(async move {
             if len <= PART_LEN_MIN_BYTES {
                 upload.put().await
             } else {
@@ -61,7 +61,7 @@ impl Objects {
             return Err(already_exists(to));
         }
         let ((store, source), (_, target)) = (self.resolve(from)?, self.resolve(to)?);
-        let copied = wait(async move { store.copy(&source, &target).await })?;
+        let copied = self.wait(async move { store.copy(&source, &target).await })?;
         copied.map_err(|error| failed(Action::Write, to, &error))
     }
 

@@ -14,7 +14,7 @@ use super::aws_region::{RegionConnector, is_region};
 use super::settings::{Settings, endpoint_url};
 use super::transport::{Transport, client_options};
 use super::{environment, invalid_setting, misconfigured, unusable_credentials};
-use crate::object_store::{Action, Inner, failed, wait};
+use crate::object_store::{Action, Inner, failed};
 
 const DEFAULT_REGION: &str = "us-east-1";
 const KEY_ID: &str = "aws_access_key_id";
@@ -115,7 +115,7 @@ fn build_store(root: &str, registry: &Inner, region: Option<&str>) -> Result<(Am
         Identity::Provided(source) => {
             let region = region.unwrap_or(DEFAULT_REGION);
             let create = || Provider::new(source, region, &options, transport.timeout);
-            match registry.aws_credentials.get_or_load(create)? {
+            match registry.aws_credentials.get_or_load(&registry.requests, create)? {
                 Some(provider) => (builder.with_credentials(provider), true),
                 None => (builder.with_skip_signature(true), false),
             }
@@ -125,7 +125,9 @@ fn build_store(root: &str, registry: &Inner, region: Option<&str>) -> Result<(Am
     let region = match (region, &endpoint) {
         (Some(region), _) => region.to_string(),
         (None, Some(_)) => DEFAULT_REGION.to_string(),
-        (None, None) => find_region(root, bucket, options.with_timeout(transport.timeout))?,
+        (None, None) => {
+            find_region(root, bucket, options.with_timeout(transport.timeout), registry)?
+        }
     };
     if let Some(endpoint) = endpoint {
         builder = builder.with_config(Key::S3Endpoint, endpoint);
@@ -217,10 +219,17 @@ fn read_certificates(path: &str) -> Result<(Vec<u8>, Vec<Certificate>)> {
     Ok((pem, certificates.ok_or_else(invalid)?))
 }
 
-fn find_region(root: &str, bucket: &str, options: ClientOptions) -> Result<String> {
+fn find_region(
+    root: &str,
+    bucket: &str,
+    options: ClientOptions,
+    registry: &Inner,
+) -> Result<String> {
     let bucket = bucket.to_string();
-    wait(async move { resolve_bucket_region(&bucket, &options).await })?.map_err(|error| {
-        failed(Action::FindRegion, root, &error)
-            .hint("set AWS_REGION, or set AWS_ENDPOINT_URL for an S3-compatible store")
-    })
+    registry.requests.wait(async move { resolve_bucket_region(&bucket, &options).await })?.map_err(
+        |error| {
+            failed(Action::FindRegion, root, &error)
+                .hint("set AWS_REGION, or set AWS_ENDPOINT_URL for an S3-compatible store")
+        },
+    )
 }

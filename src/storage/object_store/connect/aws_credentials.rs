@@ -30,7 +30,8 @@ use swath_common::units::format_seconds;
 use super::aws_profile::Profile;
 use super::settings::Settings;
 use super::{misconfigured, unusable_credentials};
-use crate::object_store::{causes, wait};
+use crate::object_store::causes;
+use crate::object_store::requests::Requests;
 
 /// Credentials are renewed this long before they expire, or after half their life if it is short.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(300);
@@ -53,13 +54,14 @@ impl CredentialCache {
     /// Returns the provider; `None` on an EC2 instance without a role.
     pub(super) fn get_or_load(
         &self,
+        requests: &Requests,
         create: impl FnOnce() -> Result<Provider>,
     ) -> Result<Option<AwsCredentialProvider>> {
         let mut cached = self.0.lock();
         if cached.is_none() {
             let provider = Arc::new(create()?);
             let asked = Arc::clone(&provider);
-            if wait(async move { asked.current().await })??.is_some() {
+            if requests.wait(async move { asked.current().await })??.is_some() {
                 *cached = Some(provider);
             }
         }

@@ -17,7 +17,8 @@ use swath_common::units::format_bytes;
 use super::settings::{Settings, endpoint_url};
 use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
 use super::{aws, invalid_setting, unusable_credentials};
-use crate::object_store::{Objects, causes, reason, wait};
+use crate::object_store::requests::Requests;
+use crate::object_store::{Objects, causes, reason};
 use crate::sandbox::Sandbox;
 
 /// How often a request is repeated because its response broke off.
@@ -25,6 +26,7 @@ const TRUNCATIONS_MAX: usize = 3;
 
 pub(crate) struct ServiceClient {
     client: HttpClient,
+    requests: Requests,
     sandbox: Sandbox,
     response_len_max_bytes: u64,
     signer: Option<Arc<Signer>>,
@@ -54,7 +56,13 @@ impl Objects {
             .map_err(|error| invalid_setting(format!("cannot start HTTP: {}", reason(&error))))?;
         let client = Transport::new(&self.0)?.wrap(HttpClient::new(client));
         let sandbox = self.0.sandbox.clone();
-        Ok(ServiceClient { client, sandbox, response_len_max_bytes, signer: None })
+        Ok(ServiceClient {
+            client,
+            requests: self.0.requests.clone(),
+            sandbox,
+            response_len_max_bytes,
+            signer: None,
+        })
     }
 
     /// The settings that have one of these names after a prefix, without it. They all come from the
@@ -132,7 +140,7 @@ impl ServiceClient {
         }
         let (client, signer) = (self.client.clone(), self.signer.clone());
         let exchange = exchange(client, signer, sent, self.response_len_max_bytes);
-        wait(exchange)?.map_err(|error| error.at(Place::file(address)))
+        self.requests.wait(exchange)?.map_err(|error| error.at(Place::file(address)))
     }
 }
 
