@@ -296,9 +296,9 @@ pub use swath_cli as cli;
 pub use swath_engine::{
     Answer, AnswerKind, AnswerReader, AnswerStream, ColumnIndex, CompactOptions, CompactReport,
     Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle,
-    IsolationLevel, Note, NoteKind, Notes, Param, Parameter, Params, Place, Result, Row, Session,
-    SessionOptions, Statement, Transaction, TransactionStatus, ValueRef, Watch, WriteReport,
-    params, positional_params,
+    IsolationLevel, Note, NoteKind, Notes, Param, Parameter, Params, Place, Restart, Result, Row,
+    Session, SessionOptions, Statement, Transaction, TransactionStatus, ValueRef, Watch,
+    WriteReport, params, positional_params,
 };
 #[doc(hidden)]
 pub use swath_engine::{TransactionStep, UpdateCheck};

@@ -20,6 +20,11 @@ pub(crate) fn is_long() -> bool {
     std::env::var_os("SWATH_LONG_TESTS").is_some()
 }
 
+/// Whether long repetitions run all their rounds, as they do in CI.
+pub(crate) fn runs_all() -> bool {
+    is_long() || std::env::var_os("SWATH_ALL_ROUNDS").is_some()
+}
+
 /// All of the variations in a long run, and otherwise the first `short_len`.
 pub(crate) fn variations<T>(all: &[T], short_len: usize) -> &[T] {
     if is_long() { all } else { &all[..short_len] }
@@ -29,8 +34,7 @@ pub(crate) fn variations<T>(all: &[T], short_len: usize) -> &[T] {
 /// loop of a test still gets to each of its items, with some of the outer ones.
 pub(crate) fn some_of<T>(rounds: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
     let rounds = Vec::from_iter(rounds);
-    let runs_all = is_long() || std::env::var_os("SWATH_ALL_ROUNDS").is_some();
-    let stride = if runs_all { 1 } else { rounds.len().clamp(1, STRIDE) };
+    let stride = if runs_all() { 1 } else { rounds.len().clamp(1, STRIDE) };
     let start = CALL_COUNT.replace(CALL_COUNT.get() + 1) % stride;
     rounds.into_iter().skip(start).step_by(stride)
 }

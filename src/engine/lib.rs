@@ -54,6 +54,7 @@ pub use self::planner::statement::OutcomeKind;
 pub use self::planner::statement::Statement;
 pub use self::results::answer::{Answer, AnswerKind, AnswerStream};
 pub use self::results::export::{AnswerReader, WriteReport};
+pub use self::results::restart::Restart;
 pub use self::results::rows::{ColumnIndex, FromSql, Row, ValueRef};
 pub use self::runtime::allocations::{
     RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted,

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use datafusion::arrow::datatypes::FieldRef;
 use swath_common::error::{Error, Result};
-use swath_common::notes::NoteKind;
 use swath_dataset::file_selection::FileSelection;
 use swath_sql::complexity_limits;
 use swath_sql::params::Params;
@@ -127,7 +126,7 @@ impl Session {
         self.catalog.variable(name).is_some()
     }
 
-    /// Runs statements and returns the result of the last one; see [`super::Engine::query`].
+    /// Runs statements and returns the result of the last one, with the notes of all; see [`super::Engine::query`].
     ///
     /// # Errors
     /// When a statement fails; those before it have run.
@@ -195,13 +194,10 @@ impl Session {
         };
         for statement in statements {
             let stream = self.start_on(thread, statement, params.clone(), cancel.clone()).await?;
-            let answer = stream.collect_async().await?;
-            let shared = answer.notes().iter().find(|it| it.kind == NoteKind::SharedTransaction);
-            notes.extend(shared.cloned());
+            notes.extend_from_slice(stream.collect_async().await?.notes());
         }
         let stream = self.start_on(thread, last, params.clone(), cancel.clone()).await?;
-        notes.into_iter().for_each(|note| stream.notes().add(note.kind, note.message));
-        Ok(stream)
+        Ok(stream.with_earlier_notes(notes))
     }
 
     /// The thread that identifies the caller of a blocking method. A task has none, because it
@@ -370,7 +366,7 @@ impl Session {
         self.runtime.storage().home.clone()
     }
 
-    /// Starts one statement, and returns when its first batch is ready. Dropping the future
+    /// Starts one statement, and returns when it releases its first batch. Dropping the future
     /// cancels the statement and its handle.
     ///
     /// # Errors

@@ -127,7 +127,7 @@ impl Watch {
         // The next run reports a catalog that cannot be read.
         let _ = self.session.catalog.refresh_catalog();
         let (mut bound, sources) =
-            self.session.resolver().bind_statement(&self.statement, &self.params)?;
+            self.session.resolver().expand_statement(&self.statement, &self.params)?;
         let (mut hasher, storage) = (DefaultHasher::new(), self.session.runtime.storage());
         for source in sources {
             #[cfg(any(feature = "delta", feature = "iceberg"))]

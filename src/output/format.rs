@@ -90,6 +90,8 @@ pub struct FileOptions {
     /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
     #[serde(with = "swath_common::arrow_serde")]
     pub nanosecond_types: Vec<DataType>,
+    /// The same for columns, by name.
+    pub nanosecond_columns: Vec<String>,
     /// Whether Parquet stores intervals in a form that holds any value, and that only swath reads.
     pub has_exact_intervals: bool,
     /// The Parquet file whose schema and metadata this one takes.

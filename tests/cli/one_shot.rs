@@ -981,11 +981,15 @@ fn box_output_streams_large_results() {
 fn a_copy_into_a_pipe_writes_no_row_twice() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("late.csv");
-    let row = |row| if row == 60_000 { "odd,1\n".to_string() } else { format!("{row},1\n") };
-    std::fs::write(&path, format!("a,b\n{}", (0..150_000).map(row).collect::<String>()))
+    let row = |row| if row == 260_000 { "odd,1\n".to_string() } else { format!("{row},1\n") };
+    std::fs::write(&path, format!("a,b\n{}", (0..350_000).map(row).collect::<String>()))
         .expect("written");
-    let run = swath(&[&format!("COPY (FROM '{}') TO '/dev/stdout'", path.display())]);
-    assert_eq!((run.code, run.stdout.matches("\n7,1\n").count()), (3, 1), "{}", run.stderr);
+    let copy = format!("COPY (FROM '{}') TO '/dev/stdout'", path.display());
+    // With little memory, the rows before the odd value are not all held back.
+    for (memory, code) in [("1GB", 0), ("16MB", 3)] {
+        let run = swath(&["--threads", "1", "--memory", memory, &copy]);
+        assert_eq!((run.code, run.stdout.matches("\n7,1\n").count()), (code, 1), "{}", run.stderr);
+    }
 }
 
 #[test]

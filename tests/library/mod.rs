@@ -3,8 +3,10 @@
 mod cancellation;
 mod embedding;
 mod examples;
+mod guest;
 mod insert;
 mod parameters;
+mod restarts;
 mod results;
 mod session_options;
 mod udfs;

@@ -60,20 +60,19 @@ fn nanoseconds_of_input_files_are_kept() {
 }
 
 #[test]
-fn late_nanoseconds_are_an_error_whose_hint_keeps_them() {
+fn late_nanoseconds_restart_the_write() {
     let engine = Engine::builder().threads(1).build().expect("opens");
     let directory = tempfile::tempdir().expect("made");
     let path = directory.path().join("t");
     // Small files have small row groups, which limit how many rows are held back.
-    let copy = |order: &str| {
-        engine.query(&format!(
-            "COPY (SELECT to_timestamp_nanos(n * 1000 + n // 159999) AS t FROM range(160000) t(n) {order})
-             TO '{}' (FILE_SIZE_BYTES '4MB')",
-            path.display()
-        ))
-    };
-    let error = copy("").expect_err("the last row needs nanoseconds");
-    let (_, order) = error.hints()[0].split_once(": ").expect("a clause");
-    copy(order).expect("written");
+    let copy = format!(
+        "COPY (SELECT to_timestamp_nanos(n * 1000 + n // 159999) AS t FROM range(160000) t(n))
+         TO '{}' (FILE_SIZE_BYTES '4MB')",
+        path.display()
+    );
+    engine.query(&copy).expect("written");
+    let totals = format!("SELECT count(*), max(epoch_ns(t)) FROM '{}'", path.display());
+    let totals = crate::slt::rows(&engine.query(&totals).expect("read")).concat();
+    assert_eq!(totals, ["160000", "159999001"]);
     assert!(stored_type(&path.join("part-00000.parquet")).contains("(ns"));
 }

@@ -123,7 +123,6 @@ impl StatementRunner<'_> {
             ProgressForm::Bar if may_share_terminal => ProgressForm::Off,
             form => form,
         };
-        let bar = Bar::start(progress, &handle);
         if let (Some(width), Destination::Stdout | Destination::Screen(_)) =
             (self.table.width, self.destination)
         {
@@ -131,8 +130,8 @@ impl StatementRunner<'_> {
         }
         let table =
             TableOptions { thread_count: self.session.thread_count(), ..self.table.clone() };
-        let result =
-            StatementRunner { table, ..*self }.execute(statement, &handle, bar, started, report);
+        let result = StatementRunner { table, ..*self }
+            .execute(statement, &handle, progress, started, report);
         interrupt.end();
         if let (Err(_), Some(last_result)) = (&result, self.last_result) {
             last_result.borrow_mut().discard_incomplete();
@@ -184,17 +183,40 @@ impl StatementRunner<'_> {
         &self,
         statement: &Statement,
         handle: &Handle,
-        bar: Bar,
+        progress: ProgressForm,
         started: Instant,
         report: &Report,
     ) -> Result<RunSummary, Failure> {
-        let answer = self.session.run(statement, self.params, handle)?;
+        let mut bar = Bar::start(progress, handle);
+        let mut answer = self.session.run(statement, self.params, handle)?;
         if self.keeps_file.is_some_and(|keeps_file| keeps_file()) {
             let table = self.table.clone();
             let runner = StatementRunner { destination: Destination::Nowhere, table, ..*self };
             return runner.deliver(answer, bar, started, report);
         }
-        self.deliver(answer, bar, started, report)
+        loop {
+            let restart = answer.restart();
+            match self.deliver(answer, bar, started, report) {
+                Err(Failure::Error(error)) if self.shows_rows_at_end(report) => {
+                    bar = Bar::start(progress, handle);
+                    answer = restart.after(error)?;
+                }
+                done => return done,
+            }
+        }
+    }
+
+    /// Whether nobody sees a row unless the statement succeeds, so that it can start again.
+    fn shows_rows_at_end(&self, report: &Report) -> bool {
+        match self.destination {
+            Destination::Nowhere => true,
+            Destination::File(path) | Destination::JobResult(path) => OutputFile::is_atomic(path),
+            Destination::Stdout => {
+                report.agent_limit_bytes.is_some()
+                    || io::stdout().is_terminal() && self.preview_style().is_some()
+            }
+            _ => false,
+        }
     }
 
     fn deliver(

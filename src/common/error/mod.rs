@@ -104,7 +104,7 @@ impl fmt::Display for Place {
 
 /// A value that does not fit the inferred type of its column.
 ///
-/// If no row has been returned yet, the session widens the column and runs the statement again.
+/// If nobody has seen a row yet, the session widens the column and runs the statement again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TypeMismatch {
     /// The number of the dataset in the statement's bindings.
@@ -144,6 +144,8 @@ pub enum Detail {
     FarTimestamp,
     /// A field of this column does not fit its type, but would fit this SQL type, like all others.
     WiderType(String, String),
+    /// This column has nanoseconds, after a Parquet file was begun in microseconds.
+    LateNanoseconds(String),
 }
 
 /// The delimiters of an error that is encoded as a token; see [`Error::to_token`].
@@ -353,6 +355,15 @@ impl Error {
     #[doc(hidden)]
     pub fn has_detail(&self, detail: &Detail) -> bool {
         self.0.details.contains(detail)
+    }
+
+    /// The column of a [`Detail::LateNanoseconds`].
+    #[doc(hidden)]
+    pub fn late_nanoseconds(&self) -> Option<&str> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::LateNanoseconds(column) => Some(column.as_str()),
+            _ => None,
+        })
     }
 
     /// The string that a cast or a check has rejected.

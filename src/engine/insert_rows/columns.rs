@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, LargeBinaryBuilder, RecordBatch};
+use datafusion::arrow::array::{ArrayRef, AsArray, LargeBinaryBuilder, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::arrow::json::reader::{Decoder, ReaderBuilder};
 use serde::Serialize;
@@ -34,6 +34,10 @@ struct Column {
     /// The number of values, over all batches.
     len: usize,
     is_given: bool,
+    /// Whether it is a TIMESTAMP, which has no time zone.
+    is_local_time: bool,
+    /// Its first value with an offset other than zero, if it is one.
+    ignored_offset: Option<String>,
 }
 
 enum Builder {
@@ -56,6 +60,7 @@ impl Columns {
                     _ => DataType::LargeUtf8,
                 }),
             };
+            let is_local_time = matches!(field.data_type(), DataType::Timestamp(_, None));
             let field = Field::new(field.name(), data_type, true);
             let decoder = || {
                 let builder = ReaderBuilder::new_with_field(field.clone());
@@ -66,7 +71,13 @@ impl Columns {
                 (_, DataType::LargeBinary) => Builder::Blob(LargeBinaryBuilder::new()),
                 _ => Builder::Plain(decoder()?),
             };
-            columns.push(Column { builder, len: 0, is_given: false });
+            columns.push(Column {
+                builder,
+                len: 0,
+                is_given: false,
+                is_local_time,
+                ignored_offset: None,
+            });
             fields.push(field);
         }
         let schema = Arc::new(Schema::new(fields));
@@ -95,6 +106,12 @@ impl Columns {
         given.map(|(_, (field, _))| field.name().as_str())
     }
 
+    /// The name of each TIMESTAMP column that has got a time with an offset, and that time.
+    pub(super) fn ignored_offsets(&self) -> impl Iterator<Item = (&str, &str)> {
+        let named = self.schema.fields().iter().zip(&self.columns);
+        named.filter_map(|(field, it)| Some((field.name().as_str(), it.ignored_offset.as_deref()?)))
+    }
+
     /// Converts at least one row.
     pub(super) fn convert(&mut self, rows: impl Iterator<Item: Serialize>) -> Result<RecordBatch> {
         let invalid = |message: String| Error::data(message).with_code(ErrorCode::DatatypeMismatch);
@@ -111,7 +128,13 @@ impl Columns {
                 invalid(format!("cannot insert rows {first} to {last} into `{name}`: {cause}"))
             })
         });
-        let arrays = arrays.collect::<Result<_>>()?;
+        let arrays: Vec<ArrayRef> = arrays.collect::<Result<_>>()?;
+        for (column, values) in self.columns.iter_mut().zip(&arrays) {
+            if column.is_local_time && column.ignored_offset.is_none() {
+                let mut values = values.as_string::<i64>().iter().flatten();
+                column.ignored_offset = values.find(|it| has_offset(it)).map(str::to_string);
+            }
+        }
         Ok(RecordBatch::try_new(self.schema(), arrays)?)
     }
 
@@ -150,6 +173,13 @@ impl Columns {
         (column.len, column.is_given) = (column.len + 1, true);
         column.builder.append(value).map_err(|cause| Failure::custom(format!("`{name}`: {cause}")))
     }
+}
+
+/// Whether a timestamp ends with a UTC offset other than zero.
+fn has_offset(text: &str) -> bool {
+    let after_hours = text.split_once(':').map_or("", |(_, rest)| rest);
+    let offset = after_hours.split_once(['+', '-']).map_or("", |(_, offset)| offset);
+    offset.contains(|digit| matches!(digit, '1'..='9'))
 }
 
 impl Builder {

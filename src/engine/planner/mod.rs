@@ -237,7 +237,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Resolves a statement, opens its datasets and desugars it.
-    async fn bind_statement(
+    async fn open_inputs(
         &mut self,
         mut statement: SqlStatement,
         request: Request<'_>,

@@ -71,7 +71,7 @@ impl Planner<'_> {
         loop {
             let _timer = self.executor.timer.run();
             files.begin_plan();
-            let bound = Box::pin(self.bind_statement(statement.clone(), request)).await;
+            let bound = Box::pin(self.open_inputs(statement.clone(), request)).await;
             let built = match bound {
                 Ok(bound) => Box::pin(make_plan(self, &bound)).await,
                 Err(error) => Err(Unplanned::Failed(error)),

@@ -94,11 +94,11 @@ impl Resolver<'_> {
 
     /// The locations that a statement reads.
     pub(crate) fn sources(&self, statement: &Statement, params: &Params) -> Result<Vec<Source>> {
-        Ok(self.bind_statement(statement, params)?.1)
+        Ok(self.expand_statement(statement, params)?.1)
     }
 
     /// A statement with its names resolved and its views inlined, and the locations that it reads.
-    pub(crate) fn bind_statement(
+    pub(crate) fn expand_statement(
         &self,
         statement: &Statement,
         params: &Params,

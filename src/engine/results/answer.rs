@@ -9,9 +9,10 @@ use datafusion::arrow::datatypes::SchemaRef;
 use futures::Stream;
 use swath_common::error::Result;
 use swath_common::logical_type::{LogicalType, LogicalTypes};
-use swath_common::notes::{Note, Notes};
+use swath_common::notes::{Note, NoteTag, Notes};
 use tokio::sync::mpsc;
 
+use super::restart::Restart;
 use crate::runtime::batches::Message;
 use crate::runtime::executor::Executor;
 use crate::runtime::handle::Handle;
@@ -40,6 +41,10 @@ pub struct AnswerStream {
     cancel: Handle,
     receiver: mpsc::Receiver<Message>,
     done: bool,
+    /// Whether its plan may still fail, as opposed to a result that was complete at its start.
+    is_running: bool,
+    has_returned_rows: bool,
+    restart: Restart,
     started: Instant,
     pub(crate) origin: Origin,
 }
@@ -76,6 +81,9 @@ impl AnswerStream {
             cancel,
             receiver,
             done: false,
+            is_running: true,
+            has_returned_rows: false,
+            restart: Restart::default(),
             started: executor.started,
             origin: Origin::default(),
         }
@@ -83,6 +91,25 @@ impl AnswerStream {
 
     pub(crate) fn with_origin(mut self, origin: Origin) -> Self {
         self.origin = origin;
+        self
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.is_running
+    }
+
+    pub(crate) fn with_restart(mut self, restart: Restart) -> Self {
+        self.restart = restart;
+        self
+    }
+
+    /// Adds the notes of the statements before it in a script. Those have succeeded, so their notes
+    /// cannot fail this one.
+    pub(crate) fn with_earlier_notes(self, notes: Vec<Note>) -> Self {
+        for note in &notes {
+            self.notes.add_tagged(note.kind, NoteTag::Routine, note.message.clone());
+        }
+        self.restart.keep_notes(notes);
         self
     }
 
@@ -103,7 +130,9 @@ impl AnswerStream {
             // The channel has room for every message.
             let _ = sender.try_send(message);
         }
-        AnswerStream::new(schema, kind, receiver, executor)
+        let mut stream = AnswerStream::new(schema, kind, receiver, executor);
+        stream.is_running = false;
+        stream
     }
 
     /// The schema of all batches.
@@ -157,15 +186,24 @@ impl AnswerStream {
         self.cancel.clone()
     }
 
+    /// What runs the query again if this stream fails.
+    pub fn restart(&self) -> Restart {
+        self.restart.clone()
+    }
+
     fn take(&mut self, message: Option<Message>) -> Option<Result<RecordBatch>> {
         match message {
-            Some(Message::Batch(batch)) => Some(Ok(batch)),
+            Some(Message::Batch(batch)) => {
+                self.has_returned_rows = true;
+                Some(Ok(batch))
+            }
             Some(Message::Failed(error)) => {
                 self.done = true;
                 Some(Err(error))
             }
             Some(Message::End) => {
                 self.done = true;
+                self.restart.release();
                 None
             }
             None => {
@@ -178,13 +216,13 @@ impl AnswerStream {
         }
     }
 
-    /// Reads the rest of the stream into memory.
+    /// Reads the rest of the stream into memory. If no batch has been taken from it, the query
+    /// [restarts](Restart) where that cures an error, so the result may have wider types.
     ///
     /// # Errors
     /// The first error of the stream.
-    pub fn collect_all(mut self) -> Result<Answer> {
-        let batches = self.by_ref().collect::<Result<Vec<_>>>()?;
-        Ok(self.into_answer(batches))
+    pub fn collect_all(self) -> Result<Answer> {
+        block_on(self.collect_async())
     }
 
     /// The next batch, or `None` after the last. It works on any async runtime.
@@ -212,11 +250,19 @@ impl AnswerStream {
     /// # Errors
     /// The first error of the stream.
     pub async fn collect_async(mut self) -> Result<Answer> {
+        let may_restart = !self.has_returned_rows;
         let mut batches = Vec::new();
-        while let Some(batch) = self.next_batch().await? {
-            batches.push(batch);
+        loop {
+            match self.next_batch().await {
+                Ok(Some(batch)) => batches.push(batch),
+                Ok(None) => return Ok(self.into_answer(batches)),
+                Err(error) if may_restart => {
+                    batches.clear();
+                    self = self.restart().after_async(error).await?;
+                }
+                Err(error) => return Err(error),
+            }
         }
-        Ok(self.into_answer(batches))
     }
 
     fn into_answer(self, batches: Vec<RecordBatch>) -> Answer {

@@ -2,4 +2,5 @@
 
 pub(super) mod answer;
 pub(super) mod export;
+pub(crate) mod restart;
 pub(super) mod rows;

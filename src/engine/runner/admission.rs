@@ -5,11 +5,11 @@ use std::thread::ThreadId;
 use swath_common::commit_point::interrupted;
 use swath_common::error::Result;
 use swath_common::notes::{NoteKind, Notes};
-use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::transaction::TransactionControl;
 
 use super::Runner;
+use super::retry::Attempts;
 use crate::catalog::transaction::TransactionStatus;
 use crate::planner::statement::{Mode, Statement};
 use crate::results::answer::AnswerStream;
@@ -95,8 +95,7 @@ impl Runner {
     pub(super) async fn run_in_turn(
         mut self,
         (role, predecessors): (Role, Predecessors),
-        statement: Statement,
-        params: Params,
+        attempts: Attempts,
         (cancellation, timer): (Cancellation, PlanningTimer),
     ) -> Result<AnswerStream> {
         let wait = async {
@@ -105,7 +104,8 @@ impl Runner {
         };
         cancellation.bounded(wait).await?;
         let catalog = &self.session.catalog;
-        let is_transaction_write = self.depth == 0 && enter_transaction(catalog, &statement)?;
+        let is_transaction_write =
+            self.depth == 0 && enter_transaction(catalog, &attempts.statement)?;
         let begins = role == Role::Begin && catalog.transaction_status() == TransactionStatus::Idle;
         let threads = {
             let mut order = self.session.runtime.order.lock();
@@ -117,7 +117,7 @@ impl Runner {
         };
         self.joins_other_thread =
             is_transaction_write && threads.is_some_and(|(owner, caller)| owner != caller);
-        self.until_first_rows(statement, &params, &cancellation, &timer).await
+        self.until_first_rows(attempts, role, &cancellation, &timer).await
     }
 
     /// Called before the write, so that a program that treats notes as errors can prevent it.

@@ -1,8 +1,10 @@
 //! Execution of a statement: starts it under its limits, and streams or writes its batches.
 
 mod admission;
+mod final_error;
 pub(crate) mod forward;
 mod retry;
+mod suspended;
 
 use std::sync::Arc;
 use std::thread::ThreadId;
@@ -19,6 +21,7 @@ use swath_sql::statement::prepare::PreparedAction;
 use tokio::sync::{mpsc, oneshot};
 
 use self::forward::forward_batches;
+use self::retry::Attempts;
 use super::catalog::listing::with_name_hints;
 use super::catalog::session_catalog::SessionCatalog;
 use super::planner::expected_schema::conform_result;
@@ -128,12 +131,19 @@ impl Runner {
         params: Params,
         cancel: Handle,
     ) -> Result<AnswerStream> {
+        let runtime = &self.session.runtime;
+        let mut cancellation = Cancellation::new(cancel, runtime.engine().options.timeout);
+        cancellation.commit_point.lock_timeout = *runtime.lock_timeout.lock();
+        self.run(Attempts::new(self, statement, params), cancellation).await
+    }
+
+    /// Runs a statement on the engine's threads, until it releases its first rows.
+    async fn run(&self, attempts: Attempts, cancellation: Cancellation) -> Result<AnswerStream> {
+        let statement = &attempts.statement;
         let (text, index) = (Arc::clone(&statement.text), statement.index);
         let origin = self.describe_origin(&statement.parsed);
         let SessionParts { catalog, runtime, .. } = &self.session;
-        let role = self.find_role(&statement);
-        let mut cancellation = Cancellation::new(cancel, runtime.engine().options.timeout);
-        cancellation.commit_point.lock_timeout = *runtime.lock_timeout.lock();
+        let role = self.find_role(statement);
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
             runtime.settings().planning_limit,
@@ -146,7 +156,7 @@ impl Runner {
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
         let bounds = (cancellation.clone(), timer.clone());
         // The future is large, and would be copied into each one that wraps it.
-        let work = Box::pin(runner.run_in_turn((role, predecessors), statement, params, bounds));
+        let work = Box::pin(runner.run_in_turn((role, predecessors), attempts, bounds));
         let engine = Arc::clone(runtime.engine());
         let written = (role == Role::Write).then(|| Arc::downgrade(catalog));
         // The statement may not notice a cancellation for a while; its caller does not wait for
@@ -199,7 +209,7 @@ impl Runner {
             .map_or_else(|| self.session.runtime.engine().workers.lease().map(Arc::new), Ok)
     }
 
-    /// Plans a statement and runs it until its first batch.
+    /// Plans a statement and runs it until it releases its first batch.
     async fn run_attempt(
         &self,
         statement: &Statement,
@@ -245,7 +255,6 @@ impl Runner {
         };
         let deliver = prepare_delivery(&plan, &planner.executor);
         let mut batches = deliver(planner.executor.execute(plan, Arc::clone(&schema)).await?);
-        // Errors that a retry can cure come before the first batch.
         let first = batches.next().await.transpose()?;
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
         let engine = Arc::clone(self.session.runtime.engine());

@@ -54,6 +54,11 @@ impl Cancellation {
         Cancellation { handle, deadline, ..Cancellation::default() }
     }
 
+    /// For a new run of the same statement, which keeps its deadline.
+    pub(crate) fn for_restart(&self) -> Self {
+        Cancellation { handle: self.handle.clone(), deadline: self.deadline, ..Default::default() }
+    }
+
     pub(crate) fn stop(&self) -> Stop {
         Stop { reason: self.stop_reason.clone(), commit_point: self.commit_point.clone() }
     }

@@ -52,6 +52,8 @@ pub(crate) struct Executor {
     pub(crate) in_flight: InFlight,
     /// Set once rows have been written to a pipe, after which the statement cannot run again.
     pub(crate) has_emitted_rows: Arc<AtomicBool>,
+    /// The written columns in which an earlier attempt has met nanoseconds too late.
+    pub(crate) nanosecond_columns: Vec<String>,
     /// Keeps the data files of the catalog that the statement reads.
     pub(crate) catalog_lease: Option<Arc<swath_storage::catalog::Lease>>,
 }
@@ -79,6 +81,7 @@ impl Executor {
             files: FileSelection::default(),
             in_flight: InFlight::default(),
             has_emitted_rows: Arc::default(),
+            nanosecond_columns: Vec::new(),
             catalog_lease: None,
         }
     }

@@ -7,6 +7,7 @@ use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::execution_plan::EmissionType;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use swath_formats::InputFormat;
 use swath_formats::file_source::FilePlan;
 
 /// What the operators above a scan do with its rows.
@@ -24,6 +25,23 @@ pub(super) enum Consumption {
 pub(super) fn find_unfinished_inputs(
     plan: &Arc<dyn ExecutionPlan>,
 ) -> Vec<(&FilePlan, Consumption)> {
+    let files = find_scans(plan)
+        .into_iter()
+        .flat_map(|(scan, consumption)| files_of(scan).map(move |file| (file, consumption)));
+    files.filter(|(file, _)| file.file.is_stream() || is_sampled(file)).collect()
+}
+
+/// Whether the plan may return rows before it has read a value that does not fit an inferred type.
+pub(super) fn has_unproven_types(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    find_scans(plan).into_iter().any(|(scan, consumption)| {
+        let is_typed = |file: &FilePlan| {
+            matches!(file.layout.format, InputFormat::Parquet | InputFormat::Arrow)
+        };
+        consumption != Consumption::Blocking && !files_of(scan).all(is_typed)
+    })
+}
+
+fn find_scans(plan: &Arc<dyn ExecutionPlan>) -> Vec<(&FileScanConfig, Consumption)> {
     let (mut found, mut pending) = (Vec::new(), vec![(plan, Consumption::Pipelined)]);
     while let Some((node, above)) = pending.pop() {
         let consumption = match node.pipeline_behavior() {
@@ -33,17 +51,15 @@ pub(super) fn find_unfinished_inputs(
         };
         pending.extend(node.children().into_iter().map(|child| (child, consumption)));
         let source = node.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
-        let Some(scan) = source.and_then(|it| it.downcast_ref::<FileScanConfig>()) else {
-            continue;
-        };
-        let files = scan.file_groups.iter().flat_map(|group| group.files());
-        for file in files.filter_map(|file| file.extension::<FilePlan>()) {
-            if file.file.is_stream() || is_sampled(file) {
-                found.push((file, consumption));
-            }
-        }
+        let scan = source.and_then(|it| it.downcast_ref::<FileScanConfig>());
+        found.extend(scan.map(|scan| (scan, consumption)));
     }
     found
+}
+
+fn files_of(scan: &FileScanConfig) -> impl Iterator<Item = &FilePlan> {
+    let files = scan.file_groups.iter().flat_map(|group| group.files());
+    files.filter_map(|file| file.extension::<FilePlan>())
 }
 
 pub(super) fn is_sampled(file: &FilePlan) -> bool {

@@ -70,6 +70,13 @@ impl OutputFile {
         OutputFile::create(target, objects, sandbox)
     }
 
+    /// Whether a file for this target appears only when it is complete. A device or a pipe gets its
+    /// bytes at once.
+    pub fn is_atomic(target: &Path) -> bool {
+        let is_special = fs::metadata(target).is_ok_and(|metadata| !metadata.is_file());
+        !(is_special || is_device(target) || is_process_descriptor(target))
+    }
+
     /// Starts a file that will be published as `target`, a path or a URL.
     ///
     /// # Errors

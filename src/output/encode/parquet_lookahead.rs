@@ -3,7 +3,8 @@
 //! The types of a file are fixed before its first page is written, so the first rows are held back.
 //! A column in nanoseconds keeps that unit if one of them needs it, or if the caller asks for it.
 //!
-//! Invariant: no digit is lost. A later row that needs nanoseconds is an error.
+//! Invariant: no digit is lost. A later row that needs nanoseconds is an error, after which a
+//! statement restarts and asks for them.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, RecordBatch};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
 use parquet::file::properties::WriterProperties;
-use swath_common::error::{Error, ErrorCode};
+use swath_common::error::{Detail, Error, ErrorCode};
 use swath_formats::parquet::raw_types::with_exact_intervals;
 
 use super::parquet::ParquetWriter;
@@ -32,8 +33,10 @@ pub(crate) fn writer<'a, W: Write + Send + 'a>(
 ) -> io::Result<Box<dyn RowWriter + 'a>> {
     let FileOptions { nanosecond_types: kept, thread_count, template, .. } = options.clone();
     let is_narrowed = |idx: &usize| {
-        let data_type = schema.field(*idx).data_type();
-        has_nanoseconds(data_type) && !kept.contains(data_type)
+        let field = schema.field(*idx);
+        has_nanoseconds(field.data_type())
+            && !kept.contains(field.data_type())
+            && !options.nanosecond_columns.contains(field.name())
     };
     let narrowed: Vec<usize> = (0..schema.fields().len()).filter(is_narrowed).collect();
     let schema = match options.has_exact_intervals {
@@ -127,7 +130,7 @@ fn late_nanoseconds(field: &Field) -> Error {
     let error = Error::data(format!(
         "cannot write column `{name}` to Parquet: a value has nanoseconds, but the rows before it were written in microseconds"
     ))
-    .with_code(ErrorCode::DatetimeOverflow);
+    .with_code(ErrorCode::DatetimeOverflow).with_detail(Detail::LateNanoseconds(name.clone()));
     match field.data_type().is_nested() {
         true => error.hint("sort the rows so that one with nanoseconds comes first"),
         false => error
