@@ -492,7 +492,7 @@ fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
                 let max = width.parse().expect("a number");
                 assert!(widest <= Some(max), "{line}: {shown}");
                 if line.contains("customer") {
-                    assert!(shown.contains("c_comment") && !shown.contains('…'), "{shown}");
+                    assert!(output.contains("c_comment") && !shown.contains('…'), "{shown}");
                     let rule_count = shown.lines().filter(|line| line.contains('┼')).count();
                     assert_eq!(rule_count > 1, has_bands, "{shown}");
                 }
