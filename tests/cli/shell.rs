@@ -187,7 +187,7 @@ fn commands_inspect_files_results_and_settings() {
             (".explain SELECT count(*) FROM 'testdata/sales'", "Stage 1"),
             (".set swath.reuse", "off"),
             (".set swath.max_scan_bytes 1kB", "swath> "),
-            ("SELECT sum(amount) FROM 'testdata/sales';", "exceeds the limit of…1.00 kB"),
+            ("SELECT sum(amount) FROM 'testdata/sales';", "exceeds the limit of 1.00 kB"),
             (".rows 3", "swath> "),
             ("SELECT * FROM generate_series(1, 9) t(v);", "9 rows (3 shown)"),
             (".mode", "mode is table; available modes: table, box"),
