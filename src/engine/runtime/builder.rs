@@ -7,9 +7,9 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use datafusion::arrow::datatypes::DataType;
-#[cfg(feature = "cluster")]
 use datafusion::execution::runtime_env::RuntimeEnv;
 use object_store::ObjectStore;
+#[cfg(feature = "cluster")]
 use swath_common::error::Error;
 use swath_common::error::Result;
 use swath_dataset::listing::StorageContext;
