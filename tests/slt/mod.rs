@@ -5,6 +5,7 @@ mod setting;
 
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use sqllogictest::{DB, DBOutput, Runner, strict_column_validator};
 use swath::{Engine, Session};
@@ -136,7 +137,9 @@ pub(crate) fn check_files<D>(setting: Setting, connect: impl Fn() -> D + Sync)
 where
     D: DB<ColumnType = ColumnType> + Send + 'static,
 {
-    let (files, wrong) = (Mutex::new(setting.files()), Mutex::new(Vec::new()));
+    let files = Mutex::new(setting.files());
+    let wrong = Mutex::new(Vec::new());
+    let record_count = AtomicUsize::new(0);
     let next_file = || files.lock().expect("no panic").pop();
     let work = || {
         while let Some(file) = next_file() {
@@ -144,6 +147,7 @@ where
             runner.with_column_validator(strict_column_validator);
             setting.labels().iter().for_each(|label| runner.add_label(label));
             for record in sqllogictest::parse_file(&file).expect("a valid file") {
+                record_count.fetch_add(1, Ordering::Relaxed);
                 // The clients of the server run their own runtimes, so this executor must not be one.
                 if let Err(error) = pollster::block_on(runner.run_async(record)) {
                     let message = format!("{setting:?}: {}", error.display(false));
@@ -154,6 +158,9 @@ where
     };
     let thread_count = std::thread::available_parallelism().map_or(1, |it| it.get().min(4));
     std::thread::scope(|scope| (0..thread_count).for_each(|_| _ = scope.spawn(work)));
+    // A selection by SWATH_SLT may have no file that this setting affects.
+    let is_selected = std::env::var_os("SWATH_SLT").is_some();
+    assert!(record_count.into_inner() > 0 || is_selected, "no SQL test ran");
     let wrong = wrong.into_inner().expect("no panic");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
