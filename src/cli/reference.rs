@@ -82,8 +82,8 @@ fn the_manual_lists_every_flag() {
         Vec::from_iter(pages).join("\n")
     };
     let own_flags = all.iter().filter(|it| Task::has_subcommand(it.get_name())).flat_map(|task| {
-        let every = main.get_arguments().filter(|flag| flag.get_id() == "every");
-        let flags = task.get_arguments().chain(every.filter(|_| task.get_name() == "watch"));
+        let is_borrowed = |flag: &&Arg| task.get_name() == "watch" && flag.get_id() == "every";
+        let flags = task.get_arguments().chain(main.get_arguments().filter(is_borrowed));
         flags.filter(|flag| !flag.is_positional()).map(|flag| {
             let [usage, help] = flag_row(flag);
             [format!("`{}`", task.get_name()), usage, help]

@@ -61,7 +61,7 @@ impl Settings {
     /// The width of the terminal, if results go there as tables for people.
     pub(crate) fn shown_width(&self) -> Option<usize> {
         let is_table = self.format.is_none() && self.report.agent_limit_bytes.is_none();
-        self.table.width.filter(|_| is_table)
+        if is_table { self.table.width } else { None }
     }
 }
 

@@ -154,18 +154,22 @@ fn stroke_pixels<B: DrawingBackend>(
 /// The pixels around a segment, step by step along its longer direction.
 fn pixels_near(from: (i32, i32), to: (i32, i32)) -> impl Iterator<Item = (i32, i32)> {
     const AROUND: i32 = LINE_WIDTH as i32;
-    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let dx = to.0 - from.0;
+    let dy = to.1 - from.1;
+    let is_steep = dy.abs() > dx.abs();
     let step_count = dx.abs().max(dy.abs()).max(1);
     (-1..=step_count + 1).flat_map(move |step| {
-        let (x, y) = (from.0 + dx * step / step_count, from.1 + dy * step / step_count);
-        let is_steep = dy.abs() > dx.abs();
+        let x = from.0 + dx * step / step_count;
+        let y = from.1 + dy * step / step_count;
         (-AROUND..=AROUND).map(move |side| if is_steep { (x + side, y) } else { (x, y + side) })
     })
 }
 
 fn distance_from_segment(pixel: (i32, i32), from: (i32, i32), to: (i32, i32)) -> f64 {
-    let (x, y) = (f64::from(pixel.0 - from.0), f64::from(pixel.1 - from.1));
-    let (dx, dy) = (f64::from(to.0 - from.0), f64::from(to.1 - from.1));
+    let x = f64::from(pixel.0 - from.0);
+    let y = f64::from(pixel.1 - from.1);
+    let dx = f64::from(to.0 - from.0);
+    let dy = f64::from(to.1 - from.1);
     let along = ((x * dx + y * dy) / (dx * dx + dy * dy).max(1.0)).clamp(0.0, 1.0);
     (x - along * dx).hypot(y - along * dy)
 }
