@@ -90,7 +90,7 @@
 //!
 //! ## Sessions
 //!
-//! Each [`Session`] has its own registered tables.
+//! Each [`Session`] has its own registered tables, unless they are [shared](Engine::shared).
 //!
 //! ```rust
 //! fn main() -> swath::Result<()> {
@@ -293,6 +293,10 @@ pub mod allocator;
 #[cfg(feature = "shell")]
 #[doc(hidden)]
 pub use swath_cli as cli;
+#[doc(inline)]
+pub use swath_engine::binding;
+#[doc(hidden)]
+pub use swath_engine::binding::{TransactionStep, UpdateCheck};
 pub use swath_engine::{
     Answer, AnswerKind, AnswerReader, AnswerStream, ColumnIndex, CompactOptions, CompactReport,
     Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle,
@@ -300,8 +304,6 @@ pub use swath_engine::{
     Session, SessionOptions, Statement, Transaction, TransactionStatus, ValueRef, Watch,
     WriteReport, params, positional_params,
 };
-#[doc(hidden)]
-pub use swath_engine::{TransactionStep, UpdateCheck};
 pub use swath_exec::progress::Progress;
 pub use swath_exec::stage_graph::StageGraph;
 pub use swath_functions::closure::aggregate::{AggregateState, AggregateUpdate};

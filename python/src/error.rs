@@ -33,7 +33,7 @@ pub(crate) fn data_error(error: impl Into<DataFusionError>) -> PyErr {
 /// A statement as an error may quote it.
 #[pyfunction]
 pub(crate) fn mask_secrets(sql: &str) -> String {
-    swath::parts::mask_secrets(sql).into_owned()
+    swath::binding::mask_secrets(sql).into_owned()
 }
 
 /// Calls Python from any thread. An exception becomes its message.

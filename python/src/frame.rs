@@ -12,6 +12,7 @@ use swath::Error;
 use swath::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
 use swath::arrow::compute::{CastOptions, cast_with_options, concat};
 use swath::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
+use swath::binding::one_nan;
 use swath::datafusion::catalog::{MemTable, Session, TableProvider};
 use swath::datafusion::common::Result;
 use swath::datafusion::logical_expr::{
@@ -22,7 +23,6 @@ use swath::datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use swath::datafusion::physical_plan::ExecutionPlan;
 use swath::datafusion::physical_plan::projection::ProjectionExec;
 use swath::datafusion::physical_plan::streaming::StreamingTableExec;
-use swath::parts::one_nan;
 
 use crate::error::call_python;
 use crate::frame_stream::FrameStream;

@@ -8,10 +8,9 @@ use std::time::Duration;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use swath::arrow::array::ArrayRef;
+use swath::binding::{self, TransactionStep};
 use swath::datafusion::catalog::TableProvider;
-use swath::{
-    AnswerKind, AnswerStream, Effect, Engine, EngineBuilder, TransactionStatus, TransactionStep,
-};
+use swath::{AnswerKind, AnswerStream, Effect, Engine, EngineBuilder, TransactionStatus};
 
 use crate::error::{call_python, exception};
 use crate::frame::Frame;
@@ -99,6 +98,17 @@ impl Session {
     fn sibling(&self, py: Python<'_>) -> PyResult<Self> {
         let session = self.0.get()?;
         Ok(Session(ProcessLocal::new(py.detach(|| session.sibling()))))
+    }
+
+    /// Opens the catalog of another session, or else a new one in memory.
+    fn open_memory_catalog(&self, py: Python<'_>, owner: Option<&Session>) -> PyResult<()> {
+        let session = self.0.get()?;
+        let owner = owner.map(|owner| owner.0.get()).transpose()?;
+        let open = || match owner {
+            Some(owner) => session.open_catalog_of(owner),
+            None => session.open_memory_catalog(),
+        };
+        py.detach(open).map_err(exception)
     }
 
     fn transaction_status(&self, py: Python<'_>) -> PyResult<&'static str> {
@@ -307,13 +317,13 @@ impl Statement {
 
 /// Detects the lost updates of one of the clients that share a session.
 #[pyclass(frozen, module = "swath._swath")]
-pub(crate) struct UpdateCheck(swath::UpdateCheck);
+pub(crate) struct UpdateCheck(binding::UpdateCheck);
 
 #[pymethods]
 impl UpdateCheck {
     #[new]
     fn new() -> Self {
-        UpdateCheck(swath::UpdateCheck::default())
+        UpdateCheck(binding::UpdateCheck::default())
     }
 
     fn new_client(&self) -> Self {
@@ -374,18 +384,33 @@ impl Stream {
     }
 
     /// Reads batches until they have `min_rows` rows. A shorter table is the last one.
-    fn read(&mut self, min_rows: usize, on_tick: &Bound<'_, PyAny>) -> PyResult<Table> {
+    ///
+    /// Returns `None` if the query has restarted, so that all earlier rows must be discarded.
+    fn read(
+        &mut self,
+        min_rows: usize,
+        may_restart: bool,
+        on_tick: &Bound<'_, PyAny>,
+    ) -> PyResult<Option<Table>> {
         let stream = self.0.get_mut()?;
-        let (schema, handle) = (Arc::clone(stream.schema()), stream.handle());
+        let handle = stream.handle();
         let work = async move {
             let (mut batches, mut row_count) = (Vec::new(), 0);
-            while row_count < min_rows
-                && let Some(batch) = stream.next_batch().await?
-            {
-                row_count += batch.num_rows();
-                batches.push(batch);
+            while row_count < min_rows {
+                match stream.next_batch().await {
+                    Ok(Some(batch)) => {
+                        row_count += batch.num_rows();
+                        batches.push(batch);
+                    }
+                    Ok(None) => break,
+                    Err(error) if may_restart => {
+                        *stream = stream.restart().after_async(error).await?;
+                        return Ok(None);
+                    }
+                    Err(error) => return Err(error),
+                }
             }
-            Ok::<_, swath::Error>(Table { schema, batches })
+            Ok(Some(Table { schema: Arc::clone(stream.schema()), batches }))
         };
         wait(work, &handle, on_tick)
     }

@@ -101,6 +101,12 @@ impl Table {
         fields.map(|field| (field.name().clone(), field.data_type().to_string())).collect()
     }
 
+    /// The SQL type of each column, with those of its elements and fields.
+    fn type_names(&self) -> Vec<String> {
+        let fields = self.schema.fields().iter();
+        fields.map(|field| swath::binding::sql_type_name(field.data_type())).collect()
+    }
+
     /// This table followed by others of the same schema.
     fn concat(&self, others: &Bound<'_, PyList>) -> PyResult<Self> {
         let mut batches = self.batches.clone();
@@ -154,7 +160,7 @@ impl Table {
         let mut strings = Vec::new();
         for array in self.column(index)? {
             let formatter =
-                swath::parts::array_formatter(array.as_ref(), &options).map_err(data_error)?;
+                swath::binding::array_formatter(array.as_ref(), &options).map_err(data_error)?;
             for row in 0..array.len() {
                 strings.push(formatter.value(row).try_to_string().map_err(data_error)?);
             }

@@ -15,7 +15,7 @@ from typing import Any, Literal
 from . import _config, _frames, _functions, _params, _sql, _transactions, _values
 from ._cursor import Cursor, CursorState, Description
 from ._errors import Error, InterfaceError, IOException, Note, OperationalError, ProgrammingError, caller, warn
-from ._execution import Execution, Executions, Outcome, Script, with_sql
+from ._execution import Execution, Executions, Outcome, Restarted, Script, with_sql
 from ._logical import LogicalTypes
 from ._params import Params
 from ._relation import Input, Relation, frame_categories, with_inputs
@@ -23,6 +23,7 @@ from ._result import ROWS_READ_AT_ONCE, Result
 from ._rows import Exports
 from ._spool import Path
 from ._swath import Registration, Session, Statement, Table
+from ._types import sql_type
 from ._values import Row
 
 _SETTING_KEYWORD = r"((RE)?SET|PRAGMA|USE|(FORCE )?INSTALL|LOAD)\b"
@@ -279,6 +280,10 @@ class Connection(Exports):
             raise OperationalError("a connection cannot be used after a fork", ["call swath.connect() in the child"])
         return self._session
 
+    def _type_names(self, table: Table) -> list[str]:
+        """The types of `types` and `description`."""
+        return [sql_type(arrow_type) for _, arrow_type in table.fields()]
+
     def _is_in_transaction(self) -> bool:
         return self._open_session().transaction_status() != "idle"
 
@@ -357,9 +362,10 @@ class Connection(Exports):
         inputs = inputs or self._find_variables(self._open_session(), statement)
         execution = self._start(checked or statement, values, inputs)
         self._has_written |= execution.is_write and not self._is_in_transaction()
-        table = execution.read(sys.maxsize if execution.is_write else ROWS_READ_AT_ONCE)
+        table = execution.read_first(sys.maxsize if execution.is_write else ROWS_READ_AT_ONCE)
         while statement is not script.statements[-1] and not execution.is_finished:
-            execution.read(ROWS_READ_AT_ONCE)
+            with contextlib.suppress(Restarted):
+                execution.read(ROWS_READ_AT_ONCE, may_restart=True)
         execution.warn()
         has_count = statement.gives_count() and len(table) == 1
         return execution, table, _values.column(table, 0)[0] if has_count else -1

@@ -11,13 +11,12 @@ from typing import TYPE_CHECKING
 
 from . import _batching, _to_sql, _values
 from ._errors import InterfaceError, ProgrammingError
-from ._execution import Execution, Outcome
+from ._execution import Execution, Outcome, Restarted
 from ._logical import LogicalTypes
 from ._params import Params
 from ._result import Result
 from ._rows import Exports
 from ._swath import Table
-from ._types import sql_type
 from ._values import Row
 
 if TYPE_CHECKING:
@@ -38,6 +37,8 @@ class CursorState:
         self.pending: Table | None = None
         self.rows: deque[Row] = deque()
         self.converted_count = 0
+        # Until a row is fetched, a late value of another type restarts the statement.
+        self.may_restart = True
 
 
 class Cursor(Exports):
@@ -83,6 +84,7 @@ class Cursor(Exports):
         state = self._state
         if not state.rows:
             table = self._peek(1).slice(0, _ROWS_CONVERTED_AT_ONCE)
+            state.may_restart = False
             state.rows.extend(_values.rows(table))
             state.converted_count = len(table)
         return state.rows.popleft() if state.rows else None
@@ -124,9 +126,13 @@ class Cursor(Exports):
 
     def _set_result(self, outcome: Outcome) -> None:
         execution, table, self.rowcount = outcome
+        self._set_first_rows(execution, table)
+
+    def _set_first_rows(self, execution: Execution, table: Table) -> None:
         self._state.execution, self._state.pending = execution, table
         if execution.kind != "done":
-            self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]
+            columns = zip(table.fields(), self._native._type_names(table))
+            self.description = [(name, kind, None, None, None, None, None) for (name, _), kind in columns]
 
     def _execute_all(self, statements: Iterable[tuple[str, Params]]) -> None:
         self._reset()
@@ -151,6 +157,7 @@ class Cursor(Exports):
         state = self._state
         state.execution, state.pending, state.converted_count = None, None, 0
         state.rows.clear()
+        state.may_restart = True
 
     def _peek(self, count: int) -> Table:
         """The rows that were not fetched yet, which are at least `count` unless fewer are left."""
@@ -179,13 +186,20 @@ class Cursor(Exports):
         return self._state.execution.frame_categories if self._state.execution else []
 
     def _read_all(self, large_strings: bool = False) -> Table:
-        first, execution = self._peek(0), self._state.execution
-        if not large_strings or not execution or execution.is_finished:
-            return self._take(sys.maxsize)
-        table = execution.read_with_large_strings(first)
-        self._state.pending = table
-        # If a note is raised as an error, the rows can still be fetched.
-        execution.warn()
+        first, state = self._peek(0), self._state
+        while (execution := state.execution) and not execution.is_finished:
+            try:
+                if large_strings:
+                    first = execution.read_with_large_strings(first, state.may_restart)
+                else:
+                    first = first.concat([execution.read(sys.maxsize, state.may_restart)])
+            except Restarted:
+                first = execution.header
+                self._set_first_rows(execution, first)
+                continue
+            state.pending = first
+            # If a note is raised as an error, the rows can still be fetched.
+            execution.warn()
         return self._take(sys.maxsize)
 
     def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:

@@ -38,6 +38,10 @@ class Script:
         return _params.bind(self._params, (name for each in self.statements for name in each.parameters()))
 
 
+class Restarted(Exception):
+    """The statement has started again, possibly with other types. All rows that were read from it are void."""
+
+
 class Execution:
     """A statement whose result is read once, from start to end."""
 
@@ -79,37 +83,45 @@ class Execution:
             if self._fatal_notes and self._fatal_notes.raised:
                 raise self._fatal_notes.raised from None
             raise
-        self.header, self.kind = stream.header(), stream.kind()
-        self.logical_types = stream.logical_types()
+        self._take_columns(stream)
 
     def describe(self, session: Session, statement: Statement, params: dict[str, Any]) -> Table:
         """Only plans the statement, and returns its columns."""
         with self._waiting() as on_tick:
             return session.describe(statement, params, self.handle, on_tick)
 
-    def read(self, min_rows: int) -> Table:
-        """Reads at least `min_rows` rows, or fewer at the end. After a failure, every call fails."""
+    def read(self, min_rows: int, may_restart: bool = False) -> Table:
+        """Reads at least `min_rows` rows, or fewer at the end. After a failure, every call fails.
+
+        With `may_restart`, which requires that the program has seen no row, it can raise `Restarted`.
+        """
         with self._lock:
             if self._failure:
                 raise self._failure
             if not self._stream:
                 return self.header
             with self._waiting() as on_tick:
-                table = self._stream.read(min_rows, on_tick)
+                table = self._read_stream(self._stream, min_rows, may_restart, on_tick)
             if len(table) < min_rows:
                 self._end(None)
             return table
 
-    def read_with_large_strings(self, first: Table) -> Table:
+    def read_first(self, min_rows: int) -> Table:
+        """The first call of `read`, for which a restart voids nothing."""
+        while True:
+            with contextlib.suppress(Restarted):
+                return self.read(min_rows, may_restart=True)
+
+    def read_with_large_strings(self, first: Table, may_restart: bool) -> Table:
         """`first` and all other rows, with string views converted while the statement still runs."""
         with self._lock:
             stream = self._stream
             if not stream or not any(arrow_type == "Utf8View" for _, arrow_type in first.fields()):
-                return first.concat([self.read(sys.maxsize)]).convert(strings=True)
+                return first.concat([self.read(sys.maxsize, may_restart)]).convert(strings=True)
             with self._waiting() as on_tick, ThreadPoolExecutor(os.cpu_count()) as pool:
                 parts, is_last = [_start_conversion(pool, first)], False
                 while not is_last:
-                    table = stream.read(_ROWS_CONVERTED_AT_ONCE, on_tick)
+                    table = self._read_stream(stream, _ROWS_CONVERTED_AT_ONCE, may_restart, on_tick)
                     parts.append(_start_conversion(pool, table))
                     is_last = len(table) < _ROWS_CONVERTED_AT_ONCE
                     on_tick()
@@ -132,12 +144,25 @@ class Execution:
             if self._stream:
                 self._end(InterfaceError("the result was closed before all of its rows were read"))
 
+    def _take_columns(self, stream: Stream) -> None:
+        self.header, self.kind = stream.header(), stream.kind()
+        self.logical_types = stream.logical_types()
+
+    def _read_stream(self, stream: Stream, min_rows: int, may_restart: bool, on_tick: Callable[[], None]) -> Table:
+        table = stream.read(min_rows, may_restart, on_tick)
+        if table is None:
+            self._take_columns(stream)
+            raise Restarted
+        return table
+
     @contextlib.contextmanager
     def _waiting(self) -> Iterator[Callable[[], None]]:
         """Shows progress, and ends the statement on any exception."""
         try:
             with Progress(self.handle, self._shows_progress) as progress:
                 yield progress.tick
+        except Restarted:
+            raise
         except BaseException as error:
             failure = error if isinstance(error, Error) else OperationalError("the statement was interrupted")
             failure = explain_failure(failure)

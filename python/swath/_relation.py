@@ -42,7 +42,7 @@ class Relation(Rows):
         """Runs the query."""
         with with_sql(self._sql):
             execution = self._connection._start(self._statement, self._params, self._inputs)
-            table = execution.read(ROWS_READ_AT_ONCE)
+            table = execution.read_first(ROWS_READ_AT_ONCE)
         execution.warn()
         return Result(self._connection, execution, table)
 

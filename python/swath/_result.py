@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from . import _display, _values
 from ._errors import InterfaceError, Note, ProgrammingError
-from ._execution import Execution
+from ._execution import Execution, Restarted
 from ._logical import LogicalTypes
 from ._rows import Rows
 from ._spool import Spool
@@ -27,7 +27,7 @@ KEPT_ROWS_MAX = 100_000
 
 
 class Result(Rows):
-    """The result of a statement, which ran once and is never run again.
+    """The result of a statement. Reading it again does not run the statement again.
 
     `df`, `pl`, `arrow` and `fetchall` keep all rows in memory and can be called repeatedly.
     Iteration, `batches` and `__arrow_c_stream__` run in bounded memory, so they use up a result of
@@ -50,6 +50,8 @@ class Result(Rows):
         self._is_streamed = False
         # A stream was promised the types of `_table`, so they cannot change.
         self._has_fixed_types = False
+        # Until the program has been given rows, a late value of another type restarts the statement.
+        self._may_restart = True
         self._position = 0
         self._lock = threading.RLock()
 
@@ -61,6 +63,7 @@ class Result(Rows):
     def fetchone(self) -> Row | None:
         """The next row, or None after the last. Use iteration or a cursor for many rows."""
         with self._lock:
+            self._may_restart = False
             rows = _values.rows(self._read_first(self._position + 1).slice(self._position, 1))
             self._position += len(rows)
         return rows[0] if rows else None
@@ -105,6 +108,7 @@ class Result(Rows):
 
     def _preview(self) -> tuple[Table, str]:
         table = self._read_first(10_001)
+        self._may_restart = False
         count = self._spool.row_count if self._spool else len(table)
         footer = "1 row" if count == 1 else f"{count:,} rows"
         if self._execution and not self._execution.is_finished:
@@ -138,26 +142,37 @@ class Result(Rows):
         """Runs the statement to its end, in bounded memory, and returns all of its rows."""
         with self._lock:
             self._check_readable()
-            if not self._spool:
-                self._spool = Spool(self._connection._spill_dir)
-                self._spool.append(self._table)
-            while self._execution and not self._execution.is_finished:
-                self._spool.append(self._execution.read(8192))
+            while True:
+                if not self._spool:
+                    self._spool = Spool(self._connection._spill_dir)
+                    self._spool.append(self._table)
+                if not self._execution or self._execution.is_finished:
+                    return self._spool
+                try:
+                    self._spool.append(self._execution.read(8192, self._may_restart))
+                except Restarted:
+                    self._discard_rows(self._execution)
                 self._execution.warn()
-            return self._spool
 
     def _read_all(self, large_strings: bool = False) -> Table:
         with self._lock:
             self._check_readable()
             execution, can_convert = self._execution, not self._spool and not self._has_fixed_types
-            if large_strings and can_convert and execution and not execution.is_finished:
-                self._table = execution.read_with_large_strings(self._table)
+            while large_strings and can_convert and execution and not execution.is_finished:
+                try:
+                    self._table = execution.read_with_large_strings(self._table, self._may_restart)
+                except Restarted:
+                    self._discard_rows(execution)
             return self._read_first(sys.maxsize)
+
+    def _discard_rows(self, execution: Execution) -> None:
+        self._table, self._types, self._spool = execution.header, execution.logical_types, None
 
     def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
         with self._lock:
             self._check_readable()
             self._has_fixed_types = True
+            self._may_restart = False
             return self._table, self._stream(rows)
 
     def _read_first(self, count: int) -> Table:
@@ -168,7 +183,13 @@ class Result(Rows):
                 rest = self._spool_all().slice(len(self._table), max(count - len(self._table), BATCH_ROWS))
                 self._table = self._table.concat([rest])
             elif self._execution and len(self._table) < count:
-                self._table = self._table.concat([self._execution.read(count - len(self._table))])
+                try:
+                    rest = self._execution.read(count - len(self._table), self._may_restart)
+                    self._table = self._table.concat([rest])
+                except Restarted:
+                    self._discard_rows(self._execution)
+                    self._table = self._execution.read_first(count)
+                    self._types = self._execution.logical_types
                 self._execution.warn()
             return self._table
 
@@ -178,6 +199,7 @@ class Result(Rows):
         # Rows are kept until there are too many; only then does this reader take over the stream.
         while True:
             with self._lock:
+                self._may_restart = False
                 if self._spool:
                     table = self._spool_all().slice(offset, rows)
                 else:

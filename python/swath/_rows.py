@@ -12,7 +12,6 @@ from ._errors import ProgrammingError
 from ._logical import LogicalTypes
 from ._spool import Path
 from ._swath import Table
-from ._types import sql_type
 from ._values import Row
 
 if TYPE_CHECKING:
@@ -49,10 +48,11 @@ class Exports(abc.ABC):
         A decimal column holds `Decimal` objects if a value could lose digits, the scale is above 22 or the precision is
         above 38.
         """
+        table = self._read_all(large_strings=True)
         labels = map(_logical.to_labels, self._logical_types())
         known = self._frame_categories() if categories is None else []
         kept = [each if categories or each in known else None for each in labels]
-        return _export.to_pandas(self._read_all(large_strings=True), kept)
+        return _export.to_pandas(table, kept)
 
     @overload
     def pl(self, *, lazy: Literal[False] = False) -> polars.DataFrame: ...
@@ -135,7 +135,7 @@ class Rows(Exports):
     @property
     def types(self) -> list[str]:
         """The SQL types of the columns."""
-        return [sql_type(arrow_type) for _, arrow_type in self._header().fields()]
+        return self._connection._type_names(self._header())
 
     @property
     def shape(self) -> tuple[int, int]:

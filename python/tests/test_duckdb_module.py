@@ -1,6 +1,6 @@
 """`swath.duckdb`: DuckDB's behavior where the defaults of `swath` differ."""
 
-import os
+import pickle
 from concurrent.futures import ThreadPoolExecutor
 
 import pandas as pd
@@ -81,11 +81,23 @@ def test_read_only_protects_only_the_database(tmp_path):
     assert duckdb.read_csv(tmp_path / "u.csv", quotechar='"', dtype={"n": "VARCHAR"}).fetchall() == [("1",), ("2",)]
 
 
-def test_a_database_in_memory_lasts_as_long_as_its_connections():
-    first, second = duckdb.connect(":memory:shared"), duckdb.connect(":memory:shared")
-    path = first.execute("CREATE TABLE t AS SELECT 1 AS n")._scratch.path
+def test_a_database_in_memory_lasts_as_long_as_its_connections(tmp_path):
+    first, second = duckdb.connect(":memory:shared", spill_dir=tmp_path), duckdb.connect(":memory:shared")
+    first.execute("CREATE TABLE t AS SELECT 1 AS n")
+    assert not list(tmp_path.rglob("*.parquet"))
     first.close()
     assert second.sql("FROM t").fetchall() == [(1,)]
     assert duckdb.connect().sql("SHOW TABLES").fetchall() == []
     second.close()
-    assert not os.path.exists(path)
+    assert duckdb.connect(":memory:shared").sql("SHOW TABLES").fetchall() == []
+
+
+def test_nested_types_and_function_names():
+    types = duckdb.sql("SELECT ['a'], {'n': [1::INTEGER]}, 1::INTEGER").types
+    assert list(map(str, types)) == ["VARCHAR[]", "STRUCT(n INTEGER[])", "INTEGER"]
+    assert types == pickle.loads(pickle.dumps(types)) == ["LIST", "STRUCT", "INTEGER"]
+    assert types[0] != "STRUCT"
+    sql = "SELECT SUM(ABS(n)), COUNT(*) FROM range(3) t(n)"
+    assert duckdb.sql(sql).columns == ["SUM(ABS(n))", "count_star()"]
+    lower = duckdb.connect(config={"swath.lower_function_names": True})
+    assert lower.sql(sql).columns == ["sum(abs(n))", "count_star()"]

@@ -33,7 +33,7 @@ use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::platform::root::PINS_DIRECTORIES;
 use swath_common::units::format_bytes;
-use swath_dataset::metadata_cache::MetadataCache;
+use swath_dataset::cache::metadata_cache::MetadataCache;
 use swath_engine::Engine;
 use swath_exec::aggregate_cache::AggregateCache;
 use swath_output::TableOptions;

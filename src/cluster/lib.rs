@@ -12,38 +12,14 @@
 
 #![forbid(unsafe_code)]
 
-mod address;
-mod broadcast;
 mod client;
 mod codec;
-mod compact;
-mod distribute;
-mod dynamic_filters;
-mod equal_keys;
 mod executor;
-mod executor_process;
-mod executor_state;
-mod explain;
-mod file_version;
-mod flight_actions;
-mod functions;
-mod holistic;
-mod idempotence;
-mod job_ids;
 mod job_queue;
-mod operator;
-mod packing;
-mod placed_job;
-mod placement;
+mod network;
+mod planning;
 mod scan_codec;
 mod scheduler;
-mod shuffle_audit;
-mod stage_boundary;
-mod stage_plan;
-mod task_errors;
-mod task_size;
-mod tls;
-mod verify;
 mod work;
 
 use std::sync::Arc;
@@ -55,19 +31,19 @@ use datafusion::optimizer::OptimizerRule;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
-pub use flight_actions::{Member, WriteAccess};
+pub use network::flight_actions::{Member, WriteAccess};
+pub use network::tls::Key;
 use swath_exec::spill::LowMemoryMode;
-pub use tls::Key;
 
-pub use self::address::Running;
-pub use self::broadcast::physical_rules;
 pub use self::client::{Cluster, JobClient};
-pub use self::executor_process::{ExecutorOptions, run_executor, run_executor_with_writes};
+pub use self::executor::process::{ExecutorOptions, run_executor, run_executor_with_writes};
 pub use self::job_queue::{JobRecord, JobState, Submission};
-pub use self::placement::PlacedPlan;
+pub use self::network::address::Running;
+pub use self::planning::broadcast::physical_rules;
+pub use self::planning::placement::PlacedPlan;
+pub use self::planning::task_size::WriteShape;
 pub use self::scheduler::serve_scheduler;
 pub use self::scheduler::{SchedulerOptions, run_scheduler};
-pub use self::task_size::WriteShape;
 
 /// The default port of a scheduler.
 pub const PORT_DEFAULT: u16 = 50050;

@@ -32,16 +32,18 @@ use swath_storage::sandbox::Sandbox;
 use tonic::Status;
 use tonic::service::RoutesBuilder;
 
-use super::address::{Running, advertised_host};
+use super::client::shuffle_audit;
 use super::codec::Codec;
+use super::codec::functions;
 use super::executor::note_from_metric_name;
-use super::flight_actions::{
+use super::job_queue::{JobEnvironment, JobQueue};
+use super::network::address::{Running, advertised_host};
+use super::network::flight_actions::{
     ActionRequest, ActionResponse, ActionService, Activity, JobSummary, Member, StageProgress,
     connect, send_action,
 };
-use super::job_queue::{JobEnvironment, JobQueue};
-use super::tls::Key;
-use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions, shuffle_audit};
+use super::network::tls::Key;
+use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX};
 
 /// An executor without a heartbeat for this long is considered dead.
 const EXECUTOR_TIMEOUT_SECONDS: u64 = 12;

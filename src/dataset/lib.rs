@@ -9,62 +9,31 @@
 #![forbid(unsafe_code)]
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
-mod copies;
-#[cfg(any(feature = "delta", feature = "iceberg"))]
-mod data_files;
-mod declared;
+pub mod cache;
+pub mod columns;
 #[cfg(feature = "delta")]
 pub mod delta;
-mod duplicates;
-pub mod earlier_loads;
-mod encoded_fields;
-pub mod field_text;
-mod file_notes;
-pub mod file_selection;
-pub mod fingerprint;
-mod footers;
-pub mod hive_partitions;
 #[cfg(feature = "iceberg")]
 pub(crate) mod iceberg;
-mod inspect;
-pub mod key_text;
-mod layout_cache;
-mod layout_pools;
-mod limit;
+pub mod inspect;
 pub mod listing;
-pub mod logical_types;
-pub mod metadata_cache;
-mod null_columns;
 pub mod options;
-mod partition_types;
-pub mod path_keys;
+pub mod partitions;
 pub mod provider;
-pub(crate) mod pruning;
-pub mod remote_inspection;
-mod restored_rows;
-pub mod row_ids;
-mod sample;
 pub mod schema_merge;
-mod siblings;
 pub mod snapshot;
-mod stored_keys;
-pub mod stray_value;
-pub mod subset;
 pub mod table_functions;
-#[cfg(any(feature = "delta", feature = "iceberg"))]
-pub mod table_log;
 pub mod transaction;
-pub mod transaction_reads;
-mod unlisted;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
+pub use cache::layout_cache::LayoutCache;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Statistics;
 use datafusion::scalar::ScalarValue;
-pub use layout_cache::LayoutCache;
-pub use partition_types::{infer_key_type, is_string_key};
+pub use inspect::unlisted::is_placeholder;
+pub use partitions::partition_types::{infer_key_type, is_string_key};
 use swath_common::error::Result;
 use swath_common::notes::Notes;
 pub use swath_common::parallel::in_parallel;
@@ -76,13 +45,12 @@ use swath_formats::csv::reject::OnError;
 use swath_formats::csv::zone_map::ZoneMap;
 use swath_formats::parquet::InFlight;
 use swath_formats::source_file::SourceFile;
-pub use unlisted::is_placeholder;
 
-use self::file_selection::FileSelection;
-use self::hive_partitions::Partitions;
+use self::cache::metadata_cache::MetadataCache;
+use self::inspect::file_selection::FileSelection;
 use self::listing::StorageContext;
-use self::metadata_cache::MetadataCache;
 use self::options::ReadOptions;
+use self::partitions::hive_partitions::Partitions;
 use self::schema_merge::TypeMismatches;
 use self::snapshot::Snapshot;
 
@@ -161,7 +129,7 @@ pub struct OpenRequest<'a> {
     /// The lower-case names in the statement, some of which are columns.
     pub mentioned: &'a HashSet<String>,
     /// Whether the statement may need only some of the files.
-    pub hints: file_selection::ScanHints,
+    pub hints: inspect::file_selection::ScanHints,
     /// The files that the statement must inspect.
     pub selection: &'a FileSelection,
     /// The layout cache of the session.
@@ -181,7 +149,7 @@ pub struct OpenRequest<'a> {
     /// Tracks the Parquet files that are being read.
     pub in_flight: &'a InFlight,
     /// The cluster that inspects files, if there is one.
-    pub inspector: Option<Arc<dyn remote_inspection::RemoteInspector>>,
+    pub inspector: Option<Arc<dyn inspect::remote_inspection::RemoteInspector>>,
 }
 
 impl Dataset {
@@ -207,7 +175,7 @@ impl Dataset {
                     continue;
                 }
                 if !request.selection.is_quick_sample() {
-                    copies::report_copies(&dataset);
+                    snapshot::copies::report_copies(&dataset);
                 }
                 return Ok(dataset);
             }

@@ -19,10 +19,10 @@ use swath_formats::excel::{CellRange, SheetChoice};
 use swath_formats::{FileColumn, FormatOptions, InputFormat};
 use swath_storage::table_format::TableFormat;
 
-use super::earlier_loads::EarlierLoads;
-use super::path_keys::PathTemplate;
+use super::columns::earlier_loads::EarlierLoads;
+use super::partitions::path_keys::PathTemplate;
 use super::provider::FILENAME;
-use super::subset::FileSubset;
+use super::snapshot::subset::FileSubset;
 
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
 use swath_sql::params::Params;
 
 use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport};
 use super::results::answer::{Answer, AnswerStream};
-use super::runtime::builder::EngineBuilder;
+use super::runtime::builder::{CatalogLocation, EngineBuilder};
 use super::runtime::handle::Handle;
 use super::runtime::session_options::SessionOptions;
 use super::runtime::shared::Inner;
@@ -18,7 +18,8 @@ use super::session::Session;
 /// another one.
 ///
 /// Clones share the default session, and so its transaction. Give each thread or task its own
-/// [`Engine::session`].
+/// [`Engine::session`]. Sessions share the tables of a [catalog](EngineBuilder::catalog), which can
+/// be [in memory](EngineBuilder::memory_catalog).
 ///
 /// ```
 /// # use swath_engine as swath;
@@ -37,7 +38,7 @@ use super::session::Session;
 #[derive(Debug, Clone)]
 pub struct Engine {
     pub(super) inner: Arc<Inner>,
-    /// The persistent catalog that each new session starts with.
+    /// The catalog that each new session starts with.
     catalog: Option<Arc<Catalog>>,
     pub(super) session: Session,
 }
@@ -50,8 +51,11 @@ impl EngineBuilder {
     pub fn build(self) -> Result<Engine> {
         let inner = self.start()?;
         let is_confined = inner.options.storage.sandbox.is_confined();
-        let catalog = inner.options.catalog.as_deref().map(|path| Catalog::open(path, is_confined));
-        let catalog = catalog.transpose()?;
+        let catalog = match &inner.options.catalog {
+            Some(CatalogLocation::Directory(path)) => Some(Catalog::open(path, is_confined)?),
+            Some(CatalogLocation::Memory) => Some(Catalog::in_memory()),
+            None => None,
+        };
         let session = Session::new(Arc::clone(&inner), catalog.as_ref(), SessionOptions::default());
         Ok(Engine { inner, catalog, session })
     }
@@ -93,6 +97,32 @@ impl Engine {
     /// A new session with restrictions, for a user who shares the engine with others.
     pub fn session_with(&self, options: SessionOptions) -> Session {
         Session::new(Arc::clone(&self.inner), self.catalog.as_ref(), options)
+    }
+
+    /// A new session whose `register` and `deregister` methods act for all sessions of the engine.
+    ///
+    /// A provider or a function replaces an earlier one of its name in one step. Each statement
+    /// finds the latest ones when it starts, and no rollback undoes a registration. SQL cannot drop
+    /// or replace a shared provider. A session's own table or function of the same name hides it.
+    ///
+    /// ```
+    /// # use swath_engine as swath;
+    /// # fn main() -> swath::Result<()> {
+    /// let engine = swath::Engine::builder().memory_catalog().build()?;
+    /// engine.shared()?.register_function("twice", |value: i64| 2 * value)?;
+    /// assert_eq!(engine.session().query("SELECT twice(21)")?.scalar::<i64>()?, 42);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// When the engine has no catalog.
+    pub fn shared(&self) -> Result<Session> {
+        let Some(catalog) = &self.catalog else {
+            return Err(Error::usage("the sessions of an engine without a catalog share nothing")
+                .hint("build it with Engine::builder().memory_catalog()"));
+        };
+        Ok(Session { registry: Some(Arc::clone(&catalog.shared)), ..self.session() })
     }
 
     /// The memory limit in bytes, which all sessions share.

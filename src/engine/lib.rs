@@ -1,7 +1,7 @@
 //! The public library: [`Engine`], [`Session`], [`Answer`].
 //!
 //! An engine owns threads, limits and caches; a session owns tables, views and settings. The files
-//! here are the methods of those two. Each directory uses only those below it:
+//! here, `binding/` and `insert_rows/` are the methods of those two. Each directory uses only those below it:
 //!
 //! ```text
 //! runner/      starts a statement under its limits, and retries it
@@ -16,9 +16,8 @@
 
 #![forbid(unsafe_code)]
 
-mod binding;
+pub mod binding;
 mod catalog;
-mod client_input;
 mod compact;
 mod description;
 mod insert_rows;
@@ -43,9 +42,7 @@ pub use swath_common::notes::{Note, NoteKind, Notes};
 pub use swath_sql::params::{Param, Params};
 pub use swath_sql::statement::transaction::IsolationLevel;
 
-pub use self::binding::TransactionStep;
 pub use self::catalog::transaction::TransactionStatus;
-pub use self::client_input::{adapt_expressions, adapt_type_names};
 pub use self::compact::{CompactOptions, CompactReport};
 pub use self::description::{Description, Parameter};
 pub use self::instance::Engine;
@@ -64,7 +61,6 @@ pub use self::runtime::builder::EngineBuilder;
 pub use self::runtime::builder::OpenOutput;
 pub use self::runtime::handle::Handle;
 pub use self::runtime::session_options::SessionOptions;
-pub use self::runtime::update_check::UpdateCheck;
 pub use self::session::Session;
 pub use self::statements::effect::Effect;
 pub use self::transaction_guard::Transaction;

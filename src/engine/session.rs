@@ -1,7 +1,4 @@
 //! A session: the entry points that parse and run statements.
-//!
-//! A server or a language binding builds on this API: one session per connection,
-//! [`Session::parse`], then [`Session::start`] with a `Handle` for cancellation.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,13 +8,14 @@ use std::time::Duration;
 
 use datafusion::arrow::datatypes::FieldRef;
 use swath_common::error::{Error, Result};
-use swath_dataset::file_selection::FileSelection;
+use swath_dataset::inspect::file_selection::FileSelection;
 use swath_sql::complexity_limits;
 use swath_sql::params::Params;
 use swath_sql::statement::transaction::IsolationLevel;
 use swath_storage::object_store::Objects;
 
 use super::catalog::session_catalog::SessionCatalog;
+use super::catalog::shared::SharedRegistry;
 use super::catalog::stored::Catalog;
 use super::catalog::transaction::TransactionStatus;
 use super::planner::opener::DatasetOpener;
@@ -46,6 +44,62 @@ use super::watch::Watch;
 /// Its clones share one transaction. A blocking write that joins the transaction of another thread
 /// gets the note `shared_transaction`. `BEGIN` and `COMMIT` wait for the running writes of the
 /// session, and `ROLLBACK` cancels them.
+///
+/// # Start with these
+///
+/// | Method | Use |
+/// |---|---|
+/// | [`query`](Session::query) | Run SQL and get the whole result |
+/// | [`query_with`](Session::query_with) | The same with parameters |
+/// | [`query_async`](Session::query_async) | The same in async code |
+/// | [`query_stream`](Session::query_stream) | Read a large result in batches, or cancel a statement |
+/// | [`insert`](Session::insert) | Add the program's own rows to a table |
+/// | [`transaction`](Session::transaction) | Commit several statements together |
+/// | [`register`](Session::register) | Give a location a name |
+/// | [`register_batches`](Session::register_batches) | Query Arrow batches |
+/// | [`register_table`](Session::register_table) | Query a DataFusion table |
+/// | [`register_function`](Session::register_function) | Call a closure from SQL |
+///
+/// # The other methods
+///
+/// - **Run statements:** [`query_stream_async`](Session::query_stream_async),
+///   [`run`](Session::run), [`start`](Session::start), [`start_on`](Session::start_on),
+///   [`parse`](Session::parse), [`split`](Session::split), [`watch`](Session::watch),
+///   [`compact`](Session::compact)
+/// - **Inspect without running:** [`describe`](Session::describe),
+///   [`describe_async`](Session::describe_async), [`describe_with`](Session::describe_with),
+///   [`effect`](Session::effect), [`column_names`](Session::column_names),
+///   [`table_names`](Session::table_names), [`function_signatures`](Session::function_signatures),
+///   [`has_variable`](Session::has_variable)
+/// - **Register tables:** [`register_reader`](Session::register_reader),
+///   [`deregister`](Session::deregister), [`is_registered`](Session::is_registered),
+///   [`with_table`](Session::with_table), [`with_query`](Session::with_query),
+///   [`declare_enums`](Session::declare_enums),
+///   [`declare_logical_types`](Session::declare_logical_types)
+/// - **Register functions:** [`register_volatile_function`](Session::register_volatile_function),
+///   [`register_array_function`](Session::register_array_function),
+///   [`register_aggregate`](Session::register_aggregate),
+///   [`register_table_function`](Session::register_table_function),
+///   [`register_udf`](Session::register_udf), [`register_udaf`](Session::register_udaf),
+///   [`register_udwf`](Session::register_udwf), [`register_udtf`](Session::register_udtf),
+///   [`deregister_function`](Session::deregister_function)
+/// - **Transactions:** [`transaction_status`](Session::transaction_status),
+///   [`isolation_level`](Session::isolation_level),
+///   [`default_isolation_level`](Session::default_isolation_level),
+///   [`set_default_isolation_level`](Session::set_default_isolation_level),
+///   [`set_lock_timeout`](Session::set_lock_timeout), [`committed_view`](Session::committed_view)
+/// - **Catalogs:** [`open_catalog`](Session::open_catalog),
+///   [`open_memory_catalog`](Session::open_memory_catalog),
+///   [`open_catalog_of`](Session::open_catalog_of), [`has_catalog`](Session::has_catalog),
+///   [`catalog_directory`](Session::catalog_directory),
+///   [`catalog_cache_directory`](Session::catalog_cache_directory)
+/// - **Restrictions:** [`set_read_only`](Session::set_read_only),
+///   [`protect_catalog`](Session::protect_catalog), [`check_target`](Session::check_target)
+/// - **Files and clusters:** [`home`](Session::home), [`objects`](Session::objects),
+///   [`temporary_file`](Session::temporary_file), [`cluster_address`](Session::cluster_address),
+///   `connect`, `members`
+/// - **For a [binding](crate::binding):** [`sibling`](Session::sibling),
+///   [`read_strings_as_bytea`](Session::read_strings_as_bytea)
 #[derive(Clone)]
 pub struct Session {
     /// Dropped before the engine, whose files it may still hold.
@@ -55,6 +109,8 @@ pub struct Session {
     pub(super) scope: Scope,
     /// Whether this clone belongs to a [`crate::Transaction`], which any thread may use.
     pub(super) is_guarded: bool,
+    /// Set if it registers tables and functions for all sessions.
+    pub(super) registry: Option<Arc<SharedRegistry>>,
 }
 
 impl std::fmt::Debug for Session {
@@ -73,7 +129,7 @@ impl Session {
         let catalog =
             Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine(), persistent));
         let opener = Arc::new(DatasetOpener::new(runtime.engine()));
-        Session { catalog, opener, runtime, scope: Scope::new(), is_guarded: false }
+        Session { catalog, opener, runtime, scope: Scope::new(), is_guarded: false, registry: None }
     }
 
     pub(super) fn runner(&self) -> Runner {
@@ -382,7 +438,9 @@ impl Session {
 
     /// [`Session::start`] for a caller that stays on one thread. Its writes get a note if another
     /// thread began their transaction.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// As [`Session::start`].
     pub async fn start_on(
         &self,
         thread: Option<ThreadId>,
@@ -429,13 +487,12 @@ impl Session {
     }
 
     /// Rejects changes to the catalog. Temporary tables and files can still be written.
-    #[doc(hidden)]
     pub fn protect_catalog(&self) {
         self.runtime.protects_catalog.store(true, Ordering::Relaxed);
     }
 
     /// A new session with the catalog, the settings and secrets of this one.
-    #[doc(hidden)]
+    #[must_use]
     pub fn sibling(&self) -> Session {
         let (options, catalog) = (self.runtime.options().clone(), self.catalog.committed_catalog());
         let sibling = Session::new(Arc::clone(self.runtime.engine()), catalog.as_ref(), options);

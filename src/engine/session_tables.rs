@@ -9,7 +9,7 @@ use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
-use swath_common::error::{Error, Result};
+use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::values::canonical_nan::one_nan;
 use swath_functions::registry::FunctionDoc;
 use swath_sql::ast::Query;
@@ -18,6 +18,7 @@ use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::prepare::PreparedAction;
 
 use super::catalog::memory_tables::TableDetails;
+use super::catalog::shared::SharedTable;
 use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport, compact};
 use super::planner::statement::{OutcomeKind, Statement};
@@ -142,14 +143,16 @@ impl Session {
 
     /// Gives a location a name, as `CREATE TEMP VIEW name AS SELECT * FROM 'location'` does.
     ///
-    /// It replaces a temporary view of that name.
+    /// It replaces a temporary view of that name. For [all sessions](crate::Engine::shared), it
+    /// creates or replaces a view of the catalog.
     ///
     /// # Errors
     /// When the location cannot be read.
     pub fn register(&self, name: &str, location: &str) -> Result<()> {
         let location = swath_common::units::quote_literal(location);
         let name = swath_sql::ast::build::name(name);
-        let sql = format!("CREATE OR REPLACE TEMP VIEW {name} AS SELECT * FROM {location}");
+        let kind = if self.registry.is_some() { "VIEW" } else { "TEMP VIEW" };
+        let sql = format!("CREATE OR REPLACE {kind} {name} AS SELECT * FROM {location}");
         self.query(&sql).map(drop)
     }
 
@@ -189,9 +192,23 @@ impl Session {
     /// must have the bits of [`f64::NAN`] or [`f32::NAN`].
     ///
     /// # Errors
-    /// When a table of that name exists.
+    /// When a table of that name exists, unless both are providers for
+    /// [all sessions](crate::Engine::shared).
     pub fn register_table(&self, name: &str, table: Arc<dyn TableProvider>) -> Result<()> {
-        self.catalog.context().register_table(TableReference::bare(name), table)?;
+        let Some(registry) = &self.registry else {
+            self.catalog.context().register_table(TableReference::bare(name), table)?;
+            return Ok(());
+        };
+        let key = name.to_lowercase();
+        self.catalog.refresh_catalog()?;
+        if let Some(kind) = self.catalog.stored_kind(&key) {
+            return Err(Error::sql(format!("{} `{name}` already exists", kind.name()))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint("drop it, or use another name"));
+        }
+        let logical_types = self.catalog.default_schema().logical_types.get(&table);
+        let shared = SharedTable { name: name.to_string(), provider: table, logical_types };
+        registry.change(|all| drop(all.tables.insert(key, shared)));
         Ok(())
     }
 
@@ -199,6 +216,9 @@ impl Session {
     ///
     /// For a view, such as one from [`Session::register`], run `DROP VIEW`.
     pub fn deregister(&self, name: &str) {
+        if let Some(registry) = &self.registry {
+            return registry.change(|all| drop(all.tables.remove(&name.to_lowercase())));
+        }
         if let Ok(Some(table)) = self.catalog.context().deregister_table(TableReference::bare(name))
         {
             let details = &self.catalog.default_schema().details;
@@ -223,7 +243,35 @@ impl Session {
         Ok(())
     }
 
-    /// The directory of the open catalog, as an absolute path.
+    /// Like [`Session::open_catalog`], with a new [catalog in memory](crate::EngineBuilder::memory_catalog).
+    /// It ends with the last session that has it open.
+    ///
+    /// # Errors
+    /// Inside a transaction.
+    pub fn open_memory_catalog(&self) -> Result<()> {
+        self.catalog.check_no_transaction("open a catalog")?;
+        self.catalog.use_catalog(&Catalog::in_memory());
+        Ok(())
+    }
+
+    /// Like [`Session::open_catalog`], with the catalog of another session of any engine.
+    ///
+    /// # Errors
+    /// Inside a transaction, or when the other session has no catalog.
+    pub fn open_catalog_of(&self, other: &Session) -> Result<()> {
+        self.catalog.check_no_transaction("open a catalog")?;
+        let catalog = other.catalog.committed_catalog();
+        self.catalog
+            .use_catalog(&catalog.ok_or_else(|| Error::usage("the other session has no catalog"))?);
+        Ok(())
+    }
+
+    /// Whether it has a catalog, in a directory or in memory.
+    pub fn has_catalog(&self) -> bool {
+        self.catalog.has_catalog()
+    }
+
+    /// The directory of the open catalog, as an absolute path. A catalog in memory has none.
     pub fn catalog_directory(&self) -> Option<PathBuf> {
         self.catalog.catalog_directory()
     }
@@ -236,6 +284,11 @@ impl Session {
     /// Whether a name still refers to the table that was registered under it.
     pub fn is_registered(&self, name: &str, table: &Arc<dyn TableProvider>) -> bool {
         use super::catalog::zoned_table::ZonedTable;
+        if let Some(registry) = &self.registry {
+            let latest = registry.latest();
+            let shared = latest.tables.get(&name.to_lowercase());
+            return shared.is_some_and(|shared| Arc::ptr_eq(&shared.provider, table));
+        }
         let context = self.catalog.context();
         let found =
             futures::FutureExt::now_or_never(context.table_provider(TableReference::bare(name)));

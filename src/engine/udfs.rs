@@ -17,7 +17,7 @@ use swath_functions::closure::table::ClosureTable;
 use swath_functions::closure::values::{FunctionArgument, FunctionResult};
 
 use super::catalog::listing::is_built_in;
-use super::catalog::session_catalog::SessionCatalog;
+use super::catalog::shared::Function;
 use super::catalog::zoned_table::ZonedFunction;
 use super::session::Session;
 
@@ -42,7 +42,7 @@ impl Session {
         name: &str,
         function: impl ScalarFunction<Types>,
     ) -> Result<()> {
-        self.register_udf(scalar::udf(&claim_name(&self.catalog, name)?, function, false));
+        self.register_udf(scalar::udf(&self.claim_name(name)?, function, false));
         Ok(())
     }
 
@@ -55,7 +55,7 @@ impl Session {
         name: &str,
         function: impl ScalarFunction<Types>,
     ) -> Result<()> {
-        self.register_udf(scalar::udf(&claim_name(&self.catalog, name)?, function, true));
+        self.register_udf(scalar::udf(&self.claim_name(name)?, function, true));
         Ok(())
     }
 
@@ -75,7 +75,7 @@ impl Session {
         + Sync
         + 'static,
     ) -> Result<()> {
-        let (name, call) = (claim_name(&self.catalog, name)?, Box::new(function));
+        let (name, call) = (self.claim_name(name)?, Box::new(function));
         self.register_udf(scalar::array_udf(&name, (arguments, result), call, is_volatile));
         Ok(())
     }
@@ -125,18 +125,22 @@ impl Session {
     /// # Errors
     /// When a built-in function has that name.
     pub fn deregister_function(&self, name: &str) -> Result<()> {
-        claim_name(&self.catalog, name).map(drop)
+        let name = self.claim_name(name)?;
+        if let Some(registry) = &self.registry {
+            registry.change(|all| drop(all.functions.remove(&name)));
+        }
+        Ok(())
     }
 
     /// Registers a DataFusion scalar function.
     ///
     /// Unlike the other methods, it does not check whether the name is reserved.
     pub fn register_udf(&self, function: ScalarUDF) {
-        self.catalog.record_udf();
-        self.catalog.context().register_udf(match lower_case_alias(function.name()) {
+        let function = match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
-        });
+        };
+        self.add_function(function.name().to_lowercase(), Function::Scalar(function));
     }
 
     /// Registers a DataFusion aggregate function.
@@ -144,12 +148,12 @@ impl Session {
     /// # Errors
     /// When a built-in function has its name or one of its aliases.
     pub fn register_udaf(&self, function: AggregateUDF) -> Result<()> {
-        claim_names(&self.catalog, function.name(), function.aliases())?;
+        self.claim_names(function.name(), function.aliases())?;
         let function = match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
         };
-        self.catalog.context().register_udaf(function);
+        self.add_function(function.name().to_lowercase(), Function::Aggregate(function));
         Ok(())
     }
 
@@ -158,11 +162,12 @@ impl Session {
     /// # Errors
     /// When a built-in function has its name or one of its aliases.
     pub fn register_udwf(&self, function: WindowUDF) -> Result<()> {
-        claim_names(&self.catalog, function.name(), function.aliases())?;
-        self.catalog.context().register_udwf(match lower_case_alias(function.name()) {
+        self.claim_names(function.name(), function.aliases())?;
+        let function = match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
-        });
+        };
+        self.add_function(function.name().to_lowercase(), Function::Window(function));
         Ok(())
     }
 
@@ -171,9 +176,9 @@ impl Session {
     /// # Errors
     /// When a built-in function has that name.
     pub fn register_udtf(&self, name: &str, function: Arc<dyn TableFunctionImpl>) -> Result<()> {
-        let name = claim_name(&self.catalog, name)?;
+        let name = self.claim_name(name)?;
         let function = Arc::new(ZonedFunction { name: name.clone(), function });
-        self.catalog.context().register_udtf(&name, function);
+        self.add_function(name, Function::Table(function));
         Ok(())
     }
 
@@ -182,28 +187,32 @@ impl Session {
     pub fn registered_table_functions(&self) -> Vec<String> {
         self.catalog.registered_table_functions()
     }
-}
 
-/// Frees a name for a new function, and returns it in lower case.
-fn claim_name(catalog: &SessionCatalog, name: &str) -> Result<String> {
-    let name = name.to_lowercase();
-    if is_built_in(&name) {
-        return Err(Error::usage(format!("`{name}` is the name of a built-in function"))
-            .with_code(ErrorCode::DuplicateObject)
-            .hint(format!("use another name, such as my_{name}")));
+    fn add_function(&self, name: String, function: Function) {
+        match &self.registry {
+            Some(registry) => {
+                registry.change(|all| drop(all.functions.insert(name, Arc::new(function))));
+            }
+            None => self.catalog.add_function(&name, &function),
+        }
     }
-    let context = catalog.context();
-    context.deregister_udf(&name);
-    context.deregister_udaf(&name);
-    context.deregister_udwf(&name);
-    context.deregister_udtf(&name);
-    catalog.record_udf();
-    Ok(name)
-}
 
-fn claim_names(catalog: &SessionCatalog, name: &str, aliases: &[String]) -> Result<()> {
-    let mut names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
-    names.try_for_each(|name| claim_name(catalog, name).map(drop))
+    /// Frees a name in this session for a new function, and returns it in lower case.
+    fn claim_name(&self, name: &str) -> Result<String> {
+        let name = name.to_lowercase();
+        if is_built_in(&name) {
+            return Err(Error::usage(format!("`{name}` is the name of a built-in function"))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint(format!("use another name, such as my_{name}")));
+        }
+        self.catalog.remove_function(&name);
+        Ok(name)
+    }
+
+    fn claim_names(&self, name: &str, aliases: &[String]) -> Result<()> {
+        let mut names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
+        names.try_for_each(|name| self.claim_name(name).map(drop))
+    }
 }
 
 /// Unquoted names are looked up in lower case. DataFusion accepts only static strings as aliases.

@@ -10,7 +10,7 @@ use datafusion::common::TableReference;
 use swath_common::error::{ErrorKind, Result};
 use swath_dataset::listing;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
-use swath_dataset::table_log::TableLog;
+use swath_dataset::snapshot::table_log::TableLog;
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::params::Params;
 

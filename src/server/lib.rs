@@ -40,7 +40,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use swath_common::platform::threads::shut_down_runtime;
+use swath_engine::binding::shut_down_runtime;
 use swath_engine::{Engine, Error, ErrorKind, Result};
 use tokio::runtime::Runtime;
 

@@ -75,7 +75,7 @@ impl Drop for LogEntry {
 }
 
 pub(super) fn shorten(text: &str) -> String {
-    let text = swath_common::secrets::mask_secrets(text);
+    let text = swath_engine::binding::mask_secrets(text);
     match text.char_indices().nth(SQL_CHARS_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text.to_string(),

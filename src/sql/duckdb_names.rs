@@ -122,6 +122,26 @@ pub fn rewrite(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) 
     let _ = walk_mut(statement, &mut Names { exists, reader_depth: 0 });
 }
 
+/// `SET swath.lower_function_names = on`. A column without an alias is named by its text, in which
+/// DuckDB writes the names of functions in lower case.
+pub fn lower_function_names(statement: &mut Statement) {
+    struct FunctionNames;
+    impl VisitorMut for FunctionNames {
+        type Break = ();
+
+        fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+            if let Expr::Function(call) = expr
+                && let Some(ObjectNamePart::Identifier(name)) = call.name.0.last_mut()
+                && name.quote_style.is_none()
+            {
+                name.value.make_ascii_lowercase();
+            }
+            ControlFlow::Continue(())
+        }
+    }
+    let _ = walk_mut(statement, &mut FunctionNames);
+}
+
 fn parse_query(sql: &str) -> Query {
     match parse(sql).ok().and_then(|mut statements| statements.pop()) {
         Some(Statement::Query(query)) => *query,

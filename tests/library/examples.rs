@@ -18,6 +18,9 @@ mod report;
 #[expect(dead_code, reason = "`main` is not called")]
 #[path = "../../examples/service.rs"]
 mod service;
+#[expect(dead_code, reason = "`main` is not called")]
+#[path = "../../examples/threads.rs"]
+mod threads;
 
 fn printed(run: impl FnOnce(&mut Vec<u8>) -> Result<(), Box<dyn std::error::Error>>) -> String {
     let mut out = Vec::new();
@@ -84,4 +87,14 @@ async fn provider_is_joined_with_a_directory() {
     provider::compare("testdata/sales", &mut out).await.expect("the example runs");
     let expected = "north has reached its target\nsouth has missed its target\n";
     assert_eq!(String::from_utf8_lossy(&out), expected);
+}
+
+#[test]
+fn threads_fill_one_table() {
+    let text = printed(|out| threads::summarize("testdata/sales", out));
+    let sql = "SELECT region || ': ' || round(sum(amount) * if(region = 'north', 1.2, 1.1))::BIGINT
+               FROM 'testdata/sales' WHERE region IN ('north', 'south') GROUP BY region ORDER BY region";
+    let expected =
+        crate::slt::rows(&swath::Engine::open().expect("opens").query(sql).expect("rows"));
+    assert_eq!(Vec::from_iter(text.lines()), expected.concat());
 }

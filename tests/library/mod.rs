@@ -9,4 +9,5 @@ mod parameters;
 mod restarts;
 mod results;
 mod session_options;
+mod sharing;
 mod udfs;

@@ -74,7 +74,7 @@ fn the_directories_of_the_engine_form_no_cycle() {
     {
         let own = path.iter().nth(2).expect("a directory").to_string_lossy();
         // These are methods of `Session`, which is above all layers.
-        if own == "insert_rows" {
+        if own == "binding" || own == "insert_rows" {
             continue;
         }
         let own_layer = layer(&own).unwrap_or_else(|| panic!("{own} is in no layer"));
@@ -87,6 +87,24 @@ fn the_directories_of_the_engine_form_no_cycle() {
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     assert!(checked > 50, "the test looks at the code");
+}
+
+/// The compiler keeps them from the crates below the engine, but not from hidden items.
+#[test]
+fn python_and_the_server_use_only_the_documented_api() {
+    let pattern = r"#\[doc\(hidden\)\]\s*(?:#\[.*\]\s*)*pub (?:async )?fn (\w+)";
+    let definition = regex::Regex::new(pattern).expect("a pattern");
+    let mut hidden = vec!["swath::parts".to_string()];
+    for path in sources(Path::new("src/engine")) {
+        let code = code(&path);
+        hidden.extend(definition.captures_iter(&code).map(|found| format!(".{}(", &found[1])));
+    }
+    assert!(hidden.len() > 10, "the test looks at the code");
+    for path in ["python/src", "src/server"].into_iter().flat_map(|it| sources(Path::new(it))) {
+        let code = code(&path);
+        let used = Vec::from_iter(hidden.iter().filter(|name| code.contains(*name)));
+        assert!(used.is_empty(), "{} uses {used:?}", path.display());
+    }
 }
 
 #[test]

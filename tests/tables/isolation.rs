@@ -9,6 +9,7 @@ use crate::slt::rows;
 const LEVELS: [IsolationLevel; 3] =
     [IsolationLevel::ReadCommitted, IsolationLevel::RepeatableRead, IsolationLevel::Serializable];
 const CATALOG: &str = "catalog";
+const MEMORY_CATALOG: &str = "memory catalog";
 const DIRECTORY: &str = "parquet";
 const DELTA: &str = "delta";
 const ALL: &[&str] = &[CATALOG, DIRECTORY, DELTA];
@@ -22,9 +23,17 @@ type Schedule<'a> = (&'a str, [&'a str; 3]);
 
 fn check(kinds: &[&str], schedules: &[Schedule<'_>]) {
     let mut failures = Vec::new();
+    let mut kinds = kinds.to_vec();
+    if kinds.contains(&CATALOG) {
+        kinds.push(MEMORY_CATALOG);
+    }
     for kind in kinds.iter().filter(|kind| cfg!(feature = "delta") || **kind != DELTA) {
         let dir = tempfile::tempdir().expect("a directory");
         let sessions = [(); 2].map(|()| open(Some(&dir.path().join("catalog"))));
+        if *kind == MEMORY_CATALOG {
+            sessions[0].open_memory_catalog().expect("a catalog");
+            sessions[1].open_catalog_of(&sessions[0]).expect("the same catalog");
+        }
         for (idx, (steps, outcomes)) in schedules.iter().enumerate() {
             for (level, expected) in some_of(LEVELS.into_iter().zip(outcomes)) {
                 let (root, suffix) = (dir.path().display(), format!("{idx}_{}", level as u8));
@@ -33,7 +42,7 @@ fn check(kinds: &[&str], schedules: &[Schedule<'_>]) {
                     ["t", "u", "k"].into_iter().filter(|it| steps.contains(&format!("${it}")))
                 {
                     let table = match *kind {
-                        CATALOG => format!("{name}{suffix}"),
+                        CATALOG | MEMORY_CATALOG => format!("{name}{suffix}"),
                         _ => format!("'{root}/{name}{suffix}/'"),
                     };
                     create(&sessions[1], kind, &table, name == "k");
@@ -54,7 +63,7 @@ fn check(kinds: &[&str], schedules: &[Schedule<'_>]) {
 fn create(session: &Session, kind: &str, table: &str, has_key: bool) {
     let row = "SELECT 1::INTEGER AS id, 10::INTEGER AS n";
     match kind {
-        CATALOG => run(session, &format!("CREATE TABLE {table} AS {row}")),
+        CATALOG | MEMORY_CATALOG => run(session, &format!("CREATE TABLE {table} AS {row}")),
         _ => run(session, &format!("COPY ({row}) TO {table} (FORMAT {kind})")),
     };
     if has_key {

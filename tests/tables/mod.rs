@@ -12,4 +12,4 @@ mod delta_writes;
 mod file_transactions;
 mod isolation;
 mod table_kinds;
-mod transactions;
+pub(crate) mod transactions;

@@ -256,6 +256,17 @@ fn documented() -> Vec<Vec<String>> {
 }
 
 #[test]
+fn a_catalog_in_memory_has_every_statement() {
+    for (_, script) in some_of(SCRIPTS) {
+        let mut table = Table::create(KINDS[0]);
+        table.engine = Engine::builder().memory_catalog().build().expect("an engine");
+        table.session = None;
+        table.run(&format!("CREATE TABLE t AS {ROWS}")).expect("a table");
+        assert_eq!(table.check(script), None);
+    }
+}
+
+#[test]
 fn each_kind_of_table_has_the_statements_that_the_manual_lists() {
     let (manual, mut failures) = (documented(), Vec::new());
     let mut tested: Vec<&str> = SCRIPTS.iter().map(|(statement, _)| *statement).collect();

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
-import tempfile
 import threading
 import weakref
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,7 +14,8 @@ from .._execution import Script, with_sql
 from .._params import Params
 from .._result import Result
 from .._spool import Path
-from .._swath import Session
+from .._swath import Session, Table
+from .._types import NestedType
 from ._relation import DuckDBPyRelation
 
 _SETTINGS = {"swath.duckdb_names": True, "swath.immediate_file_writes": True}
@@ -31,21 +30,9 @@ _READ_OPTIONS = {
 }
 
 
-class _Scratch:
-    """The catalog of an unnamed database. Unlike tables in memory, it gives each session its own transactions."""
-
-    def __init__(self, parent: Path | None) -> None:
-        self.path = tempfile.mkdtemp(prefix="swath-", dir=parent if parent and os.path.isdir(parent) else None)
-        weakref.finalize(self, _remove_scratch, self.path, os.getpid())
-
-
-def _remove_scratch(path: str, owner: int) -> None:
-    if os.getpid() == owner:
-        shutil.rmtree(path, ignore_errors=True)
-
-
 _lock = threading.RLock()
-_named: weakref.WeakValueDictionary[str, _Scratch] = weakref.WeakValueDictionary()
+# The connections to databases in memory that have a name. Such a database ends with the last of them.
+_named: weakref.WeakKeyDictionary[DuckDBPyConnection, str] = weakref.WeakKeyDictionary()
 _default: DuckDBPyConnection | None = None
 
 
@@ -56,16 +43,18 @@ class DuckDBPyConnection(_connection.Connection):
     _fetches_after_any_statement = True
     rowcount = -1
 
-    def __init__(self, session: Session, like: _connection.Connection, scratch: _Scratch | None) -> None:
+    def __init__(self, session: Session, like: _connection.Connection) -> None:
         super().__init__(session, like._shows_progress, like._reads_variables, like._spill_dir)
-        self._scratch = scratch
         self._cursors: weakref.WeakSet[DuckDBPyConnection] = weakref.WeakSet()
         for name, (types, is_volatile, call) in list(like._functions.items()):
             self._declare_function(name, types, is_volatile, call.copy_for(self._executions.handles))
 
     def cursor(self) -> DuckDBPyConnection:  # type: ignore[override]
         """Another connection to the same database, which begins with the settings and functions of this one."""
-        cursor = DuckDBPyConnection(self._open_session().sibling(), self, self._scratch)
+        cursor = DuckDBPyConnection(self._open_session().sibling(), self)
+        with _lock:
+            if self in _named:
+                _named[cursor] = _named[self]
         with self._lock:
             self._cursors.add(cursor)
         return cursor
@@ -129,36 +118,47 @@ class DuckDBPyConnection(_connection.Connection):
         for cursor in cursors:
             cursor.close()
         super().close()
-        self._scratch = None
 
     def __enter__(self) -> DuckDBPyConnection:
         return self
+
+    def _type_names(self, table: Table) -> list[str]:
+        names = zip(super()._type_names(table), table.type_names())
+        return [NestedType(whole, kind) if kind in ("LIST", "STRUCT", "MAP") else kind for kind, whole in names]
 
 
 def connect(
     database: Path | None = ":memory:", read_only: bool = False, config: Mapping[str, Any] | None = None, **options: Any
 ) -> DuckDBPyConnection:
-    """Opens a catalog directory, or a temporary one for ":memory:". `options` are those of `swath.connect`."""
+    """Opens a catalog directory, or a catalog in memory for ":memory:". `options` are those of `swath.connect`."""
     name = os.fspath(database or ":memory:")
     if name == ":default:":
         return default_connection()
     arguments: dict[str, Any] = {key: options.pop(key, None) for key in ("threads", "memory", "spill_dir")}
     arguments["read_only"] = read_only or None
     settings = _SETTINGS | _config.merge(config or {}, arguments)
-    read_only, scratch = arguments.pop("read_only"), None
+    read_only = arguments.pop("read_only")
     if name.startswith(":memory:"):
         if read_only:
             raise ProgrammingError("a database in memory cannot be read-only", ["connect without read_only"])
-        with _lock:
-            scratch = _named.get(name) or _Scratch(arguments["spill_dir"])
-            if name != ":memory:":
-                _named[name] = scratch
-    elif read_only and "://" not in name and not os.path.exists(os.path.expanduser(name)):
+        return _connect_in_memory(name, _connection.connect(config=settings, **arguments, **options))
+    if read_only and "://" not in name and not os.path.exists(os.path.expanduser(name)):
         raise IOException(f"the catalog {name} does not exist", ["to create it, connect without read_only"])
-    plain = _connection.connect(scratch.path if scratch else name, config=settings, **arguments, **options)
+    plain = _connection.connect(name, config=settings, **arguments, **options)
     if read_only:
         plain._open_session().protect_catalog()
-    return DuckDBPyConnection(plain._open_session(), plain, scratch)
+    return DuckDBPyConnection(plain._open_session(), plain)
+
+
+def _connect_in_memory(name: str, plain: _connection.Connection) -> DuckDBPyConnection:
+    session = plain._open_session()
+    with _lock:
+        others = (each for each, known in list(_named.items()) if known == name and each._process_id == os.getpid())
+        session.open_memory_catalog(next(filter(None, (each._session for each in others)), None))
+        connection = DuckDBPyConnection(session, plain)
+        if name != ":memory:":
+            _named[connection] = name
+    return connection
 
 
 def default_connection() -> DuckDBPyConnection:

@@ -353,19 +353,11 @@ impl StatementRunner<'_> {
             _ => self.table.clone(),
         };
         let writer = if format == OutputFormat::Parquet {
-            self.parquet_writer(out, &answer.schema_for(format))
+            format.file_writer(out, &answer.schema_for(format), &answer.file_options())
         } else {
             format.writer(out, &schema, &table, false)
         };
         self.write_rows(writer.map_err(write_failure)?, answer, format)
-    }
-
-    fn parquet_writer<'a>(
-        &self,
-        out: Box<dyn Write + Send + 'a>,
-        schema: &SchemaRef,
-    ) -> io::Result<Box<dyn RowWriter + 'a>> {
-        OutputFormat::Parquet.file_writer(out, schema, &self.file_options())
     }
 
     fn file_options(&self) -> FileOptions {
@@ -436,7 +428,7 @@ impl StatementRunner<'_> {
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
         let out = open_output(&file);
         let writer = if format == OutputFormat::Parquet {
-            self.parquet_writer(out, &answer.schema_for(format))
+            format.file_writer(out, &answer.schema_for(format), &answer.file_options())
         } else {
             format.writer(out, &schema, &table, true)
         };
@@ -526,13 +518,13 @@ impl StatementRunner<'_> {
     fn write_rows(
         &self,
         mut writer: Box<dyn RowWriter + '_>,
-        answer: AnswerStream,
+        mut answer: AnswerStream,
         format: OutputFormat,
     ) -> Result<u64, Failure> {
         let notes = answer.notes().clone();
         let mut row_count = 0;
         let mut counts = self.is_diff.then(DiffCounts::default);
-        for batch in answer {
+        while let Some(batch) = answer.next() {
             let batch = batch?;
             counts.iter_mut().try_for_each(|counts| counts.add(&batch))?;
             row_count += batch.num_rows() as u64;
@@ -542,7 +534,12 @@ impl StatementRunner<'_> {
             if let Some(last_result) = self.last_result {
                 last_result.borrow_mut().push(&batch);
             }
-            writer.write(&batch).map_err(write_failure)?;
+            if let Err(failure) = writer.write(&batch).map_err(write_failure) {
+                if let Failure::Error(error) = &failure {
+                    answer.end_after(error);
+                }
+                return Err(failure);
+            }
         }
         if let Some(counts) = counts {
             notes.add(NoteKind::Compared, counts.to_string());

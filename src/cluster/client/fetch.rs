@@ -22,7 +22,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use super::errors::unexpected_reply;
 use super::{CLEANUP_TIMEOUT, Cluster};
 use crate::MESSAGE_LEN_MAX;
-use crate::compact::detach_buffers;
+use crate::executor::compact::detach_buffers;
 
 pub(crate) type Rows = BoxStream<'static, Result<RecordBatch>>;
 

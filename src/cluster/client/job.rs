@@ -29,9 +29,10 @@ use tonic::Request;
 use super::Cluster;
 use super::errors::unexpected_reply;
 use super::fetch::{JobData, Rows, fetch_in_order, fetch_merged};
-use crate::distribute::{self, Subqueries};
-use crate::flight_actions::{ActionRequest, ActionResponse, JobSummary};
-use crate::{codec, scan_codec};
+use crate::codec;
+use crate::network::flight_actions::{ActionRequest, ActionResponse, JobSummary};
+use crate::planning::distribute::{self, Subqueries};
+use crate::scan_codec;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

@@ -6,8 +6,8 @@ use swath_common::error::{Error, Result};
 
 use super::Cluster;
 use super::errors::unexpected_reply;
-use crate::flight_actions::{ActionRequest, ActionResponse};
 use crate::job_queue::{JobRecord, Submission};
+use crate::network::flight_actions::{ActionRequest, ActionResponse};
 
 impl Cluster {
     /// Adds a job to the scheduler's queue, and returns its ID.

@@ -7,8 +7,12 @@ pub(crate) mod fetch;
 mod job;
 mod job_queue;
 mod monitor;
+pub(crate) mod operator;
+pub(crate) mod placed_job;
 mod quote_states;
 mod requests;
+pub(crate) mod shuffle_audit;
+pub(crate) mod verify;
 
 use std::fmt;
 use std::sync::Arc;
@@ -25,11 +29,11 @@ pub use self::job::JobClient;
 pub(crate) use self::job::JobOutput;
 use super::MESSAGE_LEN_MAX;
 use super::codec::Codec;
-use super::file_version::FileVersion;
-use super::flight_actions::{
+use super::codec::file_version::FileVersion;
+use super::network::flight_actions::{
     ActionRequest, ActionResponse, Member, WriteAccess, connect, send_action,
 };
-use super::tls::Key;
+use super::network::tls::Key;
 
 /// The longest interval between two status requests.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);

@@ -14,7 +14,7 @@ use swath_exec::progress::RemoteProgress;
 use super::errors::job_error;
 use super::job::Job;
 use super::{Cluster, POLL_INTERVAL_MAX};
-use crate::flight_actions::{ActionRequest, ActionResponse, Activity, StageProgress};
+use crate::network::flight_actions::{ActionRequest, ActionResponse, Activity, StageProgress};
 
 /// The first interval between two status requests.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(4);

@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use serde::de::DeserializeOwned;
 use swath_common::error::{Error, Result};
 use swath_common::interruption::check_interruption;
-use swath_dataset::remote_inspection::{Finding, Inspection, Question, RemoteInspector};
+use swath_dataset::inspect::remote_inspection::{Finding, Inspection, Question, RemoteInspector};
 use swath_formats::source_file::SourceFile;
 use swath_output::commit::StagingAddress;
 use swath_output::merge::MergedGroup;
@@ -16,8 +16,8 @@ use tokio::runtime::Handle;
 
 use super::JobClient;
 use super::errors::unexpected_reply;
-use crate::file_version::FileVersion;
-use crate::packing;
+use crate::codec::file_version::FileVersion;
+use crate::codec::packing;
 use crate::work::{Request, Work, WorkExec, messages};
 
 /// Enough for a slow executor to take fewer.

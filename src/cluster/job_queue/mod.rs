@@ -7,6 +7,7 @@
 //!
 //! The queue does not know how far an attempt got, so only an idempotent job is started twice.
 
+pub(crate) mod idempotence;
 mod record;
 mod runner;
 

@@ -9,10 +9,10 @@ use swath_storage::object_store;
 use swath_storage::sandbox::Sandbox;
 use tokio::io::AsyncReadExt;
 
+use super::idempotence::is_idempotent;
 use super::{JobQueue, JobRecord, JobState, Submission, now};
 use crate::client::Cluster;
-use crate::idempotence::is_idempotent;
-use crate::tls::Key;
+use crate::network::tls::Key;
 
 /// The number of attempts of an idempotent job that fails with a data or cluster error.
 const ATTEMPTS_MAX: u32 = 3;

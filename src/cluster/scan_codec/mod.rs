@@ -42,8 +42,8 @@ use swath_formats::{FileLayout, Found, InputFormat, Wanted};
 
 pub(super) use self::open::open_scans;
 pub(super) use self::wire::{decode, encode};
-use super::file_version::FileVersion;
-use super::packing;
+use super::codec::file_version::FileVersion;
+use super::codec::packing;
 
 /// How a file is read. Most files share this with many others, and the scheduler only copies it,
 /// so it is kept encoded.

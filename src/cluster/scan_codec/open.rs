@@ -30,8 +30,9 @@ use swath_formats::{FormatOptions, InputFormat, Wanted, parquet};
 use super::{
     FileDescriptor, Part, Reading, ScanDescriptor, ScanReader, as_described_scan, splits_of,
 };
-use crate::executor_state::ExecutorState;
-use crate::{distribute, packing};
+use crate::codec::packing;
+use crate::executor::state::ExecutorState;
+use crate::planning::distribute;
 
 /// Replaces the described scans of a task with real ones.
 ///

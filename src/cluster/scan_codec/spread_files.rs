@@ -16,9 +16,9 @@ use swath_formats::csv::split::{SplitBoundaries, SplitSummary, Splits};
 use super::{
     FileDescriptor, Part, Reading, SplitDescriptor, TaskSplits, as_described_scan, splits_of,
 };
-use crate::executor_state::ExecutorState;
-use crate::file_version::FileVersion;
-use crate::packing;
+use crate::codec::file_version::FileVersion;
+use crate::codec::packing;
+use crate::executor::state::ExecutorState;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

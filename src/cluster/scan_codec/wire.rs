@@ -25,7 +25,7 @@ use super::{
     FileDescriptor, Part, ScanDescriptor, ScanReader, SplitDescriptor, TaskSplits,
     as_described_scan, splits_of,
 };
-use crate::packing;
+use crate::codec::packing;
 
 /// The serialized form of a described scan. Files and readings are stored once, however many
 /// splits refer to them.

@@ -39,8 +39,8 @@ use swath_exec::shared_subplan::{cast_to_declared, estimate_statistics, share_of
 
 pub(crate) use self::requests::Request;
 use crate::client::fetch::fetch_partition;
-use crate::executor_state::ExecutorState;
-use crate::packing;
+use crate::codec::packing;
+use crate::executor::state::ExecutorState;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

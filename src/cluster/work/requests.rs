@@ -5,16 +5,16 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use serde::{Deserialize, Serialize};
 use swath_common::commit_point::CommitPoint;
-use swath_dataset::remote_inspection::{Finding, Question};
+use swath_dataset::inspect::remote_inspection::{Finding, Question};
 use swath_dataset::{REQUESTS_MAX, in_parallel};
 use swath_formats::csv::Depth;
 use swath_formats::parquet::SharedLayouts;
 use swath_output::commit::{StagingAddress, TaskFiles};
 use swath_output::merge::{Input, MergedGroup, Merger};
 
-use crate::executor_state::ExecutorState;
-use crate::file_version::FileVersion;
-use crate::packing;
+use crate::codec::file_version::FileVersion;
+use crate::codec::packing;
+use crate::executor::state::ExecutorState;
 use crate::scan_codec::spread_files::FileSplits;
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::{TaskResources, run_blocking};
-use crate::packing;
+use crate::codec::packing;
 
 /// Returns the packed report. The input runs on the thread of the writer, so that a partition takes
 /// one core, and its batches stay in the cache.

@@ -13,7 +13,7 @@ use datafusion::error::Result;
 use datafusion::scalar::ScalarValue;
 
 use super::DeltaTable;
-use crate::row_ids::RowIdTable;
+use crate::provider::row_ids::RowIdTable;
 
 /// A search in one column.
 pub struct KeySearch {

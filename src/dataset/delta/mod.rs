@@ -35,10 +35,10 @@ use swath_storage::object_store::Object;
 use swath_storage::table_format::TableFormat;
 
 pub use self::key_search::KeySearch;
-use super::data_files::{DataFileOpener, UntimedRunner, spell_column};
 use super::options::AsOf;
+use super::snapshot::data_files::{DataFileOpener, UntimedRunner, spell_column};
+use super::snapshot::table_log::{VersionedTable, parse_timestamp_ms};
 use super::table_functions::files::{numbers, strings};
-use super::table_log::{VersionedTable, parse_timestamp_ms};
 use super::{Dataset, DatasetFile, OpenRequest};
 
 /// A listing is given up beyond this many objects for each file that is wanted from it.

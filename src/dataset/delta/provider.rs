@@ -16,9 +16,9 @@ use swath_storage::delta::DataFile;
 use super::statistics::file_statistics;
 use super::{DeltaTable, FooterStore};
 use crate::Dataset;
-use crate::data_files::open_for_limit;
+use crate::provider::pruning::FilePruner;
 use crate::provider::{DatasetTable, depends_only_on, matching_partitions};
-use crate::pruning::FilePruner;
+use crate::snapshot::data_files::open_for_limit;
 
 /// The estimated size of a value, for files without a row count.
 const VALUE_LEN_BYTES: u64 = 4;

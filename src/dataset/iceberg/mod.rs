@@ -38,10 +38,10 @@ use swath_storage::table_format::TableFormat;
 
 use self::deletes::DeleteBudget;
 pub(super) use self::history::history_table;
-use super::data_files::{DataFileOpener, UntimedRunner, spell_column};
-use super::layout_cache::Layouts;
+use super::cache::layout_cache::Layouts;
 use super::options::AsOf;
-use super::table_log::{VersionedTable, parse_timestamp_ms};
+use super::snapshot::data_files::{DataFileOpener, UntimedRunner, spell_column};
+use super::snapshot::table_log::{VersionedTable, parse_timestamp_ms};
 use super::{Dataset, DatasetFile, OpenRequest};
 
 /// The estimated size of a value, for a snapshot that does not have the size of its files.

@@ -20,9 +20,9 @@ use swath_common::notes::Notes;
 use super::deletes::DeleteBudget;
 use super::pruning::{Leaf, Pruner};
 use super::{Files, IcebergTable};
-use crate::data_files::open_for_limit;
 use crate::provider::{DatasetTable, depends_only_on, matching_partitions};
-use crate::table_log::VersionedTable;
+use crate::snapshot::data_files::open_for_limit;
+use crate::snapshot::table_log::VersionedTable;
 
 /// Bounds for choosing between plans are estimated from at most about this many manifests, and of
 /// their files.

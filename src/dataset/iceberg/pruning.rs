@@ -23,7 +23,7 @@ use swath_storage::iceberg::{
 };
 
 use super::IcebergTable;
-use crate::pruning::FilePruner;
+use crate::provider::pruning::FilePruner;
 
 /// A primitive column or struct field.
 pub(super) struct Leaf {

@@ -1,5 +1,5 @@
 //! Deferred listing: directories that a statement may not need stay unlisted until a scan asks for
-//! them (see `dataset::unlisted`). This file chooses them on a disk, and `remote_walk` in a store.
+//! them (see `inspect::unlisted`). This file chooses them on a disk, and `remote_walk` in a store.
 //!
 //! A local walk stops at the directories that fix all partition keys that the statement mentions,
 //! so the types of those keys still follow from all their values. It then follows some evenly
@@ -17,9 +17,9 @@ use super::Listing;
 use super::pattern::{Step, match_directory};
 use super::skip::is_skipped_directory;
 use super::walk::resume;
-use crate::file_selection::INSPECTED_FILES_MAX;
-use crate::hive_partitions::keys_in;
-use crate::sample::is_in_sample;
+use crate::inspect::file_selection::INSPECTED_FILES_MAX;
+use crate::inspect::sample::is_in_sample;
+use crate::partitions::hive_partitions::keys_in;
 
 /// How many entries of a directory are searched for a subdirectory that shows the layout.
 const PROBED_ENTRIES_MAX: usize = 64;

@@ -20,7 +20,7 @@ use super::file_entry::EntryBuilder;
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::options::ReadOptions;
-use crate::path_keys::PathKeys;
+use crate::partitions::path_keys::PathKeys;
 use crate::snapshot::Snapshot;
 
 const LOGGED_TABLE: &str = "a table with a log, such as Delta Lake";

@@ -66,7 +66,7 @@ pub use self::skip::is_hidden;
 use self::suggest::no_match_error;
 pub use self::suggest::with_nearest;
 use self::walk::walk_pattern;
-use super::file_selection::INSPECTED_FILES_MAX;
+use super::inspect::file_selection::INSPECTED_FILES_MAX;
 use super::transaction::FileTransaction;
 
 /// More files than this in one location are most likely a mistake.

@@ -6,7 +6,7 @@
 //!
 //! Globs prune at once. Filters are known only after planning, which needs a schema, so a deferred
 //! walk lists the first and the last branch and leaves the other directories to the scans (see
-//! `dataset::unlisted`). A LIMIT of up to 100,000 rows inspects only that sample and the files that
+//! `inspect::unlisted`). A LIMIT of up to 100,000 rows inspects only that sample and the files that
 //! it needs. DESCRIBE, an unknown name, or an alias that a column of another file could hide makes
 //! all files be inspected.
 
@@ -24,8 +24,8 @@ use super::remote_cache::{Level, RemoteCache, url_of};
 use super::skip::{Verdict, classify, file_name, is_skipped_directory};
 use super::{Deferral, RemoteAccess};
 use crate::REQUESTS_MAX;
-use crate::file_selection::INSPECTED_FILES_MAX;
-use crate::hive_partitions::keys_in;
+use crate::inspect::file_selection::INSPECTED_FILES_MAX;
+use crate::partitions::hive_partitions::keys_in;
 
 /// With more directories on one level, recursive listings are likely to be faster.
 const LEVEL_LISTINGS_MAX: usize = 256;

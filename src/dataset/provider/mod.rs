@@ -13,11 +13,14 @@ mod bundles;
 mod cached_row_groups;
 mod categorical;
 mod derived_columns;
+pub(crate) mod footers;
 mod parquet_parts;
 mod parquet_scan;
 mod partition_filter;
 mod path_values;
+pub(crate) mod pruning;
 mod required_files;
+pub mod row_ids;
 mod row_scan;
 mod statistics;
 mod type_drift;
@@ -55,9 +58,9 @@ use swath_formats::convert::{Drift, LOCAL_TIMES};
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::file_source::{FilePlan, RowSource};
 
-use super::hive_partitions::Partitions;
+use self::pruning::FilePruner;
 use super::options::ReadOptions;
-use super::pruning::FilePruner;
+use super::partitions::hive_partitions::Partitions;
 use super::{Dataset, DatasetFile};
 
 /// The column that `filename => true` adds.
@@ -264,11 +267,11 @@ impl DatasetTable {
 
 /// The bytes of the files of a table; `None` if it is not stored in files.
 pub fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
-    if let Some(with_ids) = table.downcast_ref::<super::row_ids::RowIdTable>() {
+    if let Some(with_ids) = table.downcast_ref::<super::provider::row_ids::RowIdTable>() {
         return file_bytes(with_ids.table.as_ref());
     }
     #[cfg(any(feature = "delta", feature = "iceberg"))]
-    if let Some(table) = super::table_log::as_versioned(table) {
+    if let Some(table) = super::snapshot::table_log::as_versioned(table) {
         return Some(table.file_totals().1);
     }
     let files = &table.downcast_ref::<DatasetTable>()?.dataset.files;
@@ -278,7 +281,7 @@ pub fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
 /// The number of files of a table; `None` if it is not stored in files.
 pub fn file_count(table: &dyn TableProvider) -> Option<usize> {
     #[cfg(any(feature = "delta", feature = "iceberg"))]
-    if let Some(table) = super::table_log::as_versioned(table) {
+    if let Some(table) = super::snapshot::table_log::as_versioned(table) {
         return Some(table.file_totals().0);
     }
     Some(table.downcast_ref::<DatasetTable>()?.dataset.files.len())

@@ -15,8 +15,8 @@ use swath_formats::parquet::Footer;
 
 use super::DatasetTable;
 use super::bundles::Bundler;
+use super::pruning::FilePruner;
 use crate::DatasetFile;
-use crate::pruning::FilePruner;
 
 /// The statistics of about this many columns of files are held before they are merged.
 const BLOCK_COLUMNS: usize = 16 * 1024;

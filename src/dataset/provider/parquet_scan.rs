@@ -28,11 +28,11 @@ use swath_formats::parquet::{ParquetReaderFactory, check_supported, source as pa
 use swath_formats::{InputFormat, Wanted};
 
 use super::bundles::Bundler;
+use super::footers::with_distinct_layouts;
 use super::parquet_parts::{ParquetPart, Survivors, files_for_limit};
+use super::pruning::FilePruner;
 use super::{DatasetTable, distribute_files};
 use crate::DatasetFile;
-use crate::footers::with_distinct_layouts;
-use crate::pruning::FilePruner;
 
 /// The entries of a scan have statistics if they have at most this many columns together. Each takes
 /// about 300 bytes, whether it is known or not.

@@ -13,7 +13,7 @@ use datafusion::scalar::ScalarValue;
 use super::DatasetTable;
 use super::partition_filter::Constants;
 use crate::DatasetFile;
-use crate::unlisted::is_placeholder;
+use crate::inspect::unlisted::is_placeholder;
 
 impl DatasetTable {
     /// The value of an expression for each file. The keys that a placeholder lacks are NULL.

@@ -10,7 +10,7 @@ use swath_storage::object_store::Scope;
 
 use super::{DatasetTable, depends_only_on};
 use crate::DatasetFile;
-use crate::unlisted::is_placeholder;
+use crate::inspect::unlisted::is_placeholder;
 
 /// What a filter says about the files below a directory. AND is the minimum and OR the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -20,10 +20,10 @@ use swath_formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
 use swath_formats::{FileLayout, Wanted};
 
 use super::bundles::Bundler;
+use super::pruning::FilePruner;
 use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
-use crate::metadata_cache::digest_reading;
+use crate::cache::metadata_cache::digest_reading;
 use crate::options::ReadOptions;
-use crate::pruning::FilePruner;
 use crate::{DatasetFile, is_worth_caching, options_key};
 
 /// The approximate number of splits for each task, enough to balance the load.

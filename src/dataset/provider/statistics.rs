@@ -14,7 +14,7 @@ use swath_formats::csv::zone_map::ZoneMap;
 use swath_formats::parquet::Footer;
 
 use super::DatasetTable;
-use crate::pruning::{self, FilePruner};
+use super::pruning::{self, FilePruner};
 use crate::{Dataset, DatasetFile};
 
 /// The assumed length of a value in a text file, with its delimiter, if there is no row count.

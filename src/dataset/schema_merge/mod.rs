@@ -35,7 +35,7 @@ use self::missing::{report_missing, report_unrelated};
 use self::names::{MatchedColumn, match_columns};
 use self::null_words::NullWordNotes;
 pub use self::widen::widen;
-use super::file_selection::FileSelection;
+use super::inspect::file_selection::FileSelection;
 use super::options::ReadOptions;
 
 /// Values that did not fit an inferred type, by lower-case column name.

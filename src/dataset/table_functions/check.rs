@@ -18,7 +18,9 @@ use swath_formats::csv::reject::{Reject, Rejects};
 use swath_formats::{ReadRequest, Wanted};
 
 use super::files::{numbers, strings};
-use crate::duplicates::{fingerprint, has_rows, is_same_series, is_small_part, same_content};
+use crate::snapshot::duplicates::{
+    fingerprint, has_rows, is_same_series, is_small_part, same_content,
+};
 use crate::{Dataset, DatasetFile, provider};
 
 const BATCH_ROWS: usize = 8192;

@@ -15,7 +15,8 @@ use datafusion::scalar::ScalarValue;
 use swath_common::error::{Error, Result};
 
 use crate::listing::SkipReason;
-use crate::{Dataset, DatasetFile, hive_partitions};
+use crate::partitions::hive_partitions;
+use crate::{Dataset, DatasetFile};
 
 /// A row of `files()`.
 struct FileRow<'a> {

@@ -52,18 +52,7 @@ impl SessionCatalog {
         }
         self.set_search_path(from.search_path());
         *self.default_level.lock() = *from.default_level.lock();
-        if from.has_udfs() {
-            self.record_udf();
-            let (state, context) = (from.context().state(), self.context());
-            state
-                .scalar_functions()
-                .values()
-                .for_each(|it| context.register_udf(it.as_ref().clone()));
-            state
-                .aggregate_functions()
-                .values()
-                .for_each(|it| context.register_udaf(it.as_ref().clone()));
-        }
+        self.copy_functions(from);
         from.committed_catalog().iter().for_each(|catalog| self.use_catalog(catalog));
         Ok(())
     }

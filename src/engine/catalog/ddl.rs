@@ -16,12 +16,13 @@ use swath_sql::statement::create::IfExists;
 use swath_sql::statement::declarations::Declarations;
 use swath_sql::statement::source_text::replace_view_name;
 use swath_sql::types::logical::LogicalTypes;
-use swath_storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
+use swath_storage::catalog::{Change, FileId, Files, Kind, with_data_files};
 
 use super::definitions::{Definitions, Entry, Object, base_line};
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA};
 use super::schema::Snapshot;
 use super::session_catalog::SessionCatalog;
+use super::store::Store;
 use super::stored::Catalog;
 use super::table::{StoredTable, format_table, with_load_record};
 use crate::runtime::executor::Executor;
@@ -237,7 +238,7 @@ pub(crate) fn table_text(
             && table.files.is_empty()
             && constraints(&table.declared) == constraints(declared));
     let may_read_files = has(&declared.computed_defaults(), is_subquery);
-    let header = if may_read_files { base_line(store.directory())? } else { String::new() };
+    let header = if may_read_files { base_line(store.base_directory())? } else { String::new() };
     if is_same { Ok(header + &text) } else { Err(not_storable(Kind::Table)) }
 }
 

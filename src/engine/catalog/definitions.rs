@@ -15,10 +15,11 @@ use swath_sql::macros::{self, Macro, Macros};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::table_names::MAIN_SCHEMA;
 use swath_sql::{parser, unsupported};
-use swath_storage::catalog::{FileId, Files, Kind, Store, Text};
+use swath_storage::catalog::{FileId, Files, Kind, Text};
 
 use super::names::{DEFAULT_SCHEMA, relation_key};
 use super::sequences::Sequence;
+use super::store::Store;
 use super::table::StoredTable;
 
 /// Begins the line that says where relative locations start, relative to the catalog.
@@ -171,7 +172,7 @@ impl Entry {
 
     pub(super) fn load(file: &FileId, text: &Text, store: &Store) -> Self {
         let parsed = match text {
-            Ok(text) => parser::with_stack(|| parse(file.kind, text, store.directory())),
+            Ok(text) => parser::with_stack(|| parse(file.kind, text, store.base_directory())),
             Err(cause) => Err(Error::data(cause)),
         };
         match parsed {

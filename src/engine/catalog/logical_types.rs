@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use parking_lot::Mutex;
-use swath_dataset::logical_types::logical_types_of_files;
+use swath_dataset::columns::logical_types::logical_types_of_files;
 use swath_output::{EMBEDDED_JSON, is_embedded_json};
 use swath_sql::types::logical::{LogicalType, LogicalTypes};
 
@@ -18,9 +18,12 @@ pub(crate) struct TableTypes(Mutex<Vec<(Weak<dyn TableProvider>, LogicalTypes)>>
 impl TableTypes {
     pub(crate) fn set(&self, table: &Arc<dyn TableProvider>, types: LogicalTypes) {
         if types.iter().any(Option::is_some) {
+            let table = Arc::downgrade(ZonedTable::stored(table));
             let mut tables = self.0.lock();
             tables.retain(|(known, _)| known.strong_count() > 0);
-            tables.push((Arc::downgrade(ZonedTable::stored(table)), types));
+            if !tables.iter().any(|(known, _)| known.ptr_eq(&table)) {
+                tables.push((table, types));
+            }
         }
     }
 

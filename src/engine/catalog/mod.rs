@@ -15,6 +15,8 @@ pub(super) mod schema;
 pub(super) mod schemas;
 pub(super) mod sequences;
 pub(super) mod session_catalog;
+pub(super) mod shared;
+pub(super) mod store;
 pub(super) mod stored;
 pub(super) mod table;
 pub(super) mod temporary_tables;

@@ -375,6 +375,9 @@ impl SessionCatalog {
         if self.has_temporary_view(key) {
             return Some(Kind::View);
         }
-        self.find_session_table(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
+        if self.find_session_table(key).is_some() {
+            return Some(Kind::Table);
+        }
+        self.stored_kind(key).or_else(|| self.shared_table(key).map(|_| Kind::Table))
     }
 }

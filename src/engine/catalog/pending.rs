@@ -12,13 +12,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use swath_common::commit_point::transaction_ended;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_storage::catalog::{
-    Change, CommitLock, FileId, Kind, Lease, StagedFile, overlay, with_data_files,
-};
+use swath_storage::catalog::{Change, FileId, Kind, overlay, with_data_files};
 use swath_storage::load_record::are_independent;
 
 use super::definitions::{Definitions, Object};
 use super::reads::Reads;
+use super::store::{CommitLock, Lease, StagedFile};
 use super::stored::Catalog;
 use super::table::{StoredTable, with_load_record};
 use crate::runtime::executor::Executor;
@@ -35,7 +34,7 @@ pub(super) struct Pending {
 #[derive(Debug, Clone)]
 pub(super) struct Version {
     pub(super) definitions: Arc<Definitions>,
-    staged: Vec<Arc<StagedFile>>,
+    staged: Vec<StagedFile>,
     pub(super) lease: Arc<Lease>,
     /// The committed definitions to which the changes were made.
     pub(super) base: Arc<Definitions>,
@@ -45,7 +44,7 @@ pub(super) struct Version {
 
 impl Version {
     pub(super) fn into_lease(self) -> Lease {
-        Lease::shared(self.lease, self.staged)
+        Lease::Transaction { _outer: self.lease, _staged: self.staged }
     }
 }
 
@@ -84,7 +83,7 @@ impl Pending {
     /// Makes the changes that `decide` derives from the definitions of the transaction.
     pub(super) fn apply(
         &self,
-        staged: Vec<Arc<StagedFile>>,
+        staged: Vec<StagedFile>,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
         let mut version = self.version.lock();
@@ -113,7 +112,7 @@ pub(crate) struct Prepared {
     pub(crate) committed: Arc<Catalog>,
     base: Arc<Definitions>,
     pending: Arc<Definitions>,
-    staged: Vec<Arc<StagedFile>>,
+    staged: Vec<StagedFile>,
     has_merged: bool,
     /// The tables that it has read.
     pub(crate) opened: BTreeSet<FileId>,

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use swath_common::commit_point::transaction_ended;
 use swath_common::error::Result;
-use swath_storage::catalog::{FileId, Files, Lease, Text};
+use swath_storage::catalog::{FileId, Files, Text};
 
 use super::pending::{Pending, changed_by_others, changed_files, check_tables, conflict, merge};
+use super::store::Lease;
 use super::stored::Catalog;
 
 #[derive(Debug, Default)]

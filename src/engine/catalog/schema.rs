@@ -21,6 +21,7 @@ use super::definitions::{Definitions, Entry, Object, invalid_definition};
 use super::logical_types::TableTypes;
 use super::memory_tables::DetailsByTable;
 use super::sequences::SessionSequences;
+use super::shared::{Registrations, SharedTable};
 use super::stored::Catalog;
 use super::zoned_table::ZonedTable;
 
@@ -49,6 +50,7 @@ pub(crate) struct SessionSchema {
 pub(crate) struct Snapshot {
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) definitions: Arc<Definitions>,
+    pub(super) shared: Arc<Registrations>,
     pub(crate) time_zone: String,
     /// The tables that were opened, by lower-case name.
     opened: Mutex<HashMap<String, Arc<dyn TableProvider>>>,
@@ -61,6 +63,15 @@ impl Snapshot {
             .relations
             .get(&key.to_lowercase())
             .filter(|entry| entry.name.ends_with(name))
+    }
+
+    /// The shared providers that a schema lists. They are all in the default one.
+    fn shared_tables(&self, schema: Option<&str>) -> impl Iterator<Item = &SharedTable> {
+        let is_default = schema.is_none();
+        let tables = self.shared.tables.iter();
+        let visible = tables
+            .filter(move |(key, _)| is_default && !self.definitions.relations.contains_key(*key));
+        visible.map(|(_, table)| table)
     }
 
     /// A view that can be used is inlined before DataFusion asks for it.
@@ -137,13 +148,18 @@ impl SessionSchema {
         definitions: Arc<Definitions>,
         may_switch: bool,
     ) -> Option<Option<Arc<Snapshot>>> {
-        let (catalog, opened, time_zone) =
-            (Arc::clone(catalog), Mutex::default(), self.time_zone());
+        let time_zone = self.time_zone();
         let mut snapshot = self.snapshot.lock();
-        (may_switch || snapshot.as_ref().is_some_and(|now| Arc::ptr_eq(&now.catalog, &catalog)))
-            .then(|| {
-                snapshot.replace(Arc::new(Snapshot { catalog, definitions, time_zone, opened }))
-            })
+        if !may_switch && !snapshot.as_ref().is_some_and(|now| Arc::ptr_eq(&now.catalog, catalog)) {
+            return None;
+        }
+        Some(snapshot.replace(Arc::new(Snapshot {
+            catalog: Arc::clone(catalog),
+            definitions,
+            shared: catalog.shared.latest(),
+            time_zone,
+            opened: Mutex::default(),
+        })))
     }
 
     /// Makes a table available under a new name until it is dropped.
@@ -182,9 +198,12 @@ impl SessionSchema {
                 return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
             }
             let Some(snapshot) = self.snapshot() else { return Ok(None) };
-            Ok(snapshot
-                .entry(self.name.as_deref(), name)
-                .map_or(Ok(None), |entry| snapshot.open(entry))?)
+            let schema = self.name.as_deref();
+            if let Some(table) = snapshot.shared_tables(schema).find(|table| table.name == name) {
+                let provider = Arc::clone(&table.provider);
+                return ZonedTable::wrap(name, provider, &self.time_zone()).map(Some);
+            }
+            Ok(snapshot.entry(schema, name).map_or(Ok(None), |entry| snapshot.open(entry))?)
         })
     }
 }
@@ -197,9 +216,10 @@ impl SchemaProvider for SessionSchema {
             let session_keys: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
             let stored =
                 snapshot.definitions.relations.values().filter_map(|it| self.listed_name(it));
-            names.extend(
-                stored.filter(|it| !session_keys.contains(&it.to_lowercase())).map(String::from),
-            );
+            let shared = snapshot.shared_tables(self.name.as_deref()).map(|it| it.name.as_str());
+            let visible =
+                stored.chain(shared).filter(|it| !session_keys.contains(&it.to_lowercase()));
+            names.extend(visible.map(String::from));
         }
         names
     }
@@ -228,9 +248,11 @@ impl SchemaProvider for SessionSchema {
     }
 
     fn table_exist(&self, name: &str) -> bool {
+        let schema = self.name.as_deref();
         self.session_tables.table_exist(name)
-            || self
-                .snapshot()
-                .is_some_and(|snapshot| snapshot.entry(self.name.as_deref(), name).is_some())
+            || self.snapshot().is_some_and(|snapshot| {
+                snapshot.entry(schema, name).is_some()
+                    || snapshot.shared_tables(schema).any(|table| table.name == name)
+            })
     }
 }

@@ -1,6 +1,6 @@
 //! The catalog of a session: its schemas, search path, views, macros and prepared statements.
 //!
-//! `names` resolves names in it, and `stored` adds the objects that outlive the process.
+//! `names` resolves names in it, and `stored` adds the objects that it shares with others.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -22,6 +22,7 @@ use swath_storage::sandbox::Sandbox;
 
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA};
 use super::schema::SessionSchema;
+use super::shared::SessionFunctions;
 use super::stored::Catalog;
 use super::transaction::Transaction;
 use crate::runtime::session_runtime::SessionRuntime;
@@ -52,6 +53,7 @@ pub(crate) struct SessionCatalog {
     pub(super) transaction: Mutex<Option<Transaction>>,
     /// The level of a `BEGIN` that names none.
     pub(crate) default_level: Mutex<IsolationLevel>,
+    pub(super) functions: Mutex<SessionFunctions>,
     has_udfs: AtomicBool,
     table_directory: Option<PathBuf>,
     sandbox: Sandbox,
@@ -103,6 +105,7 @@ impl SessionCatalog {
             prepared: Mutex::default(),
             transaction: Mutex::default(),
             default_level: Mutex::default(),
+            functions: Mutex::default(),
             has_udfs: AtomicBool::new(false),
             table_directory: engine.options.table_directory.clone(),
             sandbox: engine.options.storage.sandbox.clone(),
@@ -137,7 +140,7 @@ impl SessionCatalog {
         self.has_udfs.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn record_udf(&self) {
+    pub(super) fn record_udf(&self) {
         self.has_udfs.store(true, Ordering::Relaxed);
     }
 

@@ -1,11 +1,11 @@
-//! The persistent catalog of a session: views, macros and tables that outlive the process.
+//! The catalog of a session: views, macros and tables that other sessions share, and that outlive
+//! the process if the catalog is a directory.
 //!
 //! Each statement begins by reading the committed definitions, and holds a lease on their data
 //! files until it ends. The objects of the session itself hide stored ones of the same name.
-//! `storage::catalog` has the files and the commit protocol.
+//! `store` has the files and the commit protocol.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,12 +20,9 @@ use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::{Dataset, LayoutCache};
-use swath_formats::source_file::SourceFile;
-use swath_sql::binder::identifiers;
 use swath_sql::macros::Macros;
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::table_names::as_location;
-use swath_storage::catalog::{Change, CommitLock, Files, Kind, Lease, StagedFile, Store};
+use swath_storage::catalog::{self as disk, Change, Files, Kind};
 
 use super::ddl::needs_version_2;
 use super::definitions::{Definitions, Object};
@@ -33,6 +30,8 @@ use super::names::relation_key;
 use super::pending::Pending;
 use super::schema::Snapshot;
 use super::session_catalog::{SessionCatalog, View};
+use super::shared::SharedRegistry;
+use super::store::{CommitLock, Lease, StagedFile, Store, TableLocks};
 use super::table::StoredTable;
 use crate::runtime::executor::Executor;
 
@@ -45,16 +44,29 @@ pub(crate) struct Catalog {
     pub(crate) store: Arc<Store>,
     latest: Mutex<Arc<Definitions>>,
     layouts: Arc<LayoutCache>,
+    pub(crate) shared: Arc<SharedRegistry>,
     pub(super) pending: Option<Pending>,
 }
 
 impl Catalog {
     pub(crate) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
-        let store = Arc::new(Store::open(directory, is_confined)?);
-        let catalog =
-            Catalog { store, latest: Mutex::default(), layouts: Arc::default(), pending: None };
-        catalog.store.read(|files| drop(catalog.definitions(files)))?;
-        Ok(Arc::new(catalog))
+        let catalog = Catalog::new(Store::Directory(disk::Store::open(directory, is_confined)?));
+        catalog.read_latest()?;
+        Ok(catalog)
+    }
+
+    pub(crate) fn in_memory() -> Arc<Self> {
+        Catalog::new(Store::in_memory())
+    }
+
+    fn new(store: Store) -> Arc<Self> {
+        Arc::new(Catalog {
+            store: Arc::new(store),
+            latest: Mutex::default(),
+            layouts: Arc::default(),
+            shared: Arc::default(),
+            pending: None,
+        })
     }
 
     /// The catalog of a transaction that reads the latest version.
@@ -65,6 +77,7 @@ impl Catalog {
             store: Arc::clone(&self.store),
             latest: Mutex::new(Arc::clone(&base)),
             layouts: Arc::clone(&self.layouts),
+            shared: Arc::clone(&self.shared),
             pending: Some(Pending::new(Arc::clone(self), base, lease)),
         }))
     }
@@ -103,14 +116,8 @@ impl Catalog {
     }
 
     pub(crate) fn open_dataset(&self, schema: &SchemaRef, files: &[String]) -> Result<Dataset> {
-        let source = |name: &String| -> Result<Arc<SourceFile>> {
-            let path = self.store.data_path(name);
-            let shown = path.display().to_string();
-            let metadata = std::fs::metadata(&path)
-                .map_err(|error| Error::io("read a data file of the catalog", &shown, &error))?;
-            Ok(Arc::new(SourceFile::within(self.store.sandbox().clone(), shown, path, &metadata)))
-        };
-        let sources = files.iter().map(source).collect::<Result<Vec<_>>>()?;
+        let sources = files.iter().map(|name| self.store.open_data_file(name));
+        let sources = sources.collect::<Result<Vec<_>>>()?;
         // The datasets of locations are numbered from 1.
         Dataset::from_declared(0, schema, &sources, &self.layouts)
     }
@@ -122,7 +129,7 @@ impl Catalog {
         executor: &Executor,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
-        let staged = staged.into_iter().map(Arc::new).collect();
+        let staged = Vec::from_iter(staged);
         executor.files.check_confirmed()?;
         executor.runtime.check_catalog_access()?;
         if let Some(pending) = &self.pending {
@@ -136,7 +143,7 @@ impl Catalog {
     pub(super) fn commit_files(
         &self,
         lock: &mut CommitLock,
-        staged: Vec<Arc<StagedFile>>,
+        staged: Vec<StagedFile>,
         executor: &Executor,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
@@ -146,8 +153,10 @@ impl Catalog {
         self.store.commit(lock, staged, |files| {
             let changes = decide(&self.definitions(files))?;
             executor.commit()?;
-            if changes.iter().any(|change| needs_version_2(change, &self.store)) {
-                self.store.upgrade_format()?;
+            if let Some(directory) = self.store.as_directory()
+                && changes.iter().any(|change| needs_version_2(change, &self.store))
+            {
+                directory.upgrade_format()?;
             }
             Ok(changes)
         })
@@ -174,11 +183,11 @@ impl Catalog {
 
 impl SessionCatalog {
     pub(crate) fn catalog_directory(&self) -> Option<PathBuf> {
-        Some(self.snapshot()?.catalog.store.directory().to_path_buf())
+        Some(self.snapshot()?.catalog.store.as_directory()?.directory().to_path_buf())
     }
 
     pub(crate) fn catalog_cache_directory(&self) -> Option<PathBuf> {
-        Some(self.snapshot()?.catalog.store.cache_directory())
+        Some(self.snapshot()?.catalog.store.as_directory()?.cache_directory())
     }
 
     pub(crate) fn use_catalog(&self, catalog: &Arc<Catalog>) {
@@ -191,6 +200,7 @@ impl SessionCatalog {
             self.default_schema().set_snapshot(catalog, Arc::clone(&now), may_switch)
         {
             self.sync_schemas(before.as_ref().map(|before| &*before.definitions), &now);
+            self.sync_shared(&catalog.shared);
         }
     }
 
@@ -302,21 +312,27 @@ impl SessionCatalog {
     }
 }
 
-/// Reads the definitions. An interrupted commit whose decision is in an object store needs the
+/// Reads the latest definitions, and gives a statement the lease on their data files.
+pub(crate) fn renew_lease(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
+    executor.catalog_lease = catalog.refresh_catalog()?.map(|lease| Arc::new(lease) as _);
+    Ok(())
+}
+
+/// The same after recovery. An interrupted commit whose decision is in an object store needs the
 /// credentials of a session.
-fn read_and_recover(catalog: &SessionCatalog, executor: &Executor) -> Result<Option<Arc<Lease>>> {
-    let mut lease = catalog.refresh_catalog()?;
+fn read_and_recover(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
+    renew_lease(catalog, executor)?;
     if let Some(snapshot) = catalog.snapshot()
         && snapshot.catalog.store.recover_with(&executor.storage.objects)?
     {
-        lease = catalog.refresh_catalog()?;
+        renew_lease(catalog, executor)?;
     }
-    Ok(lease.map(Arc::new))
+    Ok(())
 }
 
 /// Brings the catalog up to date for a statement.
 pub(crate) fn enter_catalog(catalog: &SessionCatalog, executor: &mut Executor) -> Result<()> {
-    executor.catalog_lease = read_and_recover(catalog, executor)?;
+    read_and_recover(catalog, executor)?;
     let Some(snapshot) = catalog.snapshot() else { return Ok(()) };
     // A built-in function of the same name would be called in its place.
     for entry in &snapshot.definitions.broken_macros {
@@ -329,39 +345,20 @@ pub(crate) fn enter_catalog(catalog: &SessionCatalog, executor: &mut Executor) -
     Ok(())
 }
 
-/// If a statement changes a stored table, waits for the table's other writers, and returns the
-/// lock that makes later ones wait.
-pub(crate) async fn lock_written_table(
-    catalog: &SessionCatalog,
-    executor: &mut Executor,
-    statement: &SqlStatement,
-) -> Result<Option<File>> {
-    let Some(written) = statement.written_table().filter(|name| as_location(name).is_none()) else {
-        return Ok(None);
-    };
-    let key = identifiers::view_key(written);
-    let is_stored = match statement {
-        SqlStatement::CreateTable(table) => !table.is_temporary && catalog.has_catalog(),
-        _ => catalog.stored_kind(&key) == Some(Kind::Table),
-    };
-    if !is_stored {
-        return Ok(None);
-    }
-    lock_table(catalog, executor, &key).await.map(Some)
-}
-
-/// Takes the lock of the stored table with this lower-case name, and rereads the definitions.
+/// Waits for the other writers of the stored table with this key, and rereads the definitions.
 pub(crate) async fn lock_table(
     catalog: &SessionCatalog,
     executor: &mut Executor,
     key: &str,
-) -> Result<File> {
+) -> Result<TableLocks> {
     let snapshot = catalog.open_snapshot()?;
-    let _paused = executor.timer.pause();
+    let keys = BTreeSet::from([key.to_string()]);
+    let timer = executor.timer.clone();
+    let _paused = timer.pause();
     let started = std::time::Instant::now();
     loop {
-        if let Some(lock) = snapshot.catalog.store.try_lock_table(key)? {
-            executor.catalog_lease = read_and_recover(catalog, executor)?;
+        if let Some(lock) = snapshot.catalog.store.try_lock_tables(&keys)? {
+            read_and_recover(catalog, executor)?;
             return Ok(lock);
         }
         executor.cancellation.commit_point.check_lock_wait(started)?;
@@ -375,7 +372,7 @@ pub(crate) fn lock_tables(
     catalog: &Catalog,
     executor: &Executor,
     keys: &BTreeSet<String>,
-) -> Result<Vec<File>> {
+) -> Result<TableLocks> {
     let _paused = executor.timer.pause();
     let started = std::time::Instant::now();
     loop {

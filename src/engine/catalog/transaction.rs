@@ -81,7 +81,7 @@ pub(crate) struct Assumptions {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SearchedTable {
     Stored(FileId),
-    /// See [`swath_dataset::transaction_reads::table_id`].
+    /// See [`swath_dataset::transaction::reads::table_id`].
     Files(String),
 }
 

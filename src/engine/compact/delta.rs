@@ -17,7 +17,7 @@ use futures::StreamExt;
 use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
 use swath_dataset::delta::DeltaTable as TableReader;
-use swath_dataset::file_selection::FileSelection;
+use swath_dataset::inspect::file_selection::FileSelection;
 use swath_dataset::options::{AsOf, ReadOptions};
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::{Dataset, OpenRequest};

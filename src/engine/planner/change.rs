@@ -22,6 +22,7 @@ use swath_sql::statement::change::Verb;
 
 use super::assignment::{AssignedQuery, Conversion, Target};
 use super::column_use::decimal_comma_error;
+use super::destination::Destination;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planner, Request};
 
@@ -37,18 +38,10 @@ impl Planner<'_> {
         make_plan: impl AsyncFn(&Planner<'_>, BoundChange) -> Planning<T>,
     ) -> Result<T> {
         let mut table = Cow::Borrowed(changed.definition);
-        self.has_target = true;
+        let destination = find_destination(changed)?;
         if changed.written.verb() == Verb::Merge {
             // A sample of the files of a location may lack some of its columns.
             self.executor.files.select_all();
-            // A few corrections may all look like numbers, and `upper(code)` must still bind.
-            let strings = table.schema.fields().iter().filter(|it| it.data_type().is_string());
-            self.expected_columns = strings.map(|field| field.as_ref().clone()).collect();
-        } else if let Some(copy) = changed.written.as_insert().filter(|it| it.is_copy) {
-            let listed = changed.listed_columns(copy)?.into_iter().map(|idx| &table.columns[idx]);
-            let columns = listed.map(|it| (it.field.clone(), it.logical_type.clone())).collect();
-            let have_fixed_types = table.kind != TableKind::Files;
-            self.copied_columns = Some(CopiedColumns { columns, have_fixed_types });
         }
         let mut numbered = Vec::from_iter(0..table.columns.len());
         numbered.retain(|idx| table.columns[*idx].default.as_ref().is_some_and(Expr::is_volatile));
@@ -59,7 +52,7 @@ impl Planner<'_> {
         let changed = ChangedTable { definition: &table, ..changed };
         let row_count = changed.rows.and_then(|it| it.statistics()?.num_rows.get_value().copied());
         let statement = SqlStatement::Change(Box::new(changed.written.clone()));
-        self.plan_with(&statement, request, async |planner, bound| {
+        self.plan_for(destination, &statement, request, async |planner, bound| {
             let change = planner.bind_against(&bound.statement, Some(changed)).await?;
             let BoundStatement::Change(mut change) = change else {
                 return Err(Error::internal("expected a change").into());
@@ -181,6 +174,22 @@ impl Planner<'_> {
         let _timer = self.executor.timer.run();
         self.plan_step(query, &query.read_from(spool)?).await.map_err(Unplanned::into_error)
     }
+}
+
+fn find_destination(changed: ChangedTable<'_>) -> Result<Destination> {
+    let table = changed.definition;
+    if changed.written.verb() == Verb::Merge {
+        // A few corrections may all look like numbers, and `upper(code)` must still bind.
+        let strings = table.schema.fields().iter().filter(|it| it.data_type().is_string());
+        return Ok(Destination::Merge(strings.map(|field| field.as_ref().clone()).collect()));
+    }
+    let Some(copy) = changed.written.as_insert().filter(|it| it.is_copy) else {
+        return Ok(Destination::Table);
+    };
+    let listed = changed.listed_columns(copy)?.into_iter().map(|idx| &table.columns[idx]);
+    let columns = listed.map(|it| (it.field.clone(), it.logical_type.clone())).collect();
+    let have_fixed_types = table.kind != TableKind::Files;
+    Ok(Destination::Copy(Arc::new(CopiedColumns { columns, have_fixed_types })))
 }
 
 fn assigned_query(

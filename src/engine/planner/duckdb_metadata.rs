@@ -164,7 +164,9 @@ struct Relation {
 async fn find_relations(planner: &Planner<'_>, has_columns: bool) -> Vec<Relation> {
     let (catalog, mut found) = (planner.catalog, Vec::new());
     // A view over these tables would describe itself without end.
-    for mut name in catalog.relation_names().into_iter().filter(|_| !planner.lists_columns_only) {
+    for mut name in
+        catalog.relation_names().into_iter().filter(|_| !planner.destination.is_column_list())
+    {
         let key = name.key();
         if name.is_internal() {
             continue;

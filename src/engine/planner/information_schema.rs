@@ -31,6 +31,7 @@ use swath_sql::statement::table_names::{
 };
 
 use super::definitions::create_statement;
+use super::destination::Destination;
 use super::duckdb_metadata::bind_standard_tables;
 use super::metadata_functions::bind_metadata_functions;
 use super::statement::Statement;
@@ -53,7 +54,7 @@ pub(super) async fn bind_information_schema(
         ControlFlow::<()>::Continue(())
     });
     // Only the columns of these tables matter for a view over them, and those never change.
-    if planner.lists_columns_only {
+    if planner.destination.is_column_list() {
         return Ok(());
     }
     let is_main = |expr: &SqlExpr| text_in(expr) == Some(MAIN_SCHEMA);
@@ -156,11 +157,10 @@ pub(super) async fn typed_columns_of(
     let request = Request { statement: &statement, params: &Params::new() };
     let mut detached = planner.detached();
     detached.executor.cancellation = planner.executor.cancellation.clone();
-    detached.lists_columns_only = true;
     detached.executor.files.select_all();
     let _paused = planner.executor.timer.pause();
     detached
-        .plan_with(&statement.parsed, request, async |planner, bound| {
+        .plan_for(Destination::ColumnList, &statement.parsed, request, async |planner, bound| {
             let (plan, types) = planner.logical_with_types(&bound.statement).await?;
             Ok((Arc::clone(plan.schema().inner()), types))
         })

@@ -10,8 +10,8 @@ use datafusion::datasource::source_as_provider;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::error::{Error, Result};
-use swath_dataset::field_text::{has_text_fields, scan_with_text};
-use swath_dataset::logical_types::has_declared_logical_types;
+use swath_dataset::columns::field_text::{has_text_fields, scan_with_text};
+use swath_dataset::columns::logical_types::has_declared_logical_types;
 use swath_optimizer::field_text::{self, TextScans};
 use swath_plan::field_text::{Source, text_name};
 use swath_sql::binder::change::ChangedTable;
@@ -55,7 +55,7 @@ impl Planner<'_> {
             is_identifier: |scan, idx| {
                 find_fields(&[Source::Column(scan, idx)]).iter().any(|it| it.is_identifier())
             },
-            has_target: self.has_target,
+            has_target: self.destination.is_table(),
             // SUMMARIZE shows the minimum and the maximum in standard format.
             passes_aggregates: !self.inputs.inferred.as_ref().is_some_and(|it| it.is_summary),
         };

@@ -141,7 +141,7 @@ fn list_settings(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns 
 async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relation> {
     let mut relations = Vec::new();
     // A view over one of these functions would describe itself without end.
-    if planner.lists_columns_only {
+    if planner.destination.is_column_list() {
         return relations;
     }
     for name in planner.catalog.relation_names() {

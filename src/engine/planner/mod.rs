@@ -16,6 +16,7 @@ mod change;
 pub(super) mod column_use;
 mod constants;
 pub(super) mod definitions;
+pub(super) mod destination;
 pub(super) mod duckdb_metadata;
 mod dynamic_pruning;
 pub(super) mod expected_schema;
@@ -55,7 +56,6 @@ use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalTypes;
 use swath_optimizer::logical::tie_break::Ties;
 use swath_sql::ast::{ObjectName, build};
-use swath_sql::locations::copy_from::CopiedColumns;
 use swath_sql::locations::scan_hints::find_scan_hints;
 use swath_sql::params::Params;
 use swath_sql::parser::written_headers;
@@ -63,6 +63,7 @@ use swath_sql::statement::Statement as SqlStatement;
 
 use self::bound_inputs::BoundInputs;
 use self::column_use::{Inputs, TypeOverrides};
+use self::destination::Destination;
 use self::logical::desugar_statement;
 use self::materialized_view::MaterializedViews;
 use self::nested::{Inherited, StartNested};
@@ -100,6 +101,8 @@ pub(crate) struct Planned {
     pub(super) ready: Vec<RecordBatch>,
     /// Whether the result only reports on a write to files.
     pub(super) is_written: bool,
+    /// Whether it is that of a DELETE or an UPDATE that has found no row.
+    pub(super) has_matched_nothing: bool,
     pub(super) types: LogicalTypes,
 }
 
@@ -119,9 +122,15 @@ impl Planned {
     }
 
     pub(super) fn from_batch(batch: RecordBatch) -> Self {
-        let (schema, ready) = (batch.schema(), vec![batch]);
-        let (kind, types) = (AnswerKind::Rows, Vec::new());
-        Planned { kind, schema, plan: None, ready, is_written: false, types }
+        Planned {
+            kind: AnswerKind::Rows,
+            schema: batch.schema(),
+            plan: None,
+            ready: vec![batch],
+            is_written: false,
+            has_matched_nothing: false,
+            types: Vec::new(),
+        }
     }
 
     /// A result of VARCHAR columns.
@@ -157,18 +166,9 @@ pub(super) struct Planner<'a> {
     pub(super) ties: Ties,
     /// The column types that the statement has chosen. `None` if it must use the inferred ones.
     pub(super) overrides: Option<TypeOverrides>,
-    /// Set while the query of a COPY ... FROM is planned.
-    pub(super) copied_columns: Option<CopiedColumns>,
-    /// Whether the handler assigns the result of a query to the columns of a table.
-    pub(super) has_target: bool,
-    /// Columns of the target. A field of a text file with the name of one can get its type before
-    /// any assignment is known, if an operation needs that.
-    pub(super) expected_columns: Vec<Field>,
-    /// Set if the statement is a COPY INTO.
-    pub(super) load: Option<load_source::LoadSource>,
     pub(super) views: MaterializedViews,
-    /// Whether the statement is planned only to list its columns in `information_schema`.
-    pub(super) lists_columns_only: bool,
+    /// The destination and the inputs of the query that was planned last.
+    pub(super) destination: Destination,
     pub(super) inputs: BoundInputs,
 }
 
@@ -188,12 +188,8 @@ impl<'a> Planner<'a> {
             inherited,
             ties: Ties::OfFirstGroups,
             overrides: None,
-            copied_columns: None,
-            has_target: false,
-            expected_columns: Vec::new(),
-            load: None,
             views: MaterializedViews::default(),
-            lists_columns_only: false,
+            destination: Destination::default(),
             inputs: BoundInputs::default(),
         }
     }

@@ -10,7 +10,7 @@ use swath_common::error::{Error, Result};
 use swath_common::interruption::run_interruptibly;
 use swath_common::notes::Difference;
 use swath_dataset::Dataset;
-use swath_dataset::file_selection::ScanHints;
+use swath_dataset::inspect::file_selection::ScanHints;
 use swath_dataset::listing::is_stdin;
 use swath_dataset::options::ReadOptions;
 use swath_dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
@@ -130,7 +130,11 @@ impl<'a> Planner<'a> {
             self.opener.remember_reject_options(&source);
             if let Some(overrides) = &self.overrides {
                 overrides.apply(idx, &mut source.options);
-                let strings = self.expected_columns.iter().filter(|it| it.data_type().is_string());
+                let strings = self
+                    .destination
+                    .expected_columns()
+                    .iter()
+                    .filter(|it| it.data_type().is_string());
                 source.options.string_fields.extend(strings.map(|it| it.name().to_lowercase()));
             }
             let table = match source.purpose {

@@ -10,15 +10,15 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, Place, Result, TypeMismatch};
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::scan_budget::ScanBudget;
-use swath_dataset::file_selection::ScanHints;
+use swath_dataset::inspect::file_selection::ScanHints;
 use swath_dataset::listing::{STDIN, StorageContext};
 use swath_dataset::options::ReadOptions;
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::schema_merge::{TypeMismatches, format_widening_note};
 use swath_dataset::snapshot::missing_feature;
-use swath_dataset::table_functions::{check, files, parquet_chunks, sniff, sniff_csv};
 #[cfg(any(feature = "delta", feature = "iceberg"))]
-use swath_dataset::table_log::TableLog;
+use swath_dataset::snapshot::table_log::TableLog;
+use swath_dataset::table_functions::{check, files, parquet_chunks, sniff, sniff_csv};
 use swath_dataset::{Dataset, LayoutCache, OpenRequest};
 use swath_formats::csv::dialect::Ragged;
 use swath_formats::csv::reject::OnError;
@@ -264,7 +264,7 @@ impl DatasetOpener {
         let dataset = Arc::new(Dataset::open(request)?);
         #[cfg(feature = "iceberg")]
         if is_format_inferred {
-            swath_dataset::table_log::note_metadata_files(&dataset, &notes);
+            swath_dataset::snapshot::table_log::note_metadata_files(&dataset, &notes);
         }
         if let Some(reads) = read_set {
             reads.add_files(dataset.files.iter().map(|file| &file.source));

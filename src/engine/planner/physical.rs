@@ -162,7 +162,10 @@ impl Planner<'_> {
             true => super::dynamic_pruning::new_keys::skip_files(optimized, state, &self.executor)?,
             false => optimized,
         };
-        if !self.may_rewrite_inputs() || self.load.is_some() || !reads_partitions(&optimized)? {
+        if !self.may_rewrite_inputs()
+            || self.destination.as_load().is_some()
+            || !reads_partitions(&optimized)?
+        {
             return Ok(optimized);
         }
         let passes = &Passes { target: PlanTarget::Local, cache: None };

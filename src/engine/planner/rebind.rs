@@ -12,6 +12,7 @@ use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 
 use super::column_use::{TypeChange, TypeOverrides};
+use super::destination::Destination;
 use super::statement::Statement;
 use super::{Bound, Planner, Request};
 
@@ -65,6 +66,18 @@ impl Planner<'_> {
         request: Request<'_>,
         make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
     ) -> Result<T> {
+        self.plan_for(Destination::Result, statement, request, make_plan).await
+    }
+
+    /// The same for rows with another destination.
+    pub(crate) async fn plan_for<T>(
+        &mut self,
+        destination: Destination,
+        statement: &SqlStatement,
+        request: Request<'_>,
+        make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
+    ) -> Result<T> {
+        self.destination = destination;
         let files = self.executor.files.clone();
         let checkpoint = self.executor.notes.checkpoint();
         let read_count = self.inherited.read_set.as_ref().map_or(0, |reads| reads.datasets().len());

@@ -23,6 +23,7 @@ use swath_sql::types::logical::LogicalType;
 use swath_sql::types::type_names;
 use swath_sql::{complexity_limits, desugar, duckdb_names};
 
+use super::destination::Destination;
 use super::information_schema::bind_information_schema;
 use super::opener::DatasetOpener;
 use super::statement::{Mode, Statement};
@@ -83,9 +84,13 @@ impl Resolver<'_> {
         self.expand_macros(statement, &macros).map(drop)
     }
 
-    /// Applies `swath.duckdb_names` to a statement as the user wrote it.
+    /// Applies the settings for names to a statement as the user wrote it.
     pub(crate) fn apply_name_setting(&self, statement: &mut SqlStatement) {
-        if self.runtime.settings().duckdb_names {
+        let settings = self.runtime.settings();
+        if settings.lower_function_names {
+            with_stack(|| duckdb_names::lower_function_names(statement));
+        }
+        if settings.duckdb_names {
             let exists =
                 |name: &ObjectName| self.catalog.is_relation(&self.catalog.resolve_key(name));
             with_stack(|| duckdb_names::rewrite(statement, &exists));
@@ -264,11 +269,13 @@ impl Planner<'_> {
         // The columns of a materialized view are known without refreshing it.
         let needs_rows = !self.executor.files.is_quick_sample();
         self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
-        if let Some(load) = &self.load {
+        if let Some(load) = self.destination.as_load() {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }
         bind_information_schema(self, statement).await?;
-        if let (Some(columns), [source]) = (&self.copied_columns, &mut self.inputs.sources[..]) {
+        if let (Destination::Copy(columns), [source]) =
+            (&self.destination, &mut self.inputs.sources[..])
+        {
             columns.apply(&mut source.options);
         }
         self.resolver().bind_session_functions(statement)?;

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::Stream;
-use swath_common::error::Result;
+use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{Note, NoteTag, Notes};
+use swath_output::FileOptions;
 use tokio::sync::mpsc;
 
 use super::restart::Restart;
@@ -45,6 +46,8 @@ pub struct AnswerStream {
     is_running: bool,
     has_returned_rows: bool,
     restart: Restart,
+    /// The columns in which the writer of an earlier attempt has met nanoseconds too late.
+    nanosecond_columns: Vec<String>,
     started: Instant,
     pub(crate) origin: Origin,
 }
@@ -57,6 +60,16 @@ pub(crate) struct Origin {
     /// The threads that may encode the result when it is written.
     pub(crate) thread_count: usize,
     pub(crate) row_group_len_max_bytes: Option<usize>,
+}
+
+impl Origin {
+    pub(super) fn file_options(self) -> FileOptions {
+        FileOptions {
+            thread_count: self.thread_count,
+            row_group_len_bytes: self.row_group_len_max_bytes,
+            ..FileOptions::default()
+        }
+    }
 }
 
 impl fmt::Debug for AnswerStream {
@@ -84,6 +97,7 @@ impl AnswerStream {
             is_running: true,
             has_returned_rows: false,
             restart: Restart::default(),
+            nanosecond_columns: executor.nanosecond_columns.clone(),
             started: executor.started,
             origin: Origin::default(),
         }
@@ -165,6 +179,20 @@ impl AnswerStream {
         format.mark_types(&self.schema, &self.types)
     }
 
+    /// The options with which the rows are written to a file.
+    #[doc(hidden)]
+    pub fn file_options(&self) -> FileOptions {
+        let nanosecond_columns = self.nanosecond_columns.clone();
+        FileOptions { nanosecond_columns, ..self.origin.file_options() }
+    }
+
+    /// Ends the stream because its writer has failed. If a [`Restart`] can cure that, the handle is
+    /// not canceled; the statement stops when it finds its reader gone.
+    #[doc(hidden)]
+    pub fn end_after(mut self, error: &Error) {
+        self.done |= error.late_nanoseconds().is_some();
+    }
+
     /// What the result consists of.
     pub fn kind(&self) -> AnswerKind {
         self.kind
@@ -208,10 +236,7 @@ impl AnswerStream {
             }
             None => {
                 self.done = true;
-                Some(Err(swath_common::error::Error::new(
-                    swath_common::error::ErrorKind::Internal,
-                    "the statement ended unexpectedly",
-                )))
+                Some(Err(Error::new(ErrorKind::Internal, "the statement ended unexpectedly")))
             }
         }
     }

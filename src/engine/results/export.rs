@@ -10,7 +10,7 @@ use swath_common::error::{Error, Result};
 use swath_common::notes::{Note, NoteKind, Notes};
 use swath_output::{FileOptions, OutputFormat, TableOptions, text_lines};
 
-use super::answer::{Answer, AnswerKind, AnswerStream, Origin};
+use super::answer::{Answer, AnswerKind, AnswerStream};
 use crate::runtime::handle::Handle;
 
 /// An [`AnswerStream`] as an Arrow `RecordBatchReader`. Dropping it cancels the statement.
@@ -68,10 +68,11 @@ impl AnswerStream {
     ///
     /// # Errors
     /// When the statement or the output fails. What was written until then is incomplete.
-    pub fn write_to(self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
+    pub fn write_to(mut self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
         let (schema, notes) = (self.schema_for(format), self.notes().clone());
-        let export = Export { schema: &schema, kind: self.kind(), origin: self.origin, format };
-        let mut report = export.write(self, out)?;
+        let options = self.file_options();
+        let export = Export { schema: &schema, kind: self.kind(), options, format };
+        let mut report = export.write(&mut self, out).inspect_err(|error| self.end_after(error))?;
         report.notes.extend(notes.list());
         Ok(report)
     }
@@ -84,7 +85,8 @@ impl Answer {
     /// When the output fails, or the format does not support the type of a column.
     pub fn write_to(&self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
         let schema = format.mark_types(self.schema(), &self.types);
-        let export = Export { schema: &schema, kind: self.kind(), origin: self.origin, format };
+        let options = self.origin.file_options();
+        let export = Export { schema: &schema, kind: self.kind(), options, format };
         let mut report = export.write(self.batches().iter().cloned().map(Ok), out)?;
         report.notes.extend_from_slice(self.notes());
         Ok(report)
@@ -94,7 +96,7 @@ impl Answer {
 struct Export<'a> {
     schema: &'a SchemaRef,
     kind: AnswerKind,
-    origin: Origin,
+    options: FileOptions,
     format: OutputFormat,
 }
 
@@ -114,7 +116,7 @@ impl Export<'_> {
         batches: &mut dyn Iterator<Item = Result<RecordBatch>>,
         out: &mut (dyn Write + Send),
     ) -> io::Result<WriteReport> {
-        let Export { schema, kind, origin, format } = *self;
+        let Export { schema, kind, ref options, format } = *self;
         let mut report = WriteReport::default();
         if kind == AnswerKind::Text && matches!(format, OutputFormat::Table | OutputFormat::Box) {
             for batch in batches {
@@ -124,16 +126,11 @@ impl Export<'_> {
             }
             return Ok(report);
         }
-        let options = FileOptions {
-            thread_count: origin.thread_count,
-            row_group_len_bytes: origin.row_group_len_max_bytes,
-            ..FileOptions::default()
-        };
         let out = Box::new(out);
         let mut writer = match format {
             // The stream format, because the other end may not be able to seek.
             OutputFormat::Arrow => format.writer(out, schema, &TableOptions::default(), false)?,
-            _ => format.file_writer(out, schema, &options)?,
+            _ => format.file_writer(out, schema, options)?,
         };
         let losses = Notes::default();
         for batch in batches {

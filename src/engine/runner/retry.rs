@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::notes::{FileNote, Notes};
-use swath_dataset::file_selection::FileSelection;
+use swath_dataset::inspect::file_selection::FileSelection;
 use swath_formats::source_file::OpenStreams;
 use swath_optimizer::logical::tie_break::Ties;
 use swath_sql::locations::sources::Source;

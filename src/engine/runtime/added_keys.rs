@@ -2,7 +2,7 @@
 
 use datafusion::arrow::datatypes::SchemaRef;
 use swath_common::error::Result;
-use swath_dataset::transaction_reads::KeptFiles;
+use swath_dataset::transaction::reads::KeptFiles;
 use swath_exec::spool::SpoolWriter;
 use swath_sql::statement::declarations::UniqueKey;
 

@@ -12,8 +12,8 @@ use object_store::ObjectStore;
 #[cfg(feature = "cluster")]
 use swath_common::error::Error;
 use swath_common::error::Result;
+use swath_dataset::cache::metadata_cache::MetadataCache;
 use swath_dataset::listing::StorageContext;
-use swath_dataset::metadata_cache::MetadataCache;
 use swath_dataset::options::{OptionDoc, OptionValue, ReadOptions};
 use swath_exec::aggregate_cache::AggregateCache;
 use swath_exec::resources::RuntimeResources;
@@ -31,6 +31,12 @@ pub trait OpenOutput: std::fmt::Debug + Send + Sync {
     fn open(&self, file: &OutputFile) -> Box<dyn Write + Send>;
 }
 
+#[derive(Debug, Clone)]
+pub(crate) enum CatalogLocation {
+    Directory(PathBuf),
+    Memory,
+}
+
 /// Configures an [`crate::Engine`].
 #[derive(Debug, Clone, Default)]
 pub struct EngineBuilder {
@@ -40,7 +46,7 @@ pub struct EngineBuilder {
     thread_pools: Option<usize>,
     pub(crate) table_directory: Option<PathBuf>,
     spill_dir: Option<PathBuf>,
-    pub(crate) catalog: Option<PathBuf>,
+    pub(crate) catalog: Option<CatalogLocation>,
     pub(crate) batch_rows: Option<usize>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) storage: StorageContext,
@@ -308,7 +314,17 @@ impl EngineBuilder {
     /// tables stay in their session. The directory may be outside [`EngineBuilder::roots`].
     #[must_use]
     pub fn catalog(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.catalog = Some(directory.into());
+        self.catalog = Some(CatalogLocation::Directory(directory.into()));
+        self
+    }
+
+    /// Like [`EngineBuilder::catalog`], with a catalog in memory that ends with the engine. Its
+    /// tables are compressed. Beyond a quarter of the memory limit, they go to temporary files.
+    ///
+    /// [`Engine::shared`](crate::Engine::shared) adds providers and functions to it.
+    #[must_use]
+    pub fn memory_catalog(mut self) -> Self {
+        self.catalog = Some(CatalogLocation::Memory);
         self
     }
 

@@ -15,7 +15,7 @@ use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
 use swath_common::relabel::relabel;
 use swath_common::scan_budget::ScanBudget;
-use swath_dataset::file_selection::FileSelection;
+use swath_dataset::inspect::file_selection::FileSelection;
 use swath_dataset::listing::StorageContext;
 use swath_exec::explain::stages;
 use swath_exec::progress::RemoteProgress;
@@ -32,6 +32,12 @@ use super::planning_timeout::PlanningTimer;
 use super::remote::Remote;
 use super::sampling::announce_scans;
 use super::session_runtime::SessionRuntime;
+
+/// Keeps the data files of a catalog from being deleted.
+pub(crate) trait CatalogLease: Send + Sync {
+    /// Ends the lease early, so that the commit of its statement can delete the replaced files.
+    fn release(&self);
+}
 
 /// The runtime state of one attempt. Cheap to clone.
 #[derive(Clone)]
@@ -55,7 +61,7 @@ pub(crate) struct Executor {
     /// The written columns in which an earlier attempt has met nanoseconds too late.
     pub(crate) nanosecond_columns: Vec<String>,
     /// Keeps the data files of the catalog that the statement reads.
-    pub(crate) catalog_lease: Option<Arc<swath_storage::catalog::Lease>>,
+    pub(crate) catalog_lease: Option<Arc<dyn CatalogLease>>,
 }
 
 impl Executor {

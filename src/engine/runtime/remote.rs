@@ -6,7 +6,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::Result;
 use swath_common::notes::Notes;
-use swath_dataset::remote_inspection::RemoteInspector;
+use swath_dataset::inspect::remote_inspection::RemoteInspector;
 use swath_exec::progress::RemoteProgress;
 
 use super::session_runtime::SessionRuntime;

@@ -11,7 +11,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use futures::stream::Fuse;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use swath_common::error::{Error, Result};
-use swath_dataset::file_selection::FileSelection;
+use swath_dataset::inspect::file_selection::FileSelection;
 
 use super::batches::Batches;
 use super::executor::Executor;

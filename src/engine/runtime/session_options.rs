@@ -34,7 +34,6 @@ impl SessionOptions {
     }
 
     /// Also gives a parameter the type of the values beside it, as in `coalesce($1, price)`.
-    #[doc(hidden)]
     #[must_use]
     pub fn infer_common_types(mut self, is_on: bool) -> Self {
         self.infers_common_types = is_on;

@@ -42,6 +42,7 @@ pub(crate) struct Settings {
     pub(crate) embed_json: bool,
     /// See `swath_sql::duckdb_names`.
     pub(crate) duckdb_names: bool,
+    pub(crate) lower_function_names: bool,
     /// Whether a transaction may change directories and Delta tables, which it cannot roll back.
     pub(crate) immediate_file_writes: bool,
     /// The size below which one task runs a statement whose row order is visible.
@@ -64,6 +65,7 @@ impl Default for Settings {
             trace: false,
             embed_json: false,
             duckdb_names: false,
+            lower_function_names: false,
             immediate_file_writes: false,
             single_task_bytes: 32 << 20,
             threshold_divisor: 1,
@@ -131,6 +133,7 @@ impl ExtensionOptions for Settings {
             ("trace", _) => self.trace = switch()?,
             ("embed_json", _) => self.embed_json = switch()?,
             ("duckdb_names", _) => self.duckdb_names = switch()?,
+            ("lower_function_names", _) => self.lower_function_names = switch()?,
             ("immediate_file_writes", _) => self.immediate_file_writes = switch()?,
             ("planning_limit", "off" | "none") => self.planning_limit = None,
             ("planning_limit", text) => self.planning_limit = Some(parse_duration(text)?),
@@ -184,6 +187,7 @@ impl ExtensionOptions for Settings {
             ("trace", switch(self.trace)),
             ("embed_json", switch(self.embed_json)),
             ("duckdb_names", switch(self.duckdb_names)),
+            ("lower_function_names", switch(self.lower_function_names)),
             ("immediate_file_writes", switch(self.immediate_file_writes)),
             ("single_task_bytes", self.single_task_bytes.to_string()),
             ("threshold_divisor", self.threshold_divisor.to_string()),
@@ -200,6 +204,7 @@ impl ExtensionOptions for Settings {
             "Add notes that name the optimizer rules that changed a plan, and its operators",
             "In JSON output and exports, write values of type JSON as they are, not as strings",
             "Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata",
+            "Name the column of SUM(n) sum(n), as DuckDB does",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",
             "Input size below which a statement whose row order is visible runs as one task",
             "For tests: divide the input sizes at which optimizer rules choose another plan",

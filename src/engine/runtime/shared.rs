@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicU64;
 
 use datafusion::execution::runtime_env::RuntimeEnv;
 use swath_common::error::{Error, ErrorKind, Result};
-use swath_dataset::metadata_cache::MetadataCache;
+use swath_dataset::cache::metadata_cache::MetadataCache;
 use swath_exec::aggregate_cache::AggregateCache;
 use swath_exec::resources::SpillDirectory;
 use swath_formats::column_cache::ColumnCache;

@@ -3,11 +3,10 @@
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::{Ident, ObjectName};
 use swath_sql::binder::identifiers::{name_parts, normalize};
-use swath_sql::statement::Statement;
 use swath_sql::statement::attach::{Attachment, SecretOptions};
-use swath_sql::statement::maintain::MaintainedTable;
 use swath_sql::statement::table_names::is_database_name;
 
+use super::access::Action;
 use crate::planner::{Planned, Planner};
 use crate::runtime::shared::blocking;
 use crate::table::files::read_only_iceberg;
@@ -62,24 +61,18 @@ pub(super) async fn show_attached_tables(
 }
 
 /// Rejects a statement that creates, changes or drops something in an attached database.
-pub(super) fn check_attached_write(planner: &Planner<'_>, statement: &Statement) -> Result<()> {
-    let (name, part_count_min) = match statement {
-        Statement::CreateSchema { name, .. } => (Some(name), 2),
-        Statement::Drop(drop) if !drop.kind.is_relation() => (drop.names.first(), 2),
-        Statement::CreateView(view) => (Some(&view.name), 3),
-        Statement::Maintenance(maintenance) => match &maintenance.table {
-            MaintainedTable::Name(name) => (Some(name), 3),
-            MaintainedTable::Location(_) => (None, 0),
-        },
-        other => (other.written_table(), 3),
-    };
-    let parts = name.map(name_parts).filter(|parts| parts.len() >= part_count_min);
-    match (name, parts) {
-        (Some(name), Some(parts))
-            if planner.executor.storage.attachments.contains(&parts[0].value) =>
-        {
-            Err(read_only_iceberg(&name.to_string()))
+pub(super) fn check_not_attached(
+    planner: &Planner<'_>,
+    (action, names): (Action, Vec<ObjectName>),
+) -> Result<()> {
+    // The name of a table begins with a database only if it also has a schema.
+    let part_count_min = if action == Action::Define { 2 } else { 3 };
+    for name in names {
+        let parts = name_parts(&name);
+        let attachments = &planner.executor.storage.attachments;
+        if parts.len() >= part_count_min && attachments.contains(&parts[0].value) {
+            return Err(read_only_iceberg(&name.to_string()));
         }
-        _ => Ok(()),
     }
+    Ok(())
 }

@@ -1,13 +1,10 @@
 //! Applies the checks that a client has attached to a statement: of its notes, and for lost updates.
 
 use swath_common::error::Result;
-use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::{name_parts, table_reference};
-use swath_sql::statement::Statement as SqlStatement;
 use swath_storage::object_store;
 
-use super::find_table::names_files;
-use super::targets::{find_locations, find_replaced};
+use super::access::{Access, Home, Target};
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::statement::Statement;
@@ -24,14 +21,16 @@ pub(super) fn install(planner: &mut Planner<'_>, statement: &Statement) {
     }
 }
 
-/// Fails if a statement with resolved names may overwrite a change that its client has not seen.
-pub(super) fn check_lost_update(planner: &mut Planner<'_>, statement: &SqlStatement) -> Result<()> {
-    let Some(check) = planner.inherited.update_check.clone() else { return Ok(()) };
-    for name in find_replaced(statement) {
-        // The table itself isolates the reads of a write, which may restart after a conflict.
-        planner.inherited.update_check = None;
-        let last = name_parts(&name).pop().map(|part| part.value).unwrap_or_default();
-        for table in identify(planner, &name) {
+/// Fails if a statement may overwrite a change that its client has not seen.
+pub(super) fn check_lost_update(planner: &mut Planner<'_>, access: &Access) -> Result<()> {
+    if !access.replaces_rows() {
+        return Ok(());
+    }
+    // The table itself isolates the reads of a write, which may restart after a conflict.
+    let Some(check) = planner.inherited.update_check.take() else { return Ok(()) };
+    for target in &access.targets {
+        let last = name_parts(&target.name).pop().map(|part| part.value).unwrap_or_default();
+        for table in identify(planner, target) {
             check.record_replacement(table, &object_store::shown(&last))?;
         }
     }
@@ -39,10 +38,10 @@ pub(super) fn check_lost_update(planner: &mut Planner<'_>, statement: &SqlStatem
 }
 
 /// The handler of the statement reports a name that is invalid.
-fn identify(planner: &Planner<'_>, name: &ObjectName) -> Vec<TableId> {
-    let locate = |location: &str| TableId::from_location(location, &planner.executor.storage);
-    if !names_files(planner, name) {
-        return table_reference(name).iter().map(|it| TableId::Key(relation_key(it))).collect();
-    }
-    find_locations(planner, name).iter().map(|it| locate(it)).collect()
+fn identify(planner: &Planner<'_>, target: &Target) -> Vec<TableId> {
+    let Home::Files(locations) = &target.home else {
+        let reference = table_reference(&target.name);
+        return reference.iter().map(|it| TableId::Key(relation_key(it))).collect();
+    };
+    locations.iter().map(|it| TableId::from_location(it, &planner.executor.storage)).collect()
 }

@@ -11,7 +11,7 @@ use swath_storage::two_phase::{self, Access};
 
 use super::validate::Validation;
 use crate::catalog::pending::Prepared;
-use crate::catalog::stored::lock_tables;
+use crate::catalog::stored::{lock_tables, renew_lease};
 use crate::catalog::transaction::Ended;
 use crate::planner::Planner;
 use crate::table::stored::merge_small_files;
@@ -39,9 +39,9 @@ pub(super) async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> 
     let Err(Failure { error, keeps_memory }) = result else {
         for key in keys.iter().flatten() {
             // The commit has taken effect, and the next write merges what this one leaves.
-            let Ok(lease) = catalog.refresh_catalog() else { continue };
-            planner.executor.catalog_lease = lease.map(Into::into);
-            let _ = merge_small_files(planner, key).await;
+            if renew_lease(catalog, &mut planner.executor).is_ok() {
+                let _ = merge_small_files(planner, key).await;
+            }
         }
         return Ok(());
     };
@@ -74,7 +74,8 @@ fn commit(planner: &Planner<'_>, changes: Option<Prepared>, ended: &Ended) -> Re
     let validation = Validation::new(planner, ended, changes.as_ref());
     let store = changes.as_ref().map(|changes| Arc::clone(&changes.committed.store));
     let changes = changes.filter(|changes| !changes.is_empty());
-    let catalog = store.as_ref().map(|store| store.directory().to_path_buf());
+    let directory = store.as_ref().and_then(|store| store.as_directory());
+    let catalog = directory.map(|store| store.directory().to_path_buf());
     let access = &Access { catalog, ..executor.storage.commit_access() };
 
     let lock =
@@ -102,18 +103,19 @@ fn commit(planner: &Planner<'_>, changes: Option<Prepared>, ended: &Ended) -> Re
     let (id, mut prepared) = (two_phase::new_id(), None);
     match changes.zip(catalog_lock.as_mut()) {
         Some((changes, lock)) => {
-            lock.two_phase_id = (!writes.is_empty()).then(|| id.clone());
+            if !writes.is_empty() {
+                lock.begin_two_phase(&id);
+            }
             changes.commit(executor, is_serializable, lock)?;
-            prepared = lock.prepared.take();
+            prepared = lock.take_participant();
         }
         None => executor.commit()?,
     }
     let context = CommitContext { access, notes: &executor.notes, validate, is_serializable };
     let committed = writes.commit(&id, prepared, &context);
-    if let Some((store, lock)) = store.zip(catalog_lock)
-        && lock.two_phase_id.is_some()
-    {
-        store.end_two_phase(lock);
+    if let Some((store, lock)) = store.zip(catalog_lock) {
+        let is_committed = committed.as_ref().err().is_none_or(|failure| failure.keeps_memory);
+        store.end_two_phase(lock, is_committed);
     }
     committed
 }

@@ -14,6 +14,7 @@ use swath_sql::statement::table_names::location_name;
 
 use super::find_table::has_rows;
 use super::inherited_record::Inheritance;
+use crate::planner::destination::Destination;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::read_set::ReadSet;
@@ -58,13 +59,14 @@ impl PlannedWrite {
         planner: &mut Planner<'_>,
         query: &Query,
         target: Target,
+        destination: Destination,
         request: Request<'_>,
     ) -> Result<Self> {
         let existing = open_existing(planner, &target).await?;
         let columns = existing.as_ref().map_or(&[][..], |table| &table.columns);
         planner.inherited.read_set = Some(ReadSet::default());
         let (plan, schema) = planner
-            .plan_with(&query.clone().into(), request, async |planner, bound| {
+            .plan_for(destination, &query.clone().into(), request, async |planner, bound| {
                 target.plan_rows(planner, bound, columns).await
             })
             .await?;
@@ -79,24 +81,30 @@ impl PlannedWrite {
         keeps_record: Option<bool>,
         request: Request<'_>,
     ) -> Result<Self> {
-        if target.can_inherit_record() && keeps_record != Some(false) {
-            Inheritance::watch(planner);
-        }
         if keeps_record == Some(true) {
             planner.executor.files.select_all();
         }
-        let mut write = PlannedWrite::new(planner, query, target, request).await?;
+        let inherits = target.can_inherit_record() && keeps_record != Some(false);
+        let plan = async |planner: &mut Planner<'_>| {
+            PlannedWrite::new(planner, query, target, Destination::Result, request).await
+        };
+        let (mut write, inputs) = if inherits {
+            Inheritance::find(planner, plan).await?
+        } else {
+            (plan(planner).await?, Inheritance::default())
+        };
         if passes_columns_on(query) {
             write.target.take_schema_of(planner.inherited.read_set.as_ref());
         }
-        write.inherit_record(planner, keeps_record).await?;
+        write.inherit_record(planner, inputs, keeps_record).await?;
         Ok(write)
     }
 
     /// `keeps_record` is the option KEEP_LOAD_RECORD.
     async fn inherit_record(
         &mut self,
-        planner: &mut Planner<'_>,
+        planner: &Planner<'_>,
+        mut inputs: Inheritance,
         keeps_record: Option<bool>,
     ) -> Result<()> {
         let (target, reads) = (&mut self.target, planner.inherited.read_set.clone());
@@ -106,7 +114,7 @@ impl PlannedWrite {
                 && reads.as_ref().is_some_and(|it| it.includes(target.path(), &storage))
         };
         match keeps_record {
-            Some(true) => Inheritance::keep_first(planner)?,
+            Some(true) => inputs.keep_first(planner)?,
             Some(false) if rewrites_target() => {
                 return Err(Error::sql(
                     "a table that is overwritten from itself keeps its load record",
@@ -115,7 +123,7 @@ impl PlannedWrite {
             }
             _ => {}
         }
-        let Some(inputs) = Inheritance::take(planner, Some(&self.plan)) else { return Ok(()) };
+        let Some(inputs) = inputs.for_rows(Some(&self.plan)) else { return Ok(()) };
         let rewrites = rewrites_target();
         let keeps_own = rewrites || target.if_exists().keeps_existing_files();
         let base = keeps_own.then(|| target.load_record()).transpose()?;

@@ -25,6 +25,7 @@ use crate::catalog::memory_tables::TableDetails;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
 use crate::planner::assignment::Conversion;
+use crate::planner::destination::Destination;
 use crate::planner::materialized_view::discard_view_store;
 use crate::planner::{Planned, Planner, Request};
 use crate::table::context::with_defaults;
@@ -99,9 +100,11 @@ async fn create_plain_table(
     if !creates(table.if_exists, Kind::Table, &shown, existing).map_err(as_released)? {
         return Ok(Planned::done());
     }
-    Inheritance::watch(planner);
-    let new = plan_table(planner, table, (shown, kind), declared, request).await?;
-    let inputs = Inheritance::take(planner, new.rows.as_ref());
+    let (new, inputs) = Inheritance::find(planner, async |planner| {
+        plan_table(planner, table, (shown, kind), declared, request).await
+    })
+    .await?;
+    let inputs = inputs.for_rows(new.rows.as_ref());
     let load_record =
         inputs.map(|it| it.for_new_table(planner, &key)).transpose()?.unwrap_or_default();
     if kind == TableKind::Catalog {
@@ -173,8 +176,7 @@ async fn plan_table(
     let Some(query) = inserted.map(SqlStatement::Query) else {
         return Ok(NewTable { definition, rows });
     };
-    planner.has_target = true;
-    let rows = planner.plan_with(&query, request, async |planner, bound| {
+    let rows = planner.plan_for(Destination::Table, &query, request, async |planner, bound| {
         let (rows, all) =
             (planner.bind_plan(&bound.statement).await?, definition.assignable_columns());
         check_width(rows.plan.schema().fields().len(), all.len())?;

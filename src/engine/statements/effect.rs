@@ -2,7 +2,6 @@
 //!
 //! Read-only sessions depend on it, so a statement that is not known to be harmless is a write.
 
-use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::parser::with_stack;
 use swath_sql::statement::delegated::DelegatedKind;
 use swath_sql::statement::prepare::PreparedAction;
@@ -10,7 +9,6 @@ use swath_sql::statement::{ObjectKind, Statement as SqlStatement};
 
 use super::macros::dropped_macros;
 use crate::catalog::session_catalog::SessionCatalog;
-use crate::runtime::session_runtime::SessionRuntime;
 
 /// What a statement can change; see [`crate::Session::effect`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,17 +65,4 @@ pub(crate) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> E
         }
         _ => Effect::Write,
     }
-}
-
-pub(super) fn check_read_only(
-    catalog: &SessionCatalog,
-    runtime: &SessionRuntime,
-    statement: &SqlStatement,
-) -> Result<()> {
-    if !runtime.is_read_only() || effect_of(catalog, statement) != Effect::Write {
-        return Ok(());
-    }
-    Err(Error::sql("cannot run this statement in a read-only session")
-        .with_code(ErrorCode::ReadOnlySession)
-        .hint("to name a query for this session, use CREATE TEMP VIEW"))
 }

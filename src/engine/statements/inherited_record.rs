@@ -28,25 +28,31 @@ use swath_storage::object_store::{is_url, shown};
 
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
-use crate::planner::read_tables::ReadTable;
+use crate::planner::read_tables::{ReadTable, ReadTables};
 use crate::write::load::{path_of, read_record_at};
 
 /// The inputs of one write.
+#[derive(Default)]
 pub(super) struct Inheritance(Vec<ReadTable>);
 
 impl Inheritance {
-    /// Call it before the queries of the write are planned.
-    pub(super) fn watch(planner: &mut Planner<'_>) {
-        planner.inherited.read_tables = Some(Arc::default());
+    /// Plans the queries of a write, and also returns the tables that they scan.
+    pub(super) async fn find<'a, T>(
+        planner: &mut Planner<'a>,
+        plan: impl AsyncFnOnce(&mut Planner<'a>) -> Result<T>,
+    ) -> Result<(T, Self)> {
+        let tables = ReadTables::default();
+        let outer = planner.inherited.read_tables.replace(Arc::clone(&tables));
+        let planned = plan(planner).await;
+        planner.inherited.read_tables = outer;
+        let tables = std::mem::take(&mut *tables.lock());
+        Ok((planned?, Inheritance(tables)))
     }
 
     /// `rows` is the plan of the new rows, if all of them are written. Returns `None` if there is
     /// nothing to inherit.
-    pub(super) fn take(
-        planner: &mut Planner<'_>,
-        rows: Option<&Arc<dyn ExecutionPlan>>,
-    ) -> Option<Self> {
-        let mut tables = std::mem::take(&mut *planner.inherited.read_tables.take()?.lock());
+    pub(super) fn for_rows(self, rows: Option<&Arc<dyn ExecutionPlan>>) -> Option<Self> {
+        let mut tables = self.0;
         tables.iter_mut().for_each(|table| table.is_whole &= rows.is_some());
         // A copy of only the columns is a new table, into which all files are to be loaded.
         let has_no_rows = rows.is_some_and(|plan| plan.is::<EmptyExec>());
@@ -56,10 +62,9 @@ impl Inheritance {
 
     /// KEEP_LOAD_RECORD: the first loaded table counts as copied whole. Any other may only serve
     /// to look values up.
-    pub(super) fn keep_first(planner: &Planner<'_>) -> Result<()> {
+    pub(super) fn keep_first(&mut self, planner: &Planner<'_>) -> Result<()> {
         let (storage, mut kept) = (&planner.executor.storage, None);
-        let tables = planner.inherited.read_tables.clone().unwrap_or_default();
-        for table in tables.lock().iter_mut() {
+        for table in &mut self.0 {
             let (parts, directories) = read_record(table, storage)?;
             if !LoadRecord::decode(&parts)?.has_files() {
                 continue;

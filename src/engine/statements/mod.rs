@@ -1,5 +1,6 @@
 //! Statement dispatch: one handler for each kind of statement.
 
+mod access;
 mod alter;
 #[cfg(feature = "iceberg")]
 mod attach;
@@ -31,7 +32,6 @@ mod show;
 mod stored_definitions;
 mod summarize;
 mod table_context;
-mod targets;
 pub(super) mod transaction;
 mod validate;
 mod view;
@@ -47,9 +47,9 @@ use swath_sql::statement::delegated::Delegated;
 use swath_sql::statement::prepare::PreparedAction;
 use swath_sql::statement::{Dependents, DropObjects, ObjectKind, Statement as SqlStatement};
 
-use self::effect::check_read_only;
+use self::access::Access;
 use super::catalog::session_catalog::check_room_for_definition;
-use super::catalog::stored::{enter_catalog, lock_written_table};
+use super::catalog::stored::{enter_catalog, lock_table};
 use super::planner::materialized_view::{plan_refresh, refresh_view};
 use super::planner::statement::{Mode, Statement};
 use super::planner::{Planned, Planner, Request};
@@ -76,30 +76,25 @@ pub(super) async fn dispatch(
     enter_catalog(planner.catalog, &mut planner.executor)?;
     let mut statement = Box::new(statement.clone());
     planner.resolver().bind_locations(&mut statement.parsed, params)?;
-    // Before a name is taken or a table is locked.
-    check_read_only(planner.catalog, &planner.executor.runtime, &statement.parsed)?;
-    #[cfg(feature = "iceberg")]
-    attach::check_attached_write(planner, &statement.parsed)?;
-    planner.catalog.resolve_names(&mut statement.parsed)?;
-    client_checks::check_lost_update(planner, &statement.parsed)?;
-    let _table_lock =
-        lock_written_table(planner.catalog, &mut planner.executor, &statement.parsed).await?;
-    let isolated = isolation::begin_statement(planner, &statement.parsed)?;
+    let access = Access::resolve(planner, &mut statement.parsed)?;
+    client_checks::check_lost_update(planner, &access)?;
+    let _table_lock = match access.stored_key() {
+        Some(key) => Some(lock_table(planner.catalog, &mut planner.executor, key).await?),
+        None => None,
+    };
+    let isolated = isolation::begin_statement(planner, &access)?;
     let request = Request { statement: &statement, params };
     if let Some(refresh) = &statement.refresh {
         return Box::pin(plan_refresh(planner, refresh, request)).await;
     }
-    let is_immediate = transaction::is_immediate_write(planner, &statement.parsed).await?;
-    let may_drop_defaults = matches!(
-        statement.parsed,
-        SqlStatement::AlterTable(_) | SqlStatement::CreateTable(_) | SqlStatement::Drop(_)
-    );
-    let sequences = match may_drop_defaults {
-        true => Box::pin(identity::find_used_sequences(planner.catalog)).await,
-        false => Vec::new(),
+    let is_immediate = transaction::is_immediate_write(planner, &access).await?;
+    let sequences = if access.may_drop_defaults() {
+        Box::pin(identity::find_used_sequences(planner.catalog)).await
+    } else {
+        Vec::new()
     };
     let planned = run_handler(planner, request).await?;
-    isolated.map_or(Ok(()), |it| it.finish(planner))?;
+    isolated.map_or(Ok(()), |it| it.finish(planner, &planned))?;
     if !sequences.is_empty() {
         Box::pin(identity::drop_unused_sequences(planner, &sequences)).await;
     }

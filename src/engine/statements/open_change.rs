@@ -8,7 +8,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{DmlStatement, LogicalPlan, WriteOp};
 use swath_common::error::Result;
-use swath_dataset::row_ids::add_filename;
+use swath_dataset::provider::row_ids::add_filename;
 use swath_sql::binder::change::ChangedTable;
 use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::table_reference;
@@ -20,7 +20,6 @@ use super::change::{PlannedChange, run_edits};
 use super::find_table::find_table;
 use super::identity::check_no_identity;
 use super::inherited_record::Inheritance;
-use super::isolation::record_empty_change;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::remote::Remote;
@@ -123,17 +122,19 @@ pub(super) async fn run_change(
     request: Request<'_>,
 ) -> Result<Planned> {
     let open = OpenChange::new(planner, change).await?;
-    Inheritance::watch(planner);
-    let (planned, table) = (open.plan(planner, request).await?, open.table.as_ref());
+    let (planned, inputs) =
+        Inheritance::find(planner, async |planner| open.plan(planner, request).await).await?;
+    let table = open.table.as_ref();
     match open.target {
         Target::Foreign(..) => Ok(Planned::from_plan(planned.1, None)),
-        Target::Append(target) => Box::pin(run_insert(planner, (table, target), planned)).await,
+        Target::Append(target) => {
+            Box::pin(run_insert(planner, (table, target), planned, inputs)).await
+        }
         Target::Change(target) => {
-            let (result, count) = Box::pin(run_edits(planner, (table, target), planned)).await?;
-            if count == 0 {
-                record_empty_change(planner, change);
-            }
-            Ok(result)
+            let (result, count) =
+                Box::pin(run_edits(planner, (table, target), planned, inputs)).await?;
+            let has_matched_nothing = count == 0 && matches!(change.kind, ChangeKind::Filtered(_));
+            Ok(Planned { has_matched_nothing, ..result })
         }
     }
 }

@@ -8,11 +8,12 @@ use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::create::{CreateView, IfExists};
 use swath_sql::statement::source_text::split_overloads;
-use swath_storage::catalog::{Kind, Store};
+use swath_storage::catalog::Kind;
 
 use super::macros::NewMacro;
 use crate::catalog::ddl::{creates, not_storable, reload};
 use crate::catalog::definitions::{Object, base_line};
+use crate::catalog::store::Store;
 use crate::planner::Planner;
 use crate::planner::resolve::Resolver;
 
@@ -77,12 +78,12 @@ fn definition_text(
 ) -> Result<String> {
     let mut expanded = definition.clone();
     resolver.expand(&mut expanded, &Notes::default())?;
-    let base = BaseDirectory { path: store.directory().to_path_buf(), is_explicit: true };
+    let base = BaseDirectory { path: store.base_directory().to_path_buf(), is_explicit: true };
     let is_table = |name: &str| resolver.catalog.is_relation(name);
     // Any string of a macro may become a location in another one.
     let has_string = definition.is_template() && has(definition, |it| text_in(it).is_some());
     let header = match has_string || anchor_locations(&mut expanded, &base, &is_table) {
-        true => base_line(store.directory())?,
+        true => base_line(store.base_directory())?,
         false => String::new(),
     };
     let printed = match definition {

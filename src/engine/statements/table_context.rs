@@ -9,7 +9,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::error::Result;
 use swath_dataset::Dataset;
-use swath_dataset::file_selection::FileSelection;
+use swath_dataset::inspect::file_selection::FileSelection;
 use swath_sql::binder::declared::Declared;
 use swath_sql::binder::definition::Definition;
 use swath_sql::locations::sources::Source;

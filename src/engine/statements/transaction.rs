@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_sql::binder::identifiers::view_key;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::transaction::TransactionControl;
 
+use super::access::{Access, Action, Home};
 use super::commit::end;
 use super::effect::{Effect, effect_of};
-use super::find_table::{find_table, names_files};
+use super::find_table::find_table;
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::catalog::transaction::{Modes, TransactionStatus};
 use crate::planner::statement::{Mode, Statement};
@@ -85,18 +85,14 @@ pub(crate) fn enter_transaction(catalog: &SessionCatalog, statement: &Statement)
 
 /// Whether a statement in a transaction changes a table that a program stores itself. Fails unless
 /// the session allows that.
-pub(super) async fn is_immediate_write(
-    planner: &Planner<'_>,
-    statement: &SqlStatement,
-) -> Result<bool> {
-    let (SqlStatement::Change(_) | SqlStatement::CopyInto(_), Some(name)) =
-        (statement, statement.written_table())
+pub(super) async fn is_immediate_write(planner: &Planner<'_>, access: &Access) -> Result<bool> {
+    let (Action::Append | Action::Edit | Action::Merge, [target]) =
+        (access.action, &access.targets[..])
     else {
         return Ok(false);
     };
     let is_foreign = planner.catalog.transaction_status() != TransactionStatus::Idle
-        && !names_files(planner, name)
-        && planner.catalog.stored_kind(&view_key(name)).is_none()
-        && find_table(planner, name).await.is_ok_and(|it| it.as_foreign(planner).is_some());
+        && matches!(target.home, Home::Other | Home::Shared(_))
+        && find_table(planner, &target.name).await.is_ok_and(|it| it.as_foreign(planner).is_some());
     Ok(is_foreign && check_immediate_write(planner, "a registered table")?)
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use swath_common::error::Result;
 use swath_common::platform::paths::path_text;
-use swath_dataset::transaction_reads::ReadVersions;
+use swath_dataset::transaction::reads::ReadVersions;
 
 use super::key_conflicts::{check_added, check_merged};
 use crate::catalog::pending::Prepared;

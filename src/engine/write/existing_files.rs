@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use swath_common::platform::paths::path_text;
 use swath_dataset::Dataset;
-use swath_dataset::hive_partitions::keys_in;
+use swath_dataset::partitions::hive_partitions::keys_in;
 use swath_formats::part_names::is_generated_name;
 use swath_output::key_and_value;
 

@@ -32,8 +32,9 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::files::is_stdout;
 use swath_common::platform::paths::{path_text, portable_path};
 use swath_common::units::quote_literal;
+use swath_dataset::Dataset;
 use swath_dataset::listing::{self, StorageContext};
-use swath_dataset::{Dataset, hive_partitions};
+use swath_dataset::partitions::hive_partitions;
 use swath_formats::InputFormat;
 use swath_output::commit::{
     DeclarationsChange, DirectoryChanges, DirectorySchema, DirectoryVersion, IfExists, JOURNAL,

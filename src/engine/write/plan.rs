@@ -34,11 +34,14 @@ impl Target {
         let query = planner.bind_plan(&bound.statement).await?;
         let mut names = bound.column_names(&query.plan);
         let (mut writes, stored) = (Vec::new(), find_stored_types(planner, self).await?);
-        let load = self.load.as_ref().zip(planner.load.as_ref());
+        let load = self.load.as_ref().zip(planner.destination.as_load());
         if load.is_some() {
             let named = |name: &String| {
-                let found =
-                    planner.expected_columns.iter().find(|it| it.name().eq_ignore_ascii_case(name));
+                let found = planner
+                    .destination
+                    .expected_columns()
+                    .iter()
+                    .find(|it| it.name().eq_ignore_ascii_case(name));
                 let logical = stored.as_ref().and_then(|(types, schema)| {
                     types.get(schema.index_of(found?.name()).ok()?)?.clone()
                 });

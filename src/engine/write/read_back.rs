@@ -11,7 +11,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{Field, SchemaRef};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::sql_type::sql_type_name;
-use swath_dataset::hive_partitions::keys_in;
+use swath_dataset::partitions::hive_partitions::keys_in;
 use swath_dataset::{Dataset, is_string_key};
 use swath_formats::Found;
 use swath_formats::csv::decode::ColumnSpec;

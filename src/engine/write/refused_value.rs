@@ -10,7 +10,7 @@ use swath_common::error::{Error, ErrorCode, Place};
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::parse::Notation;
-use swath_dataset::stray_value::StrayValue;
+use swath_dataset::columns::stray_value::StrayValue;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_formats::text::type_inference::Evidence;
 use swath_output::commit::IfExists;

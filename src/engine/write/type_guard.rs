@@ -28,7 +28,7 @@ use swath_common::platform::paths::path_text;
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::parse::DateOrder;
-use swath_dataset::hive_partitions::keys_in;
+use swath_dataset::partitions::hive_partitions::keys_in;
 use swath_dataset::schema_merge::widen;
 use swath_dataset::{Dataset, infer_key_type};
 use swath_formats::Found;

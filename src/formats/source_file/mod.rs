@@ -129,6 +129,11 @@ impl SourceFile {
         SourceFile::from_private_copy(name, bytes.len() as u64, PrivateCopy::Memory(bytes))
     }
 
+    /// The same for a temporary file that no longer changes.
+    pub fn from_temporary(name: String, file: Arc<std::fs::File>, len: u64) -> Arc<Self> {
+        SourceFile::from_private_copy(name, len, PrivateCopy::Temporary(file))
+    }
+
     fn from_private_copy(name: String, len: u64, bytes: PrivateCopy) -> Arc<Self> {
         Arc::new(SourceFile {
             name,

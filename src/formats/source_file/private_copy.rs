@@ -50,10 +50,6 @@ impl SourceFile {
         let mut writer = io::BufWriter::with_capacity(SPOOL_BUFFER_BYTES, file);
         let len = io::copy(&mut head.as_slice().chain(reader), &mut writer).map_err(fail)?;
         let file = writer.into_inner().map_err(|error| fail(error.into_error()))?;
-        Ok(SourceFile::from_private_copy(
-            name.to_string(),
-            len,
-            PrivateCopy::Temporary(Arc::new(file)),
-        ))
+        Ok(SourceFile::from_temporary(name.to_string(), Arc::new(file), len))
     }
 }

@@ -5,7 +5,8 @@
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use swath_engine::{Effect, Params, TransactionStatus, TransactionStep};
+use swath_engine::binding::TransactionStep;
+use swath_engine::{Effect, Params, TransactionStatus};
 
 use super::session::{FlightSession, Prepared, new_handle};
 use crate::error::{ClientError, Result, sqlstate};

@@ -18,8 +18,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use datafusion::common::ScalarValue;
 use pgwire::api::Type;
 use pgwire::messages::PgWireFrontendMessage as Frontend;
-use swath_common::zone::Zone;
 use swath_engine::Param;
+use swath_engine::binding::Zone;
 use tokio::io::{AsyncRead, ReadBuf};
 
 use super::values::decode::{Parameter, decode};

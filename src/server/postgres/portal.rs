@@ -219,7 +219,7 @@ impl Connection {
         if started.effect == Effect::Write
             && started.kind == AnswerKind::Done
             && tag.starts_with("CREATE")
-            && self.client.session.catalog_directory().is_none()
+            && !self.client.session.has_catalog()
         {
             self.warn("it exists only in this connection, because the server has no --catalog");
         }

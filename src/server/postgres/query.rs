@@ -8,7 +8,8 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use pgwire::api::Type;
-use swath_engine::{Session, Statement, adapt_expressions, adapt_type_names};
+use swath_engine::binding::postgres::{adapt_expressions, adapt_type_names};
+use swath_engine::{Session, Statement};
 
 use super::catalog::CatalogQuery;
 use super::command::Command;

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use swath_common::zone::Zone;
 use swath_engine::IsolationLevel;
+use swath_engine::binding::Zone;
 
 use super::time_zone;
 use super::values::encode::Encoder;

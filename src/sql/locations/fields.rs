@@ -1,9 +1,9 @@
 //! The fields of text files that a bound value comes from.
 
 use datafusion::datasource::source_as_provider;
-use swath_dataset::field_text::TextField;
-pub(crate) use swath_dataset::field_text::{has_no_values, has_text_fields};
-pub(crate) use swath_dataset::key_text::KeyText;
+use swath_dataset::columns::field_text::TextField;
+pub(crate) use swath_dataset::columns::field_text::{has_no_values, has_text_fields};
+pub(crate) use swath_dataset::partitions::key_text::KeyText;
 use swath_plan::field_text::Source;
 
 pub(crate) type Fields = Vec<TextField>;

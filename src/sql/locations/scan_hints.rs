@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::ast::{
     Expr, GroupByExpr, JoinConstraint, LimitClause, Query, Select, SelectItem, SetExpr,
     TableFactor, TableWithJoins, Visitor, VisitorMut,
 };
-use swath_dataset::file_selection::ScanHints;
+use swath_dataset::inspect::file_selection::ScanHints;
 use swath_functions::operators::compares;
 
 use crate::ast::inspect::{has_wildcard, is_called, passes_columns_on};

@@ -34,12 +34,12 @@ use swath_common::platform::identity::Inode;
 use swath_common::platform::paths::{canonicalize, has_drive};
 use swath_common::platform::rename::rename;
 
-pub use self::names::{FileId, Kind, listed_data_files, with_data_files};
+pub use self::names::{FileId, Kind, listed_data_files, new_data_file, with_data_files};
 pub use self::participant::CommitLock;
 use self::participant::InDoubt;
 pub(crate) use self::protect::check_outside_catalog;
 pub use self::protect::{check_no_catalog_below, holds_catalog_files};
-pub use self::sweep::{Lease, StagedFile};
+pub use self::sweep::{Lease, StagedFile, listed_files};
 use super::sandbox::Sandbox;
 use super::two_phase::{COMMIT, Effect};
 
@@ -197,7 +197,7 @@ impl Store {
     }
 
     /// The lock by which the writers of one table take turns, or `None` if another one holds it.
-    pub fn try_lock_table(&self, name: &str) -> Result<Option<File>> {
+    fn try_lock_table(&self, name: &str) -> Result<Option<File>> {
         let file = self.open_work_file(&format!("{}.lock", names::encode(name)));
         file.and_then(try_lock).map_err(|error| self.cannot_write(&error))
     }

@@ -86,7 +86,7 @@ pub(super) fn encode(name: &str) -> String {
 }
 
 /// A name for a new data file of a table.
-pub(super) fn new_data_file(table: &str) -> String {
+pub fn new_data_file(table: &str) -> String {
     let prefix: String = table.chars().filter(|c| is_plain(*c)).take(40).collect();
     let prefix = prefix.trim_start_matches(['_', '-']).to_lowercase();
     let separator = if prefix.is_empty() { "" } else { "-" };

@@ -11,7 +11,6 @@ use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use parking_lot::Mutex;
 use swath_common::platform::files::sync_directory;
@@ -28,15 +27,9 @@ const STAGED: &str = ".staged";
 #[derive(Debug)]
 pub struct Lease {
     epoch: Option<File>,
-    _shared: Option<(Arc<Lease>, Vec<Arc<StagedFile>>)>,
 }
 
 impl Lease {
-    /// The lease of a statement in a transaction, which also reads the files that this has staged.
-    pub fn shared(outer: Arc<Lease>, staged: Vec<Arc<StagedFile>>) -> Self {
-        Lease { epoch: None, _shared: Some((outer, staged)) }
-    }
-
     /// Ends the lease early, because the statement has read all that it needs.
     pub fn release(&self) {
         if let Some(epoch) = &self.epoch {
@@ -100,7 +93,7 @@ impl Store {
             let epoch = self.open_work_file(&format!("{EPOCH}{latest}"))?;
             epoch.lock_shared().map(|()| epoch)
         };
-        Lease { epoch: lock().ok(), _shared: None }
+        Lease { epoch: lock().ok() }
     }
 
     /// Begins a new epoch if a commit removes data files from the tables.
@@ -192,8 +185,13 @@ impl Store {
 /// The data files that a commit removes from the tables.
 pub(super) fn retired_files(before: &Files, after: &Files) -> Vec<String> {
     let kept: HashSet<&str> = table_strings(after).flat_map(mentioned_data_files).collect();
-    let listed = table_strings(before).filter_map(|text| listed_data_files(text).ok());
-    listed.flat_map(|(_, files)| files).filter(|name| !kept.contains(name.as_str())).collect()
+    listed_files(before).filter(|name| !kept.contains(name.as_str())).collect()
+}
+
+/// The data files of all tables.
+pub fn listed_files(files: &Files) -> impl Iterator<Item = String> {
+    let listed = table_strings(files).filter_map(|text| listed_data_files(text).ok());
+    listed.flat_map(|(_, files)| files)
 }
 
 fn table_strings(files: &Files) -> impl Iterator<Item = &str> {

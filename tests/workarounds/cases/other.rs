@@ -62,7 +62,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "lost_executor_duplicates_rows",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/shuffle_audit.rs"],
+        files: &["src/cluster/client/shuffle_audit.rs"],
         defect: "After an executor is lost, a stage may read the output of two attempts of the \
                  stage before it, and return rows twice.",
         plain: ByHand {
@@ -75,7 +75,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "repartitioned_broadcast_join",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/distribute.rs"],
+        files: &["src/cluster/planning/distribute.rs"],
         defect: "A broadcast join is partitioned by its keys, although the operators above it \
                  were planned for the partitions of its probe side.",
         plain: ByHand {
@@ -87,7 +87,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "exchange_within_stage",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/equal_keys.rs", "src/cluster/stage_plan.rs"],
+        files: &["src/cluster/planning/equal_keys.rs", "src/cluster/planning/stage_plan.rs"],
         defect: "A stage that does not know an equality from an earlier stage gets an exchange of \
                  its own, which lacks the partitions of other tasks.",
         plain: ByHand {
@@ -99,7 +99,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "keyless_outer_join_gather",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/distribute.rs"],
+        files: &["src/cluster/planning/distribute.rs"],
         defect: "The gather below an outer join without keys is dropped, so no task sees all \
                  right rows, and the unmatched left rows are wrong.",
         plain: ByHand {
@@ -112,7 +112,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "constants_across_stages",
         dependency: "ballista-core",
-        files: &["src/cluster/distribute.rs"],
+        files: &["src/cluster/planning/distribute.rs"],
         defect: "A shuffle forgets which columns are constant, so a window rejects a sort that \
                  omits such a partition key.",
         plain: ByHand {
@@ -124,7 +124,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "constant_union_branch",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/distribute.rs"],
+        files: &["src/cluster/planning/distribute.rs"],
         defect: "The tasks of a union with a branch without a table report different numbers of \
                  metrics. The scheduler discards their status, and the job stalls.",
         plain: ByHand {
@@ -158,7 +158,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "serialized_series_schema",
         dependency: "datafusion-proto",
-        files: &["src/cluster/distribute.rs"],
+        files: &["src/cluster/planning/distribute.rs"],
         defect: "A serialized series fails if its column is unused.",
         plain: ByHand {
             version: "55.2.0",
@@ -169,7 +169,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "shuffle_key_codec",
         dependency: "ballista-core",
-        files: &["src/cluster/codec.rs"],
+        files: &["src/cluster/codec/mod.rs"],
         defect: "The keys of a shuffle are decoded without the extension codec, so they cannot \
                  call a function that only this codec knows.",
         plain: ByHand {

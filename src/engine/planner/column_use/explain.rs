@@ -4,8 +4,8 @@ use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::notes::{NoteKind, NoteTag};
 use swath_common::sql_type::sql_type_name;
-use swath_dataset::field_text::has_notation;
-use swath_dataset::stray_value::StrayValue;
+use swath_dataset::columns::field_text::has_notation;
+use swath_dataset::columns::stray_value::StrayValue;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_sql::binder::identifiers;
 

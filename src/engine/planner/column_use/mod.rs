@@ -17,8 +17,8 @@ use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::logical_expr::{DdlStatement, Expr, LogicalPlan, cast};
 use swath_common::error::Error;
 use swath_dataset::Dataset;
+use swath_dataset::columns::stray_value::StrayValue;
 use swath_dataset::options::ReadOptions;
-use swath_dataset::stray_value::StrayValue;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::excel::ExcelOptions;
@@ -165,14 +165,15 @@ impl Inputs {
             let count = dataset.columns.len() + dataset.partitions.fields.len();
             columns.extend((0..count).filter_map(|column| {
                 let known = overrides.get(position, dataset.schema.field(column).name());
-                let inference = inference_of(dataset, column, known, &planner.expected_columns)?;
+                let inference =
+                    inference_of(dataset, column, known, planner.destination.expected_columns())?;
                 Some(InferredColumn::new(&source, column, inference))
             }));
             sources.push(source);
         }
         let may_type_fields =
             sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
-                && (planner.has_target || may_compare_columns(statement));
+                && (planner.destination.is_table() || may_compare_columns(statement));
         let has_notes = planner.executor.notes.has_column_notes();
         (!columns.is_empty() || may_type_fields || has_notes).then(|| {
             Arc::new(Inputs {
@@ -228,7 +229,7 @@ impl Inputs {
                 usage.used.remove(&column.origin);
                 true
             })?);
-        } else if let ([query], Some(_)) = (writes, &planner.load) {
+        } else if let ([query], Some(_)) = (writes, planner.destination.as_load()) {
             // The writer of a load converts its columns after the plan has run.
             plan = cast_to_text(&plan, |idx, value| {
                 query.targets[idx].as_ref().is_some_and(|it| it.data_type.is_string())

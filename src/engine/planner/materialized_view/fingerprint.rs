@@ -128,7 +128,7 @@ impl Hasher for PlanHasher<'_> {
 /// What the rows of a table depend on besides its schema; `None` if that is not known.
 async fn table_version(table: &dyn TableProvider, state: &SessionState) -> Result<Option<String>> {
     #[cfg(any(feature = "delta", feature = "iceberg"))]
-    if let Some(table) = swath_dataset::table_log::as_versioned(table) {
+    if let Some(table) = swath_dataset::snapshot::table_log::as_versioned(table) {
         return Ok(Some(table.fingerprint()));
     }
     if let Some(table) = table.downcast_ref::<DatasetTable>() {

@@ -17,13 +17,14 @@ use crate::table::validator::Validator;
 use crate::table::{AppendTarget, Staged, Table};
 use crate::write::WrittenQuery;
 
-pub(crate) async fn run_insert(
+pub(in crate::statements) async fn run_insert(
     planner: &mut Planner<'_>,
     (table, mut target): (&dyn Table, AppendTarget),
     (mut change, plan): PlannedChange,
+    inputs: Inheritance,
 ) -> Result<Planned> {
     let (kind, mut load) = (target.definition.kind, None);
-    if let Some(inputs) = Inheritance::take(planner, Some(&plan)) {
+    if let Some(inputs) = inputs.for_rows(Some(&plan)) {
         let base = Some(target.writer.load_record()?);
         load =
             inputs.into_load(planner, (Some(table_has_rows(planner, table)), kind), base).await?;

@@ -36,6 +36,7 @@ pub(super) async fn run_edits(
     planner: &mut Planner<'_>,
     (table, mut target): (&dyn Table, ChangeTarget),
     (change, first): PlannedChange,
+    inputs: Inheritance,
 ) -> Result<(Planned, u64)> {
     if change.queries[0].role == Role::Truncate {
         let mut writer = target.writer;
@@ -50,7 +51,7 @@ pub(super) async fn run_edits(
         collector.run(planner, query.role, plan).await?;
     }
     let changes = collector.finish();
-    if let Some(inputs) = Inheritance::take(planner, None)
+    if let Some(inputs) = inputs.for_rows(None)
         && changes.inserts.batch_count() > 0
     {
         let existing = (Some(table_has_rows(planner, table)), target.definition.kind);

@@ -7,7 +7,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use futures::TryStreamExt;
 use swath_common::error::Result;
-use swath_dataset::key_text::KeyText;
+use swath_dataset::partitions::key_text::KeyText;
 use swath_exec::spool::SpoolWriter;
 use swath_sql::binder::change::{BoundChange, ChangeQuery};
 use swath_sql::binder::definition::{Definition, TableKind};

@@ -9,7 +9,7 @@ use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_common::units::{format_counted, format_first};
-use swath_dataset::earlier_loads::EarlierLoads;
+use swath_dataset::columns::earlier_loads::EarlierLoads;
 use swath_dataset::listing::{LoadableFile, list_loadable};
 use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::table_reference;
@@ -23,6 +23,7 @@ use super::source::{is_target, report_choice};
 use super::unrecorded::UnrecordedRows;
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
+use crate::planner::destination::Destination;
 use crate::planner::load_columns::Widening;
 use crate::planner::load_source::{LoadSource, Selection};
 use crate::runtime::shared::blocking;
@@ -151,7 +152,7 @@ impl Loader {
         mut self,
         planner: &mut Planner<'a>,
         (columns, widening): (Vec<Field>, Widening),
-        make_plan: impl AsyncFn(&mut Planner<'a>) -> Result<T>,
+        make_plan: impl AsyncFn(&mut Planner<'a>, Destination) -> Result<T>,
     ) -> Result<(Self, Option<T>)> {
         if !columns.is_empty() {
             self.unrecorded = self.find_unrecorded(planner).await?;
@@ -159,13 +160,12 @@ impl Loader {
         let (location, storage) = (self.location.as_deref(), &planner.executor.storage);
         let of_target = planner.inputs.sources.iter().filter(|it| is_target(it, location, storage));
         let target_locations: Vec<_> = of_target.map(|it| it.locations.clone()).collect();
-        (planner.expected_columns, planner.has_target) = (columns, true);
         planner.executor.files.forbid_provisional_layouts();
         let checkpoint = planner.executor.notes.checkpoint();
         let earlier = Arc::new(EarlierLoads::new(&self.record.columns, &self.source.options));
         while self.has_candidates() {
             let selection = Arc::default();
-            planner.load = Some(LoadSource {
+            let source = Arc::new(LoadSource {
                 locations: self.source.locations.clone(),
                 files: self.candidates().map(|it| Arc::clone(&it.file)).collect(),
                 earlier: Arc::clone(&earlier),
@@ -176,7 +176,7 @@ impl Loader {
                 widening: widening.clone(),
                 selection: Arc::clone(&selection),
             });
-            let plan = make_plan(planner).await;
+            let plan = make_plan(planner, Destination::Load(source, columns.clone())).await;
             self.selection = selection.lock().clone();
             let plan = plan.map_err(|error| self.name_files(error))?;
             let are_new;
@@ -348,7 +348,11 @@ impl Loader {
         let Some(dataset) = &self.selection.dataset else { return };
         let is_new_string = |name: &str| {
             written.field_with_name(name).is_ok_and(|it| it.data_type().is_string())
-                && !planner.expected_columns.iter().any(|it| it.name().eq_ignore_ascii_case(name))
+                && !planner
+                    .destination
+                    .expected_columns()
+                    .iter()
+                    .any(|it| it.name().eq_ignore_ascii_case(name))
         };
         let columns = dataset.schema.fields().iter().enumerate().filter(|(idx, field)| {
             dataset.columns.get(*idx).is_some_and(|it| it.has_no_values)

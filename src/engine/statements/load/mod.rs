@@ -123,8 +123,8 @@ async fn load_files(
     let declared = stored.options.types.iter().map(|(name, it)| Field::new(name, it.clone(), true));
     let columns = (fields.iter().cloned().chain(declared).collect(), target.widening());
     target.load = Some(LoadedColumns { stored: fields, allows_new: options.allows_new_columns });
-    let make_plan = async |planner: &mut Planner<'_>| {
-        PlannedWrite::new(planner, &copy.query, target.clone(), request).await
+    let make_plan = async |planner: &mut Planner<'_>, destination| {
+        PlannedWrite::new(planner, &copy.query, target.clone(), destination, request).await
     };
     let (loader, write) = loader.plan(planner, columns, make_plan).await?;
     let Some(mut write) = write else { return finish_empty(planner, &loader).await };
@@ -196,9 +196,10 @@ async fn plan_assigned(
     let query = Query::clone(&copy.query).into();
     let stored: Vec<String> = definition.columns.iter().map(|it| it.field.name().clone()).collect();
     let columns = definition.columns.iter().map(|it| it.field.clone()).collect();
-    let make_plan = async |planner: &mut Planner<'_>| {
-        let planned = planner.plan_with(&query, request, async |planner, bound| {
-            let source = planner.load.as_ref().ok_or_else(|| Error::internal("expected a load"))?;
+    let make_plan = async |planner: &mut Planner<'_>, destination| {
+        let planned = planner.plan_for(destination, &query, request, async |planner, bound| {
+            let source =
+                planner.destination.as_load().ok_or_else(|| Error::internal("expected a load"))?;
             let query = planner.bind_plan(&bound.statement).await?;
             source.select_files(planner, &query.plan).await?;
             let (names, selection) =
@@ -225,7 +226,7 @@ fn match_columns(
     names: &[String],
     table: &Definition,
 ) -> Result<Vec<usize>> {
-    selection.check_headers(names, &planner.expected_columns)?;
+    selection.check_headers(names, planner.destination.expected_columns())?;
     let assigned = table.find_assigned(names).map_err(|error| {
         let error = error
             .hint(format!("to add a column: ALTER TABLE {} ADD COLUMN ...", table.name))

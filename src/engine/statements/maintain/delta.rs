@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use datafusion::arrow::array::{Int64Array, StringArray};
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_dataset::table_log::parse_timestamp_ms;
+use swath_dataset::snapshot::table_log::parse_timestamp_ms;
 use swath_sql::statement::maintain::Command;
 use swath_storage::delta::write::DeltaTable;
 

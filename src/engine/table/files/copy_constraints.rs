@@ -46,7 +46,7 @@ pub(crate) async fn open_existing(
         let definition = define(&target.shown(), &write.table, &layout, &rows.schema(), false)?;
         return with_defaults(context, definition).await.map(Some);
     }
-    let types = swath_dataset::logical_types::logical_types_of_files(rows.as_ref());
+    let types = swath_dataset::columns::logical_types::logical_types_of_files(rows.as_ref());
     let definition =
         define_directory(&target.shown(), target.path(), Some(text), &rows.schema(), &types)?;
     with_defaults(context, definition).await.map(Some)

@@ -17,7 +17,7 @@ use swath_common::row_edits::ColumnEdits;
 use swath_common::time_zone::schema_in_time_zone;
 use swath_dataset::DatasetFile;
 use swath_dataset::delta::DeltaTable as TableReader;
-use swath_dataset::row_ids::add_row_ids;
+use swath_dataset::provider::row_ids::add_row_ids;
 use swath_output::commit::CreateFile;
 use swath_output::delta::{DeltaChange, storable_schema};
 use swath_output::{PartitionedWriter, WrittenFile};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use swath_common::error::Result;
 use swath_common::notes::NoteKind;
-use swath_dataset::hive_partitions;
+use swath_dataset::partitions::hive_partitions;
 use swath_dataset::provider::DatasetTable;
 use swath_sql::binder::identifiers::is_same_name;
 

@@ -19,9 +19,10 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::ScalarValue;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::platform::paths::{canonicalize, path_text};
-use swath_dataset::key_text::KeyText;
-use swath_dataset::row_ids::with_row_ids;
-use swath_dataset::{Dataset, DatasetFile, hive_partitions, listing};
+use swath_dataset::partitions::hive_partitions;
+use swath_dataset::partitions::key_text::KeyText;
+use swath_dataset::provider::row_ids::with_row_ids;
+use swath_dataset::{Dataset, DatasetFile, listing};
 use swath_formats::parquet::viewed;
 use swath_formats::source_file::Identity;
 use swath_output::commit::{

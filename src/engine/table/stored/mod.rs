@@ -15,13 +15,12 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::TableReference;
 use futures::{StreamExt, TryStreamExt, stream};
 use swath_common::error::Result;
-use swath_common::platform::files::sync_file;
 use swath_common::time_zone::schema_in_time_zone;
 use swath_output::{FileOptions, OutputFormat};
 use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::create::IfExists;
-use swath_storage::catalog::{Change, Kind, StagedFile, with_data_files};
+use swath_storage::catalog::{Change, Kind, with_data_files};
 use swath_storage::load_record::Load;
 
 use super::change::ChangeTarget;
@@ -30,6 +29,7 @@ use super::validator::conform;
 use super::{AppendTarget, Appender, NewRows, Staged, Table};
 use crate::catalog::ddl::{redeclare_stored, stored_name, table_text};
 use crate::catalog::definitions::Object;
+use crate::catalog::store::StagedFile;
 use crate::catalog::stored::Catalog;
 use crate::catalog::table::{StoredTable, stored_schema, with_load_record};
 use crate::runtime::executor::Executor;
@@ -223,9 +223,10 @@ async fn write_data_file(
     let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
     let Some(first) = rows.try_next().await? else { return Ok(None) };
     let options = data_file_options(executor, schema);
-    let (staged, file) = persistent.store.stage(table).map_err(failed)?;
-    let mut writer =
-        OutputFormat::Parquet.file_writer(Box::new(&file), schema, &options).map_err(failed)?;
+    let (staged, file) = persistent.store.stage(table, &executor.runtime)?;
+    let mut writer = OutputFormat::Parquet
+        .file_writer(Box::new(file.clone()), schema, &options)
+        .map_err(failed)?;
     let mut next = Some(first);
     while let Some(batch) = next {
         writer.write(&conform(batch.columns(), schema)?).map_err(failed)?;
@@ -233,7 +234,7 @@ async fn write_data_file(
         tokio::task::yield_now().await;
         next = rows.try_next().await?;
     }
-    writer.finish().and_then(|()| sync_file(&file)).map_err(failed)?;
+    writer.finish().and_then(|()| file.finish()).map_err(failed)?;
     // A file that would not read back with the types of its table must not be committed.
     persistent.scan(schema, &[staged.name().to_string()])?;
     Ok(Some(staged))
@@ -245,9 +246,9 @@ async fn write_data_file(
 fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
     let mut total = 0;
     let is_merged = |name: &&String| {
-        let Ok(metadata) = std::fs::metadata(catalog.store.data_path(name)) else { return false };
-        let is_small = total == 0 || metadata.len() <= 2 * total;
-        total += metadata.len();
+        let Ok(file) = catalog.store.open_data_file(name) else { return false };
+        let is_small = total == 0 || file.identity.len <= 2 * total;
+        total += file.identity.len;
         is_small && total <= MERGED_LEN_MAX_BYTES && catalog.may_merge(name)
     };
     match files.iter().rev().take_while(is_merged).count() {

@@ -2,24 +2,22 @@
 //! one more file. Small files at the end of the table are merged into that one.
 
 use std::collections::HashSet;
-use std::fs::File;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::concat_batches;
 use swath_common::error::Result;
-use swath_common::platform::files::sync_file;
 use swath_common::row_edits::RowEdits;
 use swath_dataset::Dataset;
-use swath_dataset::row_ids::with_row_ids;
+use swath_dataset::provider::row_ids::with_row_ids;
 use swath_exec::spool::Spool;
 use swath_output::patch::{PatchOptions, Patcher};
 use swath_output::{OutputFormat, RowWriter};
 use swath_sql::binder::definition::Definition;
-use swath_storage::catalog::StagedFile;
 use swath_storage::load_record::Load;
 
 use super::{data_file_options, kept_file_count, read_data_files, stage_files};
+use crate::catalog::store::{DataWriter, StagedFile};
 use crate::catalog::stored::Catalog;
 use crate::catalog::table::StoredTable;
 use crate::runtime::executor::Executor;
@@ -42,7 +40,7 @@ struct StoredWriter {
     /// The index of the file that each of the first staged files replaces.
     patched: Vec<usize>,
     appender: Option<Box<dyn RowWriter>>,
-    staged: Vec<(StagedFile, Arc<File>)>,
+    staged: Vec<(StagedFile, DataWriter)>,
     load: Option<Load>,
 }
 
@@ -80,11 +78,9 @@ pub(super) async fn open_stored(
 }
 
 impl StoredWriter {
-    fn stage_file(&mut self) -> Result<Arc<File>> {
-        let store = &self.catalog.store;
-        let (staged, file) = store.stage(&self.table.name).map_err(|it| store.cannot_write(&it))?;
-        let file = Arc::new(file);
-        self.staged.push((staged, Arc::clone(&file)));
+    fn stage_file(&mut self) -> Result<DataWriter> {
+        let (staged, file) = self.catalog.store.stage(&self.table.name, &self.executor.runtime)?;
+        self.staged.push((staged, file.clone()));
         Ok(file)
     }
 
@@ -162,7 +158,7 @@ impl ChangeWriter for StoredWriter {
         }
         self.files = files.into_iter().flatten().chain(names).collect();
         self.staged.retain(|(staged, _)| self.files.iter().any(|name| name == staged.name()));
-        self.staged.iter().try_for_each(|(_, file)| sync_file(file)).map_err(failed)?;
+        self.staged.iter().try_for_each(|(_, file)| file.finish()).map_err(failed)?;
         // This also fails for a file that would not read back with the types of its table.
         self.catalog.scan(&self.dataset.schema, &self.files)?;
         let StoredWriter { catalog, table, executor, files, staged, load, .. } = *self;

@@ -9,7 +9,7 @@
 //! - The fast parsers in `formats/csv/simd/` and `formats/csv/decode.rs` must accept the same
 //!   values. Otherwise a type is inferred that the scan cannot read.
 //! - JSON, spreadsheets and Hive partition values share this inference, so they change too.
-//! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in `dataset/metadata_cache.rs`, even if
+//! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in `dataset/cache/metadata_cache.rs`, even if
 //!   no struct changes, or the change has no effect on files that are already cached.
 
 mod cells;

@@ -19,11 +19,11 @@ use futures::{TryStreamExt, stream};
 use parking_lot::Mutex;
 use pgwire::api::Type;
 use serde::de::IgnoredAny;
-use swath_common::values::postgres::split_array;
-use swath_common::values::uuid_text::parse_uuid;
-use swath_common::zone::Zone;
+use swath_engine::binding::Zone;
+use swath_engine::binding::parse_uuid;
+use swath_engine::binding::postgres::cast_input;
+use swath_engine::binding::postgres::split_array;
 use swath_engine::{Description, Error, Param};
-use swath_functions::cast::from_string::cast_input;
 
 use super::format::{CopyFormat, Kind};
 use super::records::{Record, malformed, read_binary_header};
@@ -279,7 +279,7 @@ fn to_text(value: Param) -> Result<Option<String>> {
             }
             format!("{{{}}}", strings.join(","))
         }
-        _ => return Err(Error::unsupported("a binary value of this type in COPY").into()),
+        _ => return Err(ClientError::unsupported("a binary value of this type in COPY")),
     }))
 }
 

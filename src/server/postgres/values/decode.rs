@@ -11,9 +11,9 @@ use chrono::{NaiveDate, Utc};
 use datafusion::common::ScalarValue;
 use pgwire::api::Type;
 use regex::Regex;
-use swath_common::values::postgres::{self, DIMENSIONS_MAX, array_dimensions, parse_bytea};
-use swath_common::zone::Zone;
 use swath_engine::Param;
+use swath_engine::binding::Zone;
+use swath_engine::binding::postgres::{self, DIMENSIONS_MAX, array_dimensions, parse_bytea};
 
 use super::numeric;
 use super::temporal::{EPOCH_DAYS, EPOCH_MICROS};

@@ -4,7 +4,7 @@
 
 use bytes::{BufMut, BytesMut};
 use pgwire::api::Type;
-use swath_common::zone::Zone;
+use swath_engine::binding::Zone;
 
 use super::numeric;
 use super::reader::Value;

@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, BytesMut};
 use chrono::{DateTime, Datelike, NaiveDate, Offset, TimeZone};
-use swath_common::zone::Zone;
+use swath_engine::binding::Zone;
 
 /// The binary format counts from the year 2000.
 pub(super) const EPOCH_DAYS: i32 = 10_957;

@@ -1,0 +1,205 @@
+//! Mutual TLS with a shared cluster key: only holders of the key can connect, and all traffic is
+//! encrypted.
+//!
+//! The key is one file with a self-signed certificate and its private key, which every process has.
+//! Both ends of a connection present that certificate and trust no other, regardless of host names.
+
+use std::io::{ErrorKind, Write};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ballista_core::extension::EndpointOverrideFn;
+use ballista_core::utils::{GrpcClientConfig, create_grpc_client_endpoint};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::files::{create_private_file, sync_file};
+use swath_common::platform::paths::canonicalize;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
+use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
+
+/// The server name in the certificate, which is the same for all hosts.
+const SERVER_NAME: &str = "swath";
+/// This is long because a task on the peer may run for a long time before the response begins.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The delay after a failed `accept`.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// A cluster key for mutual TLS. The default is no key: no authentication and no encryption.
+#[derive(Debug, Clone, Default)]
+pub struct Key(Option<Arc<Pem>>);
+
+struct Pem {
+    path: PathBuf,
+    text: Vec<u8>,
+}
+
+impl std::fmt::Debug for Pem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Pem({})", self.path.display())
+    }
+}
+
+impl Key {
+    /// Generates a key and writes it to a new file that only its owner can read.
+    ///
+    /// # Errors
+    /// When the file already exists or cannot be written.
+    pub fn create(path: &Path) -> Result<()> {
+        let generated = rcgen::generate_simple_self_signed([SERVER_NAME.to_string()]);
+        let generated =
+            generated.map_err(|error| Error::data(format!("cannot generate a key: {error}")))?;
+        let text = generated.cert.pem() + &generated.signing_key.serialize_pem();
+        let written = create_private_file(path).and_then(|mut file| {
+            file.write_all(text.as_bytes())?;
+            sync_file(&file)
+        });
+        written.map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => {
+                Error::usage(format!("{} already exists", path.display())).with_code(ErrorCode::DuplicateFile)
+                    .hint("choose another file name; replacing the key would lock out processes that use it")
+            }
+            _ => Error::cannot_write(path, &error),
+        })
+    }
+
+    /// Reads the key that [`create`](Self::create) has written.
+    ///
+    /// # Errors
+    /// When the file cannot be read or is not a cluster key.
+    pub fn read(path: &Path) -> Result<Self> {
+        let read = canonicalize(path).and_then(|path| Ok((std::fs::read(&path)?, path)));
+        let (text, path) = read.map_err(|error| {
+            Error::usage(format!("cannot read the cluster key {}: {error}", path.display()))
+                .with_code(ErrorCode::IoError)
+                .hint(
+                    "to generate one: swath cluster key FILE; all processes must use the same key",
+                )
+        })?;
+        let key = Key(Some(Arc::new(Pem { path, text })));
+        key.acceptor()?;
+        Ok(key)
+    }
+
+    /// Whether this is a key, as opposed to the default of none.
+    pub fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// The file that the key was read from.
+    pub(crate) fn path(&self) -> Option<&Path> {
+        self.0.as_ref().map(|pem| pem.path.as_path())
+    }
+
+    /// The URL scheme of gRPC endpoints.
+    pub(crate) fn scheme(&self) -> &'static str {
+        if self.is_set() { "https" } else { "http" }
+    }
+
+    /// Makes a client endpoint present the key, and require it of the server.
+    pub(crate) fn configure_client(
+        &self,
+        endpoint: Endpoint,
+    ) -> Result<Endpoint, tonic::transport::Error> {
+        let Some(pem) = &self.0 else { return Ok(endpoint) };
+        let config = ClientTlsConfig::new()
+            .domain_name(SERVER_NAME)
+            .ca_certificate(Certificate::from_pem(&pem.text))
+            .identity(Identity::from_pem(&pem.text, &pem.text));
+        endpoint.tls_config(config)
+    }
+
+    /// The hook that switches Ballista's client endpoints, which always use `http`, to TLS.
+    pub(crate) fn endpoint_override(&self) -> Option<EndpointOverrideFn> {
+        if !self.is_set() {
+            return None;
+        }
+        let key = self.clone();
+        Some(Arc::new(move |endpoint: Endpoint| {
+            let Some(address) = endpoint.uri().authority() else { return Ok(endpoint) };
+            let config = GrpcClientConfig::default();
+            let secure = create_grpc_client_endpoint(format!("https://{address}"), Some(&config))
+                .map_err(|error| -> BoxError { error.to_string().into() })?;
+            Ok(key.configure_client(secure.timeout(REQUEST_TIMEOUT))?)
+        }))
+    }
+
+    /// Makes a server present the key, and require it of clients.
+    pub(crate) fn configure_server(
+        &self,
+        server: Server,
+    ) -> Result<Server, tonic::transport::Error> {
+        let Some(pem) = &self.0 else { return Ok(server) };
+        let config = ServerTlsConfig::new()
+            .identity(Identity::from_pem(&pem.text, &pem.text))
+            .client_ca_root(Certificate::from_pem(&pem.text));
+        server.tls_config(config)
+    }
+
+    fn acceptor(&self) -> Result<Option<TlsAcceptor>> {
+        let Some(pem) = &self.0 else { return Ok(None) };
+        let config = || -> Result<ServerConfig, BoxError> {
+            let certificate = CertificateDer::from_pem_slice(&pem.text)?;
+            let private = PrivateKeyDer::from_pem_slice(&pem.text)?;
+            let provider = Arc::new(crypto::ring::default_provider());
+            let mut trusted = RootCertStore::empty();
+            trusted.add(certificate.clone())?;
+            let verifier = WebPkiClientVerifier::builder_with_provider(
+                Arc::new(trusted),
+                Arc::clone(&provider),
+            );
+            let mut config = ServerConfig::builder_with_provider(provider)
+                .with_safe_default_protocol_versions()?
+                .with_client_cert_verifier(verifier.build()?)
+                .with_single_cert(vec![certificate], private)?;
+            config.alpn_protocols = vec![b"h2".to_vec()];
+            Ok(config)
+        };
+        let config = config().map_err(|error| {
+            Error::usage(format!("{} is not a valid cluster key: {error}", pem.path.display()))
+                .with_code(ErrorCode::BadFileFormat)
+                .hint("to generate one: swath cluster key FILE")
+        })?;
+        Ok(Some(TlsAcceptor::from(Arc::new(config))))
+    }
+
+    /// Starts a TLS-terminating proxy on `address` that forwards clients with the key to the
+    /// plaintext address `inner`. Does nothing without a key.
+    ///
+    /// # Errors
+    /// When it cannot listen.
+    pub(crate) async fn spawn_proxy(&self, address: SocketAddr, inner: SocketAddr) -> Result<()> {
+        let Some(acceptor) = self.acceptor()? else { return Ok(()) };
+        let listener = TcpListener::bind(address).await.map_err(|error| {
+            Error::usage(format!("cannot listen on {address}: {error}"))
+                .hint("check that the port is free and that the address belongs to this machine")
+        })?;
+        drop(tokio::spawn(async move {
+            loop {
+                let Ok((stream, _)) = listener.accept().await else {
+                    // The process may be out of file descriptors.
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+                    continue;
+                };
+                let acceptor = acceptor.clone();
+                drop(tokio::spawn(async move {
+                    let handshake =
+                        tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
+                    let mut outer = handshake.map_err(std::io::Error::from)??;
+                    let mut inner = TcpStream::connect(inner).await?;
+                    inner.set_nodelay(true)?;
+                    tokio::io::copy_bidirectional(&mut outer, &mut inner).await
+                }));
+            }
+        }));
+        Ok(())
+    }
+}

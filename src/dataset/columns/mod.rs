@@ -1,0 +1,9 @@
+//! What a column of a dataset has beside its values: its text, its logical type, and the cause of
+//! its type.
+
+pub mod earlier_loads;
+pub(crate) mod encoded_fields;
+pub mod field_text;
+pub mod logical_types;
+pub(crate) mod null_columns;
+pub mod stray_value;

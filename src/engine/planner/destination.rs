@@ -1,0 +1,52 @@
+//! Where the rows of a planned query go, as far as that decides how its files are read.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::Field;
+use swath_sql::locations::copy_from::CopiedColumns;
+
+use super::load_source::LoadSource;
+
+#[derive(Clone, Default)]
+pub(crate) enum Destination {
+    /// To the caller, or to a new table or file. They keep the types of the query.
+    #[default]
+    Result,
+    /// Nowhere: `information_schema` only lists its columns.
+    ColumnList,
+    /// To the columns of a table.
+    Table,
+    /// The same for a MERGE, whose table has these string columns.
+    Merge(Vec<Field>),
+    /// The same for a COPY ... FROM, which reads its file by position.
+    Copy(Arc<CopiedColumns>),
+    /// The same for a COPY INTO, whose target has these columns.
+    Load(Arc<LoadSource>, Vec<Field>),
+}
+
+impl Destination {
+    /// Whether the result is assigned to the columns of a table.
+    pub(crate) fn is_table(&self) -> bool {
+        !matches!(self, Destination::Result | Destination::ColumnList)
+    }
+
+    pub(crate) fn is_column_list(&self) -> bool {
+        matches!(self, Destination::ColumnList)
+    }
+
+    /// Columns of the target. A field of a text file with the name of one can get its type before
+    /// any assignment is known, if an operation needs that.
+    pub(crate) fn expected_columns(&self) -> &[Field] {
+        match self {
+            Destination::Merge(columns) | Destination::Load(_, columns) => columns,
+            _ => &[],
+        }
+    }
+
+    pub(crate) fn as_load(&self) -> Option<&LoadSource> {
+        match self {
+            Destination::Load(source, _) => Some(source),
+            _ => None,
+        }
+    }
+}
