@@ -70,6 +70,8 @@ pub struct Dataset {
     pub skipped: Vec<listing::Skipped>,
     /// The columns that come from the files.
     pub columns: Vec<ColumnSpec>,
+    /// The values beyond the samples for which columns were widened.
+    pub mismatches: TypeMismatches,
     /// The columns that come from the paths.
     pub partitions: Partitions,
     /// `columns`, then partition columns, then those asked for by option.

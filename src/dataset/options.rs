@@ -22,6 +22,7 @@ use swath_storage::table_format::TableFormat;
 use super::columns::earlier_loads::EarlierLoads;
 use super::partitions::path_keys::PathTemplate;
 use super::provider::FILENAME;
+use super::schema_merge::compared::ComparedFiles;
 use super::snapshot::subset::FileSubset;
 
 /// No record can be longer: offsets within one have 32 bits.
@@ -150,6 +151,8 @@ pub struct ReadOptions {
     pub subset: Option<Arc<FileSubset>>,
     /// Set if these are the new files of a COPY INTO.
     pub earlier_loads: Option<Arc<EarlierLoads>>,
+    /// Set if `diff` compares these files with other text files.
+    pub compared_files: Option<Arc<ComparedFiles>>,
     /// Adds the column `filename`.
     pub filename: bool,
     /// The name of that column, as in `filename => 'source'`.
@@ -206,7 +209,9 @@ pub struct OptionDoc {
 
 impl OptionDoc {
     fn applies_to(&self, format: InputFormat) -> bool {
-        self.is_universal || format.reader().takes_option(self.name)
+        self.is_universal
+            || REJECT_OPTIONS.contains(&self.name)
+            || format.reader().takes_option(self.name)
     }
 
     /// The option with this name or synonym.
@@ -252,15 +257,15 @@ const SYNONYMS: [(&str, &str); 17] = [
     ("snapshot_from_timestamp", "timestamp"),
 ];
 
-/// The options that are an error for a format that cannot skip invalid rows.
-const REJECT_OPTIONS: [&str; 3] = ["on_error", "max_rejects", "ignore_errors"];
+/// The options that skip an unreadable file of any format.
+const REJECT_OPTIONS: [&str; 2] = ["on_error", "ignore_errors"];
 
 fn canonical_name(lower: &str) -> &str {
     SYNONYMS.iter().find(|(synonym, _)| *synonym == lower).map_or(lower, |(_, name)| name)
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 58] = [
+pub const OPTIONS: [OptionDoc; 59] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -308,7 +313,7 @@ pub const OPTIONS: [OptionDoc; 58] = [
     csv(
         "on_error",
         "WORD",
-        "How to handle values that do not match the column type: error, null or reject [error]",
+        "How to handle values that do not match the column type: error, null or reject, which also skips unreadable files [error]",
     ),
     csv("max_rejects", "ROWS", "Fail if more than this many rows are rejected [unlimited]"),
     csv("max_line_size", "BYTES", "Maximum size of a record [64 MiB]"),
@@ -345,6 +350,11 @@ pub const OPTIONS: [OptionDoc; 58] = [
         "fill_merged",
         "BOOL",
         "Give the value of merged cells to all of them, not only the first [false]",
+    ),
+    some(
+        "stop_at_empty",
+        "BOOL",
+        "Stop at the first empty row after the first row of data [false]",
     ),
     any("types", "MAP", "Column types, by name or as a list in column order [detected]"),
     any(
@@ -527,7 +537,9 @@ impl ReadOptions {
     ) -> Result<()> {
         let lower = name.to_lowercase();
         let canonical = canonical_name(&lower);
-        if REJECT_OPTIONS.contains(&canonical)
+        let is_about_rows = canonical == "max_rejects"
+            || canonical == "on_error" && *value == OptionValue::Text("null".into());
+        if is_about_rows
             && let Some(format) = self.format.format
             && !format.capabilities().can_reject_rows
         {
@@ -752,6 +764,7 @@ impl ReadOptions {
                     Some(CellRange::parse(text(name, value)?).ok_or_else(invalid)?);
             }
             "fill_merged" => self.format.excel.fills_merged = flag(name, value)?,
+            "stop_at_empty" => self.format.excel.stops_at_empty = flag(name, value)?,
             "path_keys" => self.path_keys = Some(PathTemplate::parse(text(name, value)?)?.into()),
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,
             // swath always reads this way. The option is accepted for compatibility with DuckDB.

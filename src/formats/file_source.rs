@@ -489,7 +489,7 @@ impl FileOpener for RowOpener {
                     row_group: plan.row_group.map(|group| group.idx),
                     zone_map_builder: plan.zone_map_builder.as_ref(),
                 };
-                plan.layout.format.reader().open(&plan.file, &plan.layout, part, request)
+                plan.layout.open(&plan.file, part, request)
             };
             let rows = match cache_request {
                 Some(cache_request) => cache_request.read(open)?,

@@ -18,6 +18,7 @@ mod detect;
 pub mod excel;
 pub mod file_bundle;
 mod file_format;
+pub mod file_notation;
 pub mod file_source;
 pub mod json;
 pub mod packed_layout;
@@ -216,6 +217,31 @@ impl FileLayout {
             FormatDetails::Parquet(ParquetLayout { view: Some(view), .. }) => view.key(),
             FormatDetails::Arrow(_) | FormatDetails::Parquet(_) => String::new(),
         }
+    }
+
+    /// Starts to read a part of a file with this layout.
+    ///
+    /// # Errors
+    /// When the file cannot be opened.
+    pub fn open(
+        &self,
+        file: &Arc<source_file::SourceFile>,
+        part: FilePart<'_>,
+        request: &Arc<ReadRequest>,
+    ) -> Result<Rows> {
+        self.format.reader().open(file, self, part, &self.with_own_notation(request))
+    }
+
+    /// Reads a whole file with this layout, and discards its rows.
+    ///
+    /// # Errors
+    /// The first error that a scan of the file would report.
+    pub fn validate(
+        &self,
+        file: &Arc<source_file::SourceFile>,
+        request: &Arc<ReadRequest>,
+    ) -> Result<()> {
+        self.format.reader().validate(file, self, &self.with_own_notation(request))
     }
 
     /// Whether tasks may start reading in the middle.

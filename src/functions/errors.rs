@@ -1,5 +1,6 @@
 //! Error messages that several functions share.
 
+use datafusion::arrow::compute::can_cast_types;
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Detail, Error, ErrorCode};
 
@@ -12,6 +13,17 @@ pub fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> 
         "VARCHAR" => error.with_detail(Detail::StringOperand),
         _ => error,
     }
+}
+
+/// Rejects an argument that its function would fail to cast to `target`, whatever the values.
+pub fn require_cast(function: &str, given: &DataType, target: &DataType) -> Result<(), Error> {
+    let expected = match target {
+        _ if can_cast_types(given, target) => return Ok(()),
+        DataType::Timestamp(..) => "a timestamp",
+        _ if target.is_numeric() => "a number",
+        _ => "a string",
+    };
+    Err(wrong_argument_type(function, expected, given))
 }
 
 /// A value in single quotes for an error message. Control characters are escaped, so that data

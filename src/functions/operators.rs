@@ -269,6 +269,9 @@ fn plan_integer_division(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr>
         let hugeint = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
         return Ok(cast(binary_expr(multiple, Operator::Divide, expr.right), hugeint));
     }
+    for given in [&left, &right] {
+        crate::errors::require_cast("//", given, &DataType::Float64)?;
+    }
     Ok(cast(expr.left, DataType::Float64) / cast(expr.right, DataType::Float64))
 }
 

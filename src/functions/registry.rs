@@ -84,6 +84,8 @@ pub enum Property {
     NeedsDefaultListField,
     /// A string function to which DataFusion would pass a list after casting it to a string.
     RejectsLists,
+    /// Its signature accepts any type, but no argument may be a list, a struct or a map.
+    TakesScalars,
     /// An aggregate that treats all NaN bit patterns alike.
     IgnoresNanBits,
     /// An aggregate or window function that returns no NaN other than the canonical one if its
@@ -215,6 +217,16 @@ pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
 /// Whether a built-in function or macro has this lower-case name or alias.
 pub fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
+}
+
+/// The forms of a call of a built-in function, under this lower-case name or alias.
+pub fn usage(name: &str) -> Option<String> {
+    Some(find_entry(name).filter(|entry| entry.is_listed())?.document(name, "").syntax)
+}
+
+/// The other names of a built-in function.
+pub fn aliases(name: &str) -> &'static [&'static str] {
+    find_entry(name).map_or(&[], |entry| entry.aliases)
 }
 
 /// Whether a function computes with strings, numbers or times, rather than passing on, comparing or

@@ -40,8 +40,8 @@ use crate::logical::{
 use crate::rule::{Guard, GuardedRule};
 use crate::workarounds::functional_dependencies::{self, RecomputeDependencies};
 use crate::workarounds::{
-    aggregate_order_by, computed_sort_keys, mark_join_fields, not_in_nulls, null_equality,
-    shadowed_columns, stale_schemas, volatile_predicates, window_key_aliases,
+    aggregate_order_by, computed_sort_keys, mark_join_fields, negative_zero, not_in_nulls,
+    null_equality, shadowed_columns, stale_schemas, window_key_aliases,
 };
 use crate::{PlanTarget, shortcuts, triggers};
 
@@ -117,7 +117,7 @@ pub(crate) static RULES: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         rule(outer_to_inner::OuterToInner, Node(triggers::outer_join)).for_speed(),
         rule(EliminateOuterJoin::new(), Node(triggers::outer_join)),
         rule(PushDownLimit::new(), node!(Limit)),
-        rule(PushDownFilter::new(), Node(triggers::any_filter)).guard(volatile_predicates::rewrite),
+        rule(PushDownFilter::new(), Node(triggers::any_filter)).guard(negative_zero::rewrite),
         // DataFusion's rule handles the aggregates that ours leaves.
         rule(distinct_to_group_by::RULE, Node(triggers::distinct_call)).for_speed(),
         rule(SingleDistinctToGroupBy::new(), Node(triggers::distinct_call))

@@ -223,6 +223,12 @@ impl OutputFormat {
         matches!(self, Self::Parquet | Self::Arrow)
     }
 
+    /// Whether the format stores a VARIANT as the string that a cast to VARCHAR gives.
+    #[doc(hidden)]
+    pub fn stores_variants_as_strings(self) -> bool {
+        matches!(self, Self::Csv | Self::Tsv | Self::Xlsx)
+    }
+
     /// The schema with which the writer of this format keeps the logical types of the columns.
     #[doc(hidden)]
     pub fn mark_types(self, schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {

@@ -122,6 +122,13 @@ pub fn rewrite(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) 
     let _ = walk_mut(statement, &mut Names { exists, reader_depth: 0 });
 }
 
+/// The query for SHOW with these words, if they are ALL TABLES. It has DuckDB's form in any session.
+pub fn show_all_tables(words: &[Ident]) -> Option<Statement> {
+    let mut statement = Statement::Show(words.to_vec());
+    rewrite(&mut statement, &|_| false);
+    statement.as_query().is_some().then_some(statement)
+}
+
 /// `SET swath.lower_function_names = on`. A column without an alias is named by its text, in which
 /// DuckDB writes the names of functions in lower case.
 pub fn lower_function_names(statement: &mut Statement) {

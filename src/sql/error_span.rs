@@ -28,7 +28,9 @@ pub fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
     let may_have_position =
         matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
     // A data error with a position already points at the source of its value.
-    let is_found = error.kind() == ErrorKind::Data && error.place().is_some();
+    let is_found = error.kind() == ErrorKind::Data
+        && error.place().is_some()
+        && error.written_name().is_none();
     if !may_have_position || is_found || matches!(error.place(), Some(Place::File { .. })) {
         return error;
     }
@@ -42,6 +44,14 @@ pub fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
         line: found.span.start.line,
         column: found.span.start.column,
     };
+    if let (Some(name), Some(Place::Sql { line, column })) = (error.written_name(), error.place()) {
+        let start = Location::new(*line, *column);
+        let found = find_operation(name, start, &tokens).map(place_of);
+        return match found {
+            Some(place) => error.at(place),
+            None => error.without_place(),
+        };
+    }
     if let Some(place) = error.place() {
         let is_valid_position = names.is_empty()
             || tokens.iter().any(|found| {
@@ -63,6 +73,31 @@ pub fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
         }
     }
     error.without_place()
+}
+
+/// The name of an operation that is nearest to `start`, where it or its first operand begins or ends.
+fn find_operation<'t>(
+    name: &str,
+    start: Location,
+    tokens: &'t [TokenWithSpan],
+) -> Option<&'t TokenWithSpan> {
+    let first_word = name.split(' ').next()?;
+    let is_name = |found: &&TokenWithSpan| {
+        let is_cast = name == "CAST"
+            && (found.token == Token::DoubleColon || is_named(&found.token, "TRY_CAST"));
+        is_cast || is_named(&found.token, first_word) || found.token.to_string() == first_word
+    };
+    let (before, after) = tokens.split_at(tokens.partition_point(|found| found.span.start < start));
+    // Only parentheses lie between a prefix and its operand.
+    let prefix = before
+        .iter()
+        .rev()
+        .find(|it| !matches!(it.token, Token::Whitespace(_) | Token::LParen))
+        .filter(is_name);
+    let is_near = |found: &&TokenWithSpan| found.token != Token::SemiColon;
+    let following = after.iter().take_while(is_near).find(is_name);
+    let exact = following.filter(|found| found.span.start == start);
+    exact.or(prefix).or(following).or_else(|| before.iter().rev().take_while(is_near).find(is_name))
 }
 
 /// The explicit casts of a statement, among which a failed cast is looked up.

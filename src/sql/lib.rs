@@ -24,3 +24,4 @@ pub mod parser;
 pub mod statement;
 pub mod types;
 pub mod unsupported;
+pub mod written_operations;

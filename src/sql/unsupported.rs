@@ -5,7 +5,7 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::expr::{AggregateFunction, Cast, TryCast};
@@ -20,6 +20,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_functions::errors::{require_cast, wrong_argument_type};
 use swath_functions::operators;
 use swath_functions::registry::{Property, has_property};
 use swath_plan::inspect::schema_within;
@@ -61,7 +62,7 @@ pub fn check_plan(plan: &LogicalPlan) -> Result<()> {
 }
 
 /// Checks the sizes and offsets that DataFusion accepts but cannot handle.
-fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
+pub(crate) fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
     let type_of = |expr: &LogicalExpr| expr.get_type(schema).ok();
     match expr {
         LogicalExpr::Cast(Cast { field, .. }) | LogicalExpr::TryCast(TryCast { field, .. })
@@ -99,6 +100,9 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
                  to convert a list to a string, use array_to_string",
             ));
         }
+        LogicalExpr::ScalarFunction(call) => {
+            check_open_signature(call.name(), call.args.iter().filter_map(type_of))?;
+        }
         LogicalExpr::WindowFunction(call)
             if call.params.window_frame.units == WindowFrameUnits::Range =>
         {
@@ -119,6 +123,31 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
         _ => {}
     }
     Ok(())
+}
+
+/// Checks the functions whose signatures accept any arguments, and which would fail on their first
+/// row.
+fn check_open_signature(name: &str, mut types: impl Iterator<Item = DataType>) -> Result<()> {
+    match name {
+        "age" => {
+            let timestamp = DataType::Timestamp(TimeUnit::Microsecond, None);
+            types.try_for_each(|given| require_cast(name, &given, &timestamp))
+        }
+        "array_concat" if types.next().is_none() => {
+            let error = Error::sql(format!("`{name}` requires an argument"));
+            Err(error.with_code(ErrorCode::UndefinedFunction))
+        }
+        "to_timestamp_seconds"
+        | "to_timestamp_millis"
+        | "to_timestamp_micros"
+        | "to_timestamp_nanos" => {
+            match types.skip(1).find(|given| !given.is_string() && !given.is_null()) {
+                Some(given) => Err(wrong_argument_type(name, "strings as formats", &given)),
+                None => Ok(()),
+            }
+        }
+        _ => Ok(()),
+    }
 }
 
 /// DataFusion allocates all items of an array or a sketch at once, without a memory reservation.

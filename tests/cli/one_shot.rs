@@ -957,7 +957,7 @@ fn inferred_date_formats_and_commas_are_reported() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.csv").display().to_string();
     for (text, expected, check_code) in [
-        ("d\n01/02/2023\n13/02/2023\n", "`d` is read with the day first", 0),
+        ("d\n01.02.2023\n13.02.2023\n", "`d` is read with the day first", 0),
         ("Smith, John\nDoe, Jane\n", "`Smith, John` was split at the comma", 3),
     ] {
         std::fs::write(&path, text).expect("written");

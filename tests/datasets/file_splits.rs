@@ -13,8 +13,9 @@ use crate::rounds::numbered;
 const SEED_COUNT: u64 = 24;
 
 /// Kinds of CSV columns, each with the values that it draws from, separated by `|`. Most have
-/// values that are ambiguous or have another type without the rest.
-const CSV_COLUMNS: [&str; 26] = [
+/// values that are ambiguous or have another type without the rest. They are those of a writer that
+/// uses decimal points: `mixed_files.rs` has files of several writers.
+const CSV_COLUMNS: [&str; 22] = [
     "1|-20|300|",
     "1|2|2.5|1e3|NA",
     "1|9223372036854775808|-5",
@@ -24,11 +25,8 @@ const CSV_COLUMNS: [&str; 26] = [
     "true|false|",
     "t|f|\\N",
     "1,234|12|1,234,567.50|999",
-    "1,234|2,5|7",
-    "1.234|1.234,50|17",
     "1 250|12 500 000|7",
     "$1,200.50|$3|$0.99|",
-    "1.234,50 €|3 €|0,99 €",
     "(2.25)|3.50|(10)|4",
     "2.25-|3|−4",
     "1.5|#DIV/0!|2|#N/A",
@@ -36,11 +34,20 @@ const CSV_COLUMNS: [&str; 26] = [
     "2024-01-31|2024-02-01 10:30:00|2024-02-01T10:30:00.123",
     "2024-02-01 10:30:00|2024-02-01T10:30:00Z|2024-02-01 10:30:00+02:00",
     "01/02/2024|13/02/2024|03/04/2024",
-    "01/02/2024|02/13/2024|13/02/2024",
     "15 Jan 2024|1 May 2023|3 Dec 2022",
     "10:30:00|23:59:59.5|",
     "plain|a, b|say \"hi\"|two\nlines|\\N|NA",
     "|NA|\\N",
+];
+
+/// The same for a writer that uses decimal commas.
+const COMMA_COLUMNS: [&str; 6] = [
+    "1|-20|300|",
+    "1,234|2,5|7",
+    "1.234|1.234,50|17",
+    "1.234,50 €|3 €|0,99 €",
+    "1 250|12 500 000|7",
+    "01/02/2024|13/02/2024|03/04/2024",
 ];
 
 /// The same for JSON. An empty value represents a missing key.
@@ -194,7 +201,9 @@ fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
 #[test]
 fn csv_rows_give_the_same_table_however_they_are_stored() {
     // Delimiters are not mixed, because they are evidence for the meaning of `1,234`.
-    check(&CSV_COLUMNS, &[[Format::Csv; 2], [Format::Tsv; 2]]);
+    for columns in [&CSV_COLUMNS[..], &COMMA_COLUMNS] {
+        check(columns, &[[Format::Csv; 2], [Format::Tsv; 2]]);
+    }
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn first_lines_and_comments() {
     check(&[
         ("# a/k,n/#A0,1/# b/#0A,2/c,3/", "k,n/\"#A0\",1/\"#0A\",2/c,3", "skipped comment lines"),
         ("#A0,1/#0A,2/c,3/", "column1,column2/\"#A0\",1/\"#0A\",2/c,3", ""),
-        ("\"n\" \"k\"/\"1\" 5 \"a\"/\"2\" 6 \"b\"/", "column1,n,k/1,5,a/2,6,b", "no name"),
+        ("\"n\" \"k\"/\"1\" 5 \"a\"/\"2\" 6 \"b\"/", "column1,n,k/1,5,a/2,6,b", ""),
         ("Ash,1620/Elm,940/Oak,80/", "column1,column2/Ash,1620/Elm,940/Oak,80", ""),
         ("k,2020/a,940/b,80/", "k,2020/a,940/b,80", "header => false"),
         ("a,2019,2020/b,2001,2005/", "column1,column2,column3/a,2019,2020/b,2001,2005", "true"),
@@ -136,7 +136,7 @@ fn no_single_cell_decides_on_the_header() {
         check(&[(text, text, note)]);
     }
     check(&[
-        (",0,1/0,0.5,0.25/1,1.5,2.5/", "column1,0,1/0,0.5,0.25/1,1.5,2.5", "no name"),
+        (",0,1/0,0.5,0.25/1,1.5,2.5/", "column1,0,1/0,0.5,0.25/1,1.5,2.5", "header => false"),
         ("1,2,3/2,2,1/3,1,2/", "column1,column2,column3/1,2,3/2,2,1/3,1,2", ""),
         ("1,2,3/4,5,6/7,8,9/", "column1,column2,column3/1,2,3/4,5,6/7,8,9", ""),
         (

@@ -146,7 +146,8 @@ fn small_partitions_keep_their_rows_and_get_no_note_but_for_a_true_total() {
         write(100, "a,12101\nb,34252\nTotal,46353\n");
         write(101, "a,12101\nb,34252\nAll,46353\n");
         let (count, notes) = query(&engine, &sql);
-        assert_eq!((count.as_str(), notes.len()), ("305", 2), "{notes:?}");
+        assert_eq!((count.as_str(), notes.len()), ("305", 1), "{notes:?}");
+        assert!(notes[0].contains("kept 1 such row in 1 file, and skipped 1 proven"), "{notes:?}");
     }
 }
 

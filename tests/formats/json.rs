@@ -75,10 +75,13 @@ fn a_provisional_layout_gives_the_outcome_of_a_complete_inspection() {
     for late_row in late_rows {
         std::fs::write(&path, rows_ending_with(late_row)).expect("written");
         for query in some_of(queries) {
-            // Both calls have an option, because hints depend on that.
-            let [inspected, sampled] = ["sample_size => -1", "max_line_size => 1000000"]
-                .map(|option| query.replace("{}", &format!("read_json('{path}', {option})")));
-            assert_eq!(outcome(&sampled), outcome(&inspected), "{query} with {late_row}");
+            // Both calls have an option, which hints repeat.
+            let [inspected, sampled] =
+                ["sample_size => -1", "max_line_size => 1000000"].map(|option| {
+                    let sql = query.replace("{}", &format!("read_json('{path}', {option})"));
+                    outcome(&sql).replace(option, "option")
+                });
+            assert_eq!(sampled, inspected, "{query} with {late_row}");
         }
     }
 }

@@ -75,7 +75,7 @@ fn notes_name_the_notation_or_the_option() {
     testdata/notation/zones/b.csv: `at` has the UTC offset +02:00; its timestamps were converted to UTC
     `at` has values with and without a time zone; those without are in the session time zone
     `at` is TIMESTAMP in testdata/notation/zones/a.csv and TIMESTAMPTZ in testdata/notation/zones/b.csv: read as TIMESTAMPTZ
-    `price` is read as VARCHAR because the files use different decimal separators; read the files separately
+    `price` is read as DOUBLE with decimal commas, as in '1,5'
     ");
 }
 

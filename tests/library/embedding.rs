@@ -49,12 +49,9 @@ fn notes_say_what_was_guessed() {
     all.extend(answer.notes().iter().map(|note| format!("{}: {note}", note.kind.name())));
     insta::assert_snapshot!(all.join("\n"), @"
     missing_column: `c` missing in 1 of 2 files; filled with NULL
-    widened: `v` is BIGINT in testdata/traps/widen/a.csv and DOUBLE in testdata/traps/widen/b.csv: read as VARCHAR
     encoding: testdata/traps/latin1.csv: not valid UTF-8; guessed the encoding windows-1252
     dialect: testdata/traps/preamble.csv: skipped 2 lines before the header
     renamed: testdata/traps/duplicate.csv: column 2 has the duplicate name `a`; renamed it to `a_1`
-    date_order: `d1` is read with the day first: no other order matches its dates
-    date_order: `d2` is read with the month first: no other order matches its dates
     date_order: `d3` contains dates whose day and month order is ambiguous and is read as VARCHAR; to set the order: dateformat => '%d/%m/%Y' or dateformat => '%m/%d/%Y'
     null_word: 'NA' is NULL only in columns that are not VARCHAR, and stays a string in `y`; to read it as NULL everywhere: nullstr => 'NA'
     null_word: treated 'NA' and similar values as NULL (1 time, first at testdata/traps/na.csv, `x`)

@@ -15,3 +15,4 @@ mod shorthands;
 mod spellings;
 mod stored_logical_types;
 mod time_zones;
+mod type_errors;

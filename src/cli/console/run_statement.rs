@@ -534,6 +534,7 @@ impl StatementRunner<'_> {
             if let Some(last_result) = self.last_result {
                 last_result.borrow_mut().push(&batch);
             }
+            let batch = answer.to_stored(batch, format)?;
             if let Err(failure) = writer.write(&batch).map_err(write_failure) {
                 if let Failure::Error(error) = &failure {
                     answer.end_after(error);

@@ -36,6 +36,7 @@ use swath_formats::compression::Compression;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::OnError;
 use swath_formats::csv::split::SplitBoundaries;
+use swath_formats::file_notation::FileReading;
 use swath_formats::file_source::{FilePlan, RowSource, merge_projections, visit_exprs};
 use swath_formats::parquet::{ParquetReaderFactory, TableView};
 use swath_formats::{FileLayout, Found, InputFormat, Wanted};
@@ -126,6 +127,7 @@ struct ColumnDescriptor {
     source_name: Option<String>,
     text_of: Option<String>,
     conversion: Conversion,
+    file_readings: Vec<FileReading>,
     order: DateOrder,
     guessed: bool,
     null_words: Option<Vec<String>>,
@@ -145,6 +147,7 @@ impl ColumnDescriptor {
             source_name: spec.source_name.clone(),
             text_of: spec.text_of.clone(),
             conversion: spec.conversion.clone(),
+            file_readings: spec.file_readings.to_vec(),
             order: spec.order,
             guessed: spec.guessed,
             null_words: spec.null_words.as_ref().map(|words| words.to_vec()),
@@ -163,6 +166,7 @@ impl ColumnDescriptor {
             source_name: self.source_name.clone(),
             text_of: self.text_of.clone(),
             conversion: self.conversion.clone(),
+            file_readings: self.file_readings.as_slice().into(),
             order: self.order,
             guessed: self.guessed,
             null_words: self.null_words.clone().map(Into::into),

@@ -8,6 +8,7 @@
 
 mod code;
 mod from_datafusion;
+mod read_hint;
 
 use std::fmt;
 use std::path::Path;
@@ -19,6 +20,7 @@ use regex::{NoExpand, Regex};
 use serde::{Deserialize, Serialize};
 
 pub use self::code::ErrorCode;
+pub use self::read_hint::{ReadCall, ReadHint, Suits};
 use super::secrets::mask_url_secrets;
 
 /// The result of every fallible operation in swath.
@@ -146,6 +148,16 @@ pub enum Detail {
     WiderType(String, String),
     /// This column has nanoseconds, after a Parquet file was begun in microseconds.
     LateNanoseconds(String),
+    /// A text file of this dataset may have an encoding or an escape that its sample did not show.
+    UnprovenDialect(u64),
+    /// TRY_CAST has met a valid timestamp that does not fit in nanoseconds.
+    FarTryCast,
+    /// The message is DataFusion's or Arrow's.
+    FromDataFusion,
+    /// This function or operator of a plan does not accept its operands.
+    RejectedBy(String),
+    /// The function or operator of the statement that has failed, near the position of the error.
+    WrittenName(String),
 }
 
 /// The delimiters of an error that is encoded as a token; see [`Error::to_token`].
@@ -170,6 +182,9 @@ struct Inner {
     code: Option<ErrorCode>,
     #[serde(default)]
     details: Vec<Detail>,
+    /// Each with its position among `hints`.
+    #[serde(default)]
+    read_hints: Vec<(usize, ReadHint)>,
 }
 
 impl Error {
@@ -258,6 +273,7 @@ impl Error {
             is_transient: false,
             code: None,
             details: Vec::new(),
+            read_hints: Vec::new(),
         }))
     }
 
@@ -366,6 +382,44 @@ impl Error {
         })
     }
 
+    /// See [`Detail::RejectedBy`].
+    #[doc(hidden)]
+    pub fn rejecting_operation(&self) -> Option<&str> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::RejectedBy(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
+    /// See [`Detail::WrittenName`].
+    #[doc(hidden)]
+    pub fn written_name(&self) -> Option<&str> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::WrittenName(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
+    /// Whether an operation that does not accept its operands may be the cause.
+    #[doc(hidden)]
+    pub fn may_be_about_operands(&self) -> bool {
+        let is_about_name =
+            self.code() == ErrorCode::UndefinedFunction && self.subjects().next().is_some();
+        let has_code =
+            matches!(self.code(), ErrorCode::DatatypeMismatch | ErrorCode::UndefinedFunction);
+        (has_code && !is_about_name || self.has_detail(&Detail::FromDataFusion))
+            && !matches!(self.place(), Some(Place::File { .. }))
+    }
+
+    /// The dataset of a [`Detail::UnprovenDialect`].
+    #[doc(hidden)]
+    pub fn unproven_dialect(&self) -> Option<u64> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::UnprovenDialect(dataset) => Some(*dataset),
+            _ => None,
+        })
+    }
+
     /// The string that a cast or a check has rejected.
     #[doc(hidden)]
     pub fn invalid_value(&self) -> Option<&str> {
@@ -399,6 +453,7 @@ impl Error {
     pub fn reworded(mut self, message: String, hint: impl Fn(&str) -> String) -> Self {
         self.inner_mut().message = mask_url_secrets(message);
         self.inner_mut().hints.iter_mut().for_each(|text| *text = hint(text));
+        self.inner_mut().read_hints.clear();
         self
     }
 
@@ -429,6 +484,7 @@ impl Error {
     #[doc(hidden)]
     pub fn without_hints(mut self) -> Self {
         self.inner_mut().hints.clear();
+        self.inner_mut().read_hints.clear();
         self
     }
 

@@ -8,8 +8,10 @@ use super::{NoteKind, Notes};
 #[derive(Debug, Clone, Copy)]
 pub enum Difference {
     AngleBracketEscape,
+    CoarseTimestamps,
     ColumnNumbers,
     DecimalPrecision,
+    JoinOrder,
     ListDistance,
     ListaggSeparator,
     NaturalCrossJoin,
@@ -30,6 +32,14 @@ impl Difference {
             Self::AngleBracketEscape => {
                 "`\\<` and `\\>` match the characters < and >, which need no backslash; for a word \
                  boundary, write \\b"
+            }
+            Self::CoarseTimestamps => {
+                "TRY_CAST to TIMESTAMPTZ keeps only microseconds here, because a value is outside \
+                 the years 1677 to 2262; to ask for that, write TIMESTAMPTZ(6)"
+            }
+            Self::JoinOrder => {
+                "a window without ORDER BY takes the rows of a join, IN or EXISTS in no particular \
+                 order; add ORDER BY, or compute it in a subquery before the join"
             }
             Self::ColumnNumbers => {
                 "`column1` is the first column of a file without a header, and in DuckDB the \

@@ -3,14 +3,16 @@
 //! Invariant: following a hint changes only the rows of files that have that hint.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::panic::Location;
 
 use serde::{Deserialize, Serialize};
 
-use super::{NoteKind, NoteTag};
+use super::{NoteKind, NoteTag, TotalRows};
 use crate::units::quote_literal;
 
 /// A note that inspecting a file produced. It is cached with the file's layout.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FileNote {
     pub kind: NoteKind,
     /// The finding, without the hints. It may start with the name of the file and a colon.
@@ -23,10 +25,16 @@ pub struct FileNote {
     pub is_detached: bool,
     /// If the finding may be a coincidence: one of `2^chance_bits` ordinary files has it too.
     pub chance_bits: Option<u8>,
+    /// What is put before the message in place of the file's name, such as a sheet.
+    pub name: Option<String>,
+    /// The rows that it is about, if they are totals.
+    pub totals: Option<TotalRows>,
+    /// Stands for the place in the code that made the note. Notes from one place are similar.
+    pub origin: u64,
 }
 
 /// What the user can do about a finding. At least one of the options and the filter is set.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hint {
     /// Such as `to skip it`.
     pub purpose: String,
@@ -39,6 +47,7 @@ pub struct Hint {
 }
 
 impl FileNote {
+    #[track_caller]
     pub fn new(kind: NoteKind, message: String) -> Self {
         FileNote {
             kind,
@@ -48,11 +57,20 @@ impl FileNote {
             hints: Vec::new(),
             is_detached: false,
             chance_bits: None,
+            name: None,
+            totals: None,
+            origin: BuildHasherDefault::<DefaultHasher>::default().hash_one(Location::caller()),
         }
     }
 
+    #[track_caller]
     pub fn tagged(kind: NoteKind, tag: NoteTag, message: String) -> Self {
         FileNote { tag: Some(tag), ..FileNote::new(kind, message) }
+    }
+
+    /// Names the file, archive or sheet that the message is about.
+    pub fn named(self, name: impl Into<String>) -> Self {
+        FileNote { name: Some(name.into()), is_detached: true, ..self }
     }
 
     /// Limits the note to statements that use one of these columns.
@@ -87,12 +105,14 @@ impl FileNote {
         self.format_with(file, Hint::format_for_all)
     }
 
+    pub(super) fn format_finding(&self, file: &str) -> String {
+        let name = self.name.as_deref().unwrap_or(file);
+        if self.is_detached { format!("{name}: {}", self.message) } else { self.message.clone() }
+    }
+
     pub(super) fn format_with(&self, file: &str, format: impl Fn(&Hint) -> String) -> String {
-        let start = match self.is_detached {
-            true => format!("{file}: {}", self.message),
-            false => self.message.clone(),
-        };
-        self.hints.iter().fold(start, |text, hint| format!("{text}; {}", format(hint)))
+        let finding = self.format_finding(file);
+        self.hints.iter().fold(finding, |text, hint| format!("{text}; {}", format(hint)))
     }
 }
 
@@ -117,23 +137,17 @@ impl Hint {
         };
         format!("{}, read this file separately: FROM {read}", self.purpose)
     }
-
-    /// The hint as one condition that applies each filter to its own file, which comes first.
-    pub(super) fn format_filters(&self, filters: &[(&str, &str)]) -> String {
-        let mut files = BTreeMap::<&str, Vec<String>>::new();
-        for &(file, filter) in filters {
-            files.entry(filter).or_default().push(quote_literal(file));
-        }
-        let conditions = files.iter().map(|(filter, files)| match &files[..] {
-            [file] => format!("(filename <> {file} OR {filter})"),
-            _ => format!("(filename NOT IN ({}) OR {filter})", files.join(", ")),
-        });
-        format!("{}: WHERE {}", self.purpose, Vec::from_iter(conditions).join(" AND "))
-    }
 }
 
-/// Splits `dir/a.csv: finding`. The notes of other processes have nothing else that names the file.
-pub(super) fn split_file_name(message: &str) -> Option<(&str, &str)> {
-    let (name, finding) = message.split_once(": ")?;
-    (name.contains(['.', '/']) && !name.contains(['`', ';'])).then_some((name, finding))
+/// One condition that applies each filter to its own file, which comes first.
+pub(super) fn format_filters(filters: &[(&str, &str)]) -> String {
+    let mut files = BTreeMap::<&str, Vec<String>>::new();
+    for &(file, filter) in filters {
+        files.entry(filter).or_default().push(quote_literal(file));
+    }
+    let conditions = files.iter().map(|(filter, files)| match &files[..] {
+        [file] => format!("(filename <> {file} OR {filter})"),
+        _ => format!("(filename NOT IN ({}) OR {filter})", files.join(", ")),
+    });
+    Vec::from_iter(conditions).join(" AND ")
 }

@@ -11,6 +11,7 @@ mod file_note;
 mod relevance;
 mod similar;
 mod tally;
+mod totals;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -28,6 +29,7 @@ use self::relevance::NoteList;
 pub use self::relevance::ScopedNote;
 pub use self::similar::{DatasetFiles, RowsNote};
 use self::tally::{Tallies, Tally};
+pub use self::totals::{SKIPPED_SUBTOTALS, TotalLabels, TotalRows};
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -147,7 +149,7 @@ impl fmt::Display for Note {
 }
 
 /// A fact about a note that other code acts on, so that nothing has to parse the message.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NoteTag {
     /// A column that looks numeric or temporal was read as VARCHAR.
     ReadAsString,
@@ -228,9 +230,9 @@ pub(crate) type InputOrder = (String, u64, u64);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Record {
     /// A note.
-    Note(NoteKind, String),
-    /// A repeated event: its subject, and the position of its first occurrence.
-    Tally(NoteKind, String, String),
+    Note(Box<FileNote>),
+    /// A repeated event: its file, its description, and the position of its first occurrence.
+    Tally(NoteKind, String, String, String),
     /// One of the scan counters.
     Read(Quantity),
 }
@@ -281,6 +283,12 @@ impl Notes {
         self.shared.notes.lock().datasets.insert(self.dataset, files);
     }
 
+    /// The number of files of this handle's dataset, once it is described.
+    #[doc(hidden)]
+    pub fn file_count(&self) -> Option<usize> {
+        self.shared.notes.lock().datasets.get(&self.dataset).map(|files| files.count)
+    }
+
     /// Hides the notes of this handle's dataset that are only about other columns than these.
     #[doc(hidden)]
     pub fn use_columns<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
@@ -310,12 +318,14 @@ impl Notes {
     }
 
     /// Adds a note once.
+    #[track_caller]
     pub fn add(&self, kind: NoteKind, message: impl Into<String>) {
         self.add_file_note(&FileNote::new(kind, message.into()));
     }
 
     /// Adds a note once, with a tag by which [`Notes::tagged`] finds it.
     #[doc(hidden)]
+    #[track_caller]
     pub fn add_tagged(&self, kind: NoteKind, tag: NoteTag, message: impl Into<String>) {
         self.add_file_note(&FileNote::tagged(kind, tag, message.into()));
     }
@@ -345,6 +355,19 @@ impl Notes {
         self.tally_in_order(kind, subject, count, None, first);
     }
 
+    /// Like [`Notes::tally`], but counts for each file.
+    #[doc(hidden)]
+    pub fn tally_in_file(
+        &self,
+        kind: NoteKind,
+        file: &str,
+        event: &str,
+        count: u64,
+        first: impl FnOnce() -> String,
+    ) {
+        self.shared.tallies.lock().add(self, kind, (file, event), count, None, first);
+    }
+
     /// Like [`Notes::tally`], but keeps the earliest position, whichever task reports first.
     #[doc(hidden)]
     pub fn tally_in_order(
@@ -355,7 +378,7 @@ impl Notes {
         order: Option<InputOrder>,
         first: impl FnOnce() -> String,
     ) {
-        self.shared.tallies.lock().add(self, kind, subject, count, order, first);
+        self.shared.tallies.lock().add(self, kind, ("", subject), count, order, first);
     }
 
     #[doc(hidden)]
@@ -387,13 +410,14 @@ impl Notes {
         let notes = std::mem::take(&mut *part.shared.notes.lock());
         self.shared.notes.lock().absorb(notes, self.dataset);
         let tallies = std::mem::take(&mut *part.shared.tallies.lock());
-        for (kind, subject, Tally { mut count, first, order, datasets, .. }) in
+        for (kind, file, event, Tally { mut count, first, order, datasets, .. }) in
             tallies.into_entries()
         {
             for dataset in datasets {
                 let notes = Notes { dataset: dataset.or(self.dataset), ..self.clone() };
                 let count = std::mem::take(&mut count);
-                notes.tally_in_order(kind, &subject, count, order.clone(), || first.clone());
+                let mut tallies = self.shared.tallies.lock();
+                tallies.add(&notes, kind, (&file, &event), count, order.clone(), || first.clone());
             }
         }
         self.absorb_counts(part);
@@ -420,12 +444,12 @@ impl Notes {
 
     /// All notes and counts in a form that [`Notes::take_over`] accepts in another process.
     pub fn records(&self) -> Vec<(Record, u64)> {
-        let notes = self.shared.notes.lock().relevant(false, None).into_iter().map(|it| it.note);
+        let notes = self.shared.notes.lock().portable().into_iter();
         let tallies = self.shared.tallies.lock().clone();
-        let notes = notes.map(|note| (Record::Note(note.kind, note.message), 1));
-        let tallies = tallies
-            .into_entries()
-            .map(|(kind, subject, tally)| (Record::Tally(kind, subject, tally.first), tally.count));
+        let notes = notes.map(|note| (Record::Note(Box::new(note)), 1));
+        let tallies = tallies.into_entries().map(|(kind, file, event, tally)| {
+            (Record::Tally(kind, file, event, tally.first), tally.count)
+        });
         let read = Quantity::ALL.into_iter().map(|quantity| {
             (Record::Read(quantity), quantity.counter(self.counts()).load(Ordering::Relaxed))
         });
@@ -435,8 +459,10 @@ impl Notes {
     /// Adds a record from a part of the statement that ran in another process.
     pub fn take_over(&self, record: Record, count: u64) {
         match record {
-            Record::Note(kind, message) => self.add(kind, message),
-            Record::Tally(kind, subject, first) => self.tally(kind, &subject, count, || first),
+            Record::Note(note) => self.add_file_note(&note),
+            Record::Tally(kind, file, event, first) => {
+                self.tally_in_file(kind, &file, &event, count, || first)
+            }
             Record::Read(quantity) => Counts::bump(quantity.counter(self.counts()), count),
         }
     }
@@ -476,8 +502,9 @@ impl Notes {
     }
 
     fn collect(&self, merges: bool) -> Vec<ScopedNote> {
-        let mut list = self.shared.notes.lock().relevant(merges, None);
-        list.extend(self.shared.tallies.lock().list());
+        let mut tallies = self.shared.tallies.lock().clone();
+        let mut list = self.shared.notes.lock().relevant_beside(&mut tallies, merges, None);
+        list.extend(tallies.list());
         list
     }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::file_note::split_file_name;
+use super::tally::Tallies;
 use super::{DatasetFiles, FileNote, Note, NoteKind, NoteTag, similar};
 
 /// What a note is about.
@@ -69,10 +69,9 @@ impl NoteList {
         if let Some(file) = &file {
             note.detach(file);
         }
-        let mut name = file.clone().filter(|_| note.is_detached);
-        if !note.is_detached {
-            name = split_file_name(&note.message).map(|(name, _)| name.into());
-            name.iter().for_each(|name| note.detach(name));
+        let mut name = note.name.take().map(Arc::from);
+        if note.is_detached && name.is_none() {
+            name.clone_from(&file);
         }
         self.insert(note, Subject { dataset, file, name, order: self.added_count });
         self.added_count += 1;
@@ -140,8 +139,28 @@ impl NoteList {
         }
     }
 
+    /// The notes that another process can add to its own.
+    pub(super) fn portable(&self) -> BTreeSet<FileNote> {
+        let used = self.iter().filter(|(note, subject)| self.is_used(note, subject));
+        used.map(|(note, subject)| FileNote {
+            name: subject.name.as_deref().map(String::from),
+            ..note.clone()
+        })
+        .collect()
+    }
+
     /// The notes about something that the statement may use: all, or those with a tag.
     pub(super) fn relevant(&self, merges: bool, tag: Option<&NoteTag>) -> Vec<ScopedNote> {
+        self.relevant_beside(&mut Tallies::default(), merges, tag)
+    }
+
+    /// The same. It takes the skipped totals from the tallies, if a note counts them.
+    pub(super) fn relevant_beside(
+        &self,
+        tallies: &mut Tallies,
+        merges: bool,
+        tag: Option<&NoteTag>,
+    ) -> Vec<ScopedNote> {
         let tagged = self.iter().filter(|(note, _)| tag.is_none() || note.tag.as_ref() == tag);
         let mut used = Vec::from_iter(tagged.filter(|(note, it)| self.is_used(note, it)));
         used.sort_by_key(|(_, subject)| subject.order);
@@ -168,7 +187,7 @@ impl NoteList {
             }
         }
         drop(positions);
-        similar::finish(distinct, &self.datasets, merges)
+        similar::finish(distinct, &self.datasets, merges, tallies)
     }
 
     fn is_used(&self, note: &FileNote, subject: &Subject) -> bool {

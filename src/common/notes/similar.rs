@@ -5,19 +5,21 @@ use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::file_note::format_filters;
 use super::relevance::Occurrence;
-use super::{FileNote, Hint, Note, NoteKind, NoteTag, ScopedNote};
+use super::tally::Tallies;
+use super::{FileNote, Hint, Note, NoteKind, NoteTag, ScopedNote, totals};
 use crate::units::format_counted;
 
 /// If up to this many files have similar notes, all are shown.
 pub(super) const SHOWN_MAX: usize = 3;
 /// A filter names at most this many files.
-const FILTERED_FILES_MAX: usize = 10;
+pub(super) const FILTERED_FILES_MAX: usize = 10;
 /// A finding must be this many times as frequent as chance would make it.
 const CHANCE_FACTOR_MIN: f64 = 100.0;
 
 /// What a note says about some rows of a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RowsNote {
     SkippedTitle,
     SkippedUnits,
@@ -45,38 +47,24 @@ struct Topic<'a> {
     kind: NoteKind,
     tag: Option<&'a NoteTag>,
     columns: &'a [String],
-    pattern: String,
+    origin: Option<u64>,
 }
 
 impl<'a> Topic<'a> {
     fn new(found: &Occurrence<'a>) -> Option<Self> {
-        let FileNote { kind, message, tag, columns, .. } = found.note;
+        let FileNote { kind, origin, tag, columns, .. } = found.note;
         let is_about_file = !found.name().is_empty() && NoteKind::WARNINGS.contains(kind);
         is_about_file.then(|| Topic {
             dataset: found.subject.dataset,
             kind: *kind,
             tag: tag.as_ref(),
             columns,
-            pattern: match tag {
-                Some(NoteTag::Rows(_)) => String::new(),
-                _ => strip_particulars(message),
+            origin: match tag {
+                Some(NoteTag::Rows(_)) => None,
+                _ => Some(*origin),
             },
         })
     }
-}
-
-/// The words of a message, without its numbers and what it quotes.
-fn strip_particulars(message: &str) -> String {
-    let mut quote = None;
-    let is_wording = |c: &char| {
-        match quote {
-            None if matches!(*c, '\'' | '`' | '"') => quote = Some(*c),
-            Some(open) if open == *c => quote = None,
-            _ => {}
-        }
-        quote.is_none() && c.is_alphabetic()
-    };
-    message.chars().filter(is_wording).collect()
 }
 
 /// The finished notes, in the order in which they arose. With `merges`, the first of many similar
@@ -85,6 +73,7 @@ pub(super) fn finish(
     occurrences: Vec<Occurrence<'_>>,
     datasets: &HashMap<Option<u64>, DatasetFiles>,
     merges: bool,
+    tallies: &mut Tallies,
 ) -> Vec<ScopedNote> {
     let (mut groups, mut positions) = (Vec::<Vec<Occurrence<'_>>>::new(), HashMap::new());
     for found in occurrences {
@@ -93,10 +82,13 @@ pub(super) fn finish(
         groups.resize_with(next.max(idx + 1), Vec::new);
         groups[idx].push(found);
     }
-    let mut notes = Vec::new();
-    for mut group in groups {
+    for group in &mut groups {
+        let files = datasets.get(&group[0].subject.dataset);
+        drop_coincidences(group, files.map_or(1, |it| it.count));
+    }
+    let mut notes = if merges { totals::merge(&mut groups, datasets, tallies) } else { Vec::new() };
+    for mut group in groups.into_iter().filter(|group| !group.is_empty()) {
         let files = datasets.get(&group[0].subject.dataset).copied();
-        drop_coincidences(&mut group, files.map_or(1, |it| it.count));
         let names: HashSet<&str> = group.iter().map(Occurrence::name).collect();
         let hints = HintScope::new(&group, files);
         if merges && names.len() > SHOWN_MAX {
@@ -172,11 +164,14 @@ impl<'a> HintScope<'a> {
         if hint.filter.is_none() || self.files.is_some_and(|files| files.hides_filename) {
             return hint.format_separate_read(file);
         }
-        let covered = if notes.len() > FILTERED_FILES_MAX { &notes[..1] } else { notes };
-        let filters = covered.iter().filter_map(|found| {
+        let filters = notes.iter().map(|found| {
             found.file().zip(found.note.hints.iter().find_map(|it| it.filter.as_deref()))
         });
-        hint.format_filters(&Vec::from_iter(filters))
+        // A filter for some of the files would leave a result that is still wrong.
+        match filters.collect::<Option<Vec<_>>>().filter(|all| all.len() <= FILTERED_FILES_MAX) {
+            Some(filters) => format!("{}: WHERE {}", hint.purpose, format_filters(&filters)),
+            None => hint.format_separate_read(file),
+        }
     }
 }
 
@@ -208,7 +203,7 @@ mod tests {
             (1, 1, filter, "fix: WHERE n > 0"),
             (2, 1, filter, "fix: WHERE (filename <> '0.csv' OR n > 0)"),
             (9, 4, filter, "(filename NOT IN ('0.csv', '1.csv', '2.csv', '3.csv') OR n > 0)"),
-            (99, 50, filter, "(filename <> '0.csv' OR n > 0) (and 49 similar"),
+            (99, 50, filter, "separately: FROM '0.csv' WHERE n > 0 (and 49 similar"),
         ] {
             let messages = list(count, noted_count, adapt);
             assert!(matches!(&messages[..], [only] if only.contains(expected)), "{messages:?}");

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::file_note::split_file_name;
 use super::similar::SHOWN_MAX;
 use super::{InputOrder, Note, NoteKind, Notes, ScopedNote};
 use crate::units::format_counted;
@@ -35,16 +34,26 @@ impl Tallies {
         self.0.is_empty()
     }
 
+    /// Removes an event that only one dataset has, and returns its count.
+    pub(super) fn take(&mut self, kind: NoteKind, event: &str, dataset: Option<u64>) -> u64 {
+        let key = (kind, event.to_string());
+        let is_own = |tally: &Tally| tally.datasets.iter().all(|it| *it == dataset || it.is_none());
+        if !self.0.get(&key).is_some_and(|files| files.values().all(is_own)) {
+            return 0;
+        }
+        self.0.remove(&key).into_iter().flatten().map(|(_, tally)| tally.count).sum()
+    }
+
+    /// `name` is that of the file, or empty.
     pub(super) fn add(
         &mut self,
         handle: &Notes,
         kind: NoteKind,
-        subject: &str,
+        (mut name, event): (&str, &str),
         count: u64,
         order: Option<InputOrder>,
         first: impl FnOnce() -> String,
     ) {
-        let (mut name, event) = split_file_name(subject).unwrap_or(("", subject));
         let files = self.0.entry((kind, event.to_string())).or_default();
         // `check` has notes of its own, and lists every file.
         let keeps_all = handle.dataset.is_none() && handle.file.is_some();
@@ -64,10 +73,10 @@ impl Tallies {
         }
     }
 
-    /// Each tally, with the subject under which it can be added to other notes.
-    pub(super) fn into_entries(self) -> impl Iterator<Item = (NoteKind, String, Tally)> {
+    /// Each tally, with the name of its file and its event.
+    pub(super) fn into_entries(self) -> impl Iterator<Item = (NoteKind, String, String, Tally)> {
         self.0.into_iter().flat_map(|((kind, event), files)| {
-            files.into_iter().map(move |(name, tally)| (kind, join(&name, &event), tally))
+            files.into_iter().map(move |(name, tally)| (kind, name, event.clone(), tally))
         })
     }
 
@@ -129,9 +138,9 @@ mod tests {
         for step in [1, 37, 99] {
             let (part, notes) = (Notes::default(), Notes::default());
             for idx in 1..=200 {
-                let subject = format!("{:02}.csv: padded", idx * step % 100);
+                let file = format!("{:02}.csv", idx * step % 100);
                 let target = if idx % 3 == 0 { &part } else { &notes };
-                target.tally(NoteKind::Padded, &subject, 1, || "line 2".into());
+                target.tally_in_file(NoteKind::Padded, &file, "padded", 1, || "line 2".into());
             }
             assert_eq!(part.records().len(), SHOWN_MAX + 1);
             part.records().into_iter().for_each(|(record, count)| notes.take_over(record, count));

@@ -20,6 +20,7 @@ const TYPED_POOLS_MAX: usize = 256;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct PoolKey {
     reading: Digest,
+    notations: Digest,
     types: Digest,
 }
 
@@ -48,7 +49,9 @@ impl PoolKey {
             }
             _ => None,
         });
-        PoolKey { reading, types: digest(&Vec::from_iter(types)) }
+        let notations = (0..layout.columns.len()).map(|position| layout.notation_key(position));
+        let notations = digest(&Vec::from_iter(notations));
+        PoolKey { reading, notations, types: digest(&Vec::from_iter(types)) }
     }
 }
 

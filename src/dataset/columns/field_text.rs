@@ -82,6 +82,7 @@ impl TextField {
 pub fn has_notation(spec: &ColumnSpec) -> bool {
     let notation = &spec.notation;
     match spec.data_type.is_numeric() {
+        _ if !spec.file_readings.is_empty() => true,
         true => {
             spec.conversion.number.is_some()
                 || notation.decimal != b'.'

@@ -94,8 +94,7 @@ impl Dataset {
         };
         self.files_to_search(column).find_map(|file| {
             let layout = file.layout.as_ref().ok().filter(|_| commit_point.check().is_ok())?;
-            let batches =
-                layout.format.reader().open(&file.source, layout, FilePart::default(), &request);
+            let batches = layout.open(&file.source, FilePart::default(), &request);
             let batches = batches.ok()?.map_while(Result::ok);
             let mut batches = batches.take_while(|_| commit_point.check().is_ok());
             batches.any(has_text).then(|| {
@@ -196,6 +195,6 @@ fn search_file(
         });
         values.find(|value| is_wanted(&value.text))
     };
-    let batches = layout.format.reader().open(file, &layout, FilePart::default(), &request).ok()?;
+    let batches = layout.open(file, FilePart::default(), &request).ok()?;
     batches.map_while(Result::ok).find_map(|_| rejected()).or_else(rejected)
 }

@@ -50,6 +50,7 @@ impl Dataset {
         let values = vec![Arc::default(); files.len()];
         let partitions = Partitions { values, ..Partitions::default() };
         Ok(Dataset {
+            mismatches: Default::default(),
             id,
             files,
             skipped: Vec::new(),

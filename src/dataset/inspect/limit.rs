@@ -88,7 +88,7 @@ fn count_rows(file: &DatasetFile, request: &Arc<ReadRequest>, count_max: usize) 
     if let Some(parquet) = layout.parquet() {
         return usize::try_from(parquet.row_count(&file.source).ok()?).ok();
     }
-    let batches = layout.format.reader().open(&file.source, layout, FilePart::default(), request);
+    let batches = layout.open(&file.source, FilePart::default(), request);
     let mut count = 0;
     for batch in batches.ok()?.map_while(Result::ok) {
         count += batch.num_rows();

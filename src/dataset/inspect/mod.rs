@@ -41,6 +41,7 @@ use super::columns::null_columns::untype_null_columns;
 use super::options::ReadOptions;
 use super::partitions::hive_partitions::{KeyTyping, Partitions};
 use super::partitions::stored_keys::take_stored_keys;
+use super::schema_merge::TypeMismatches;
 use super::snapshot::Snapshot;
 use super::snapshot::duplicates::report_duplicates;
 use super::{
@@ -114,7 +115,8 @@ impl Dataset {
         }
         typed?;
         let entries = load_cache_entries(files, &layouts, request);
-        let mut columns = merge_columns(&readable, &entries, &partitions, &options, request)?;
+        let mismatches = collect_mismatches(&entries, request);
+        let mut columns = merge_columns(&readable, &mismatches, &partitions, &options, request)?;
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
@@ -165,6 +167,7 @@ impl Dataset {
             files,
             skipped: snapshot.skipped,
             columns,
+            mismatches,
             partitions,
             schema,
             options,
@@ -184,22 +187,29 @@ impl Dataset {
     }
 }
 
-/// Merges the columns of the files, widened for the type mismatches that earlier scans found.
+/// The values that did not fit their types in earlier scans.
+fn collect_mismatches(entries: &[Option<Box<Entry>>], request: &OpenRequest<'_>) -> TypeMismatches {
+    let mut mismatches = request.mismatches.clone();
+    let cached = entries.iter().flatten().flat_map(|entry| &entry.mismatches);
+    let compared = request.options.compared_files.iter().flat_map(|files| &files.mismatches);
+    for (column, strings) in cached.chain(compared) {
+        mismatches.entry(column.clone()).or_default().extend(strings.iter().cloned());
+    }
+    mismatches
+}
+
+/// Merges the columns of the files, widened for those values.
 fn merge_columns(
     readable: &[(&str, &FileLayout)],
-    entries: &[Option<Box<Entry>>],
+    mismatches: &TypeMismatches,
     partitions: &Partitions,
     options: &ReadOptions,
     request: &OpenRequest<'_>,
 ) -> Result<Vec<ColumnSpec>> {
-    let mut mismatches = request.mismatches.clone();
-    for (column, strings) in entries.iter().flatten().flat_map(|entry| &entry.mismatches) {
-        mismatches.entry(column.clone()).or_default().extend(strings.iter().cloned());
-    }
     let mut columns = schema_merge::merge_schemas(
         readable,
         options,
-        &mismatches,
+        mismatches,
         request.spelling,
         &partitions.fields,
         request.selection,

@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorKind, Place, Result};
-use swath_common::notes::NoteKind;
+use swath_common::notes::{FileNote, NoteKind};
 use swath_common::units::{format_bytes, format_count};
 use swath_formats::archive::{Directory, is_archive};
 use swath_formats::source_file::SourceFile;
@@ -115,14 +115,14 @@ fn list_members(
 
 fn report_guesses(name: &str, directory: &Directory, found: &mut Listing) {
     if directory.has_duplicates {
-        let message = format!("{name}: of members with the same path, only the last is read");
-        found.notes.insert((NoteKind::Skipped, message));
+        let message = "of members with the same path, only the last is read".to_string();
+        found.notes.insert(FileNote::new(NoteKind::Skipped, message).named(name));
     }
     // Only as partition values do names become data.
     let has_keys = || directory.files.keys().any(|path| path.contains('=') && !path.is_ascii());
     if let Some(encoding) = directory.guessed_encoding.filter(|_| has_keys()) {
-        let message = format!("{name}: the names of members are not UTF-8; read as {encoding}");
-        found.notes.insert((NoteKind::Encoding, message));
+        let message = format!("the names of members are not UTF-8; read as {encoding}");
+        found.notes.insert(FileNote::new(NoteKind::Encoding, message).named(name));
     }
 }
 

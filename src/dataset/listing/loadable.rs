@@ -85,10 +85,11 @@ pub fn list_loadable(
         if let Some(format) = options.format.format {
             listing.skip_other_formats(format, location);
         }
+        listing.skip_replaced_parts(storage);
         listing.report_uncommitted(notes);
         listing.skipped.retain(|entry| entry.reason != SkipReason::NotData);
         Snapshot::report_skipped(&listing.skipped, notes);
-        listing.notes.into_iter().for_each(|(kind, message)| notes.add(kind, message));
+        listing.notes.iter().for_each(|note| notes.add_file_note(note));
         let names = listing.files.iter().map(|file| file.name.as_str());
         // The query gives the notes, for the new files only.
         let keys =

@@ -11,6 +11,7 @@
 
 mod archive;
 mod braces;
+mod databricks;
 mod deferral;
 mod directory;
 mod file_entry;
@@ -27,7 +28,6 @@ mod skip;
 mod suggest;
 mod tables;
 mod traces;
-mod uncommitted;
 mod walk;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -38,7 +38,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use globset::{GlobBuilder, GlobMatcher};
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::notes::NoteKind;
+use swath_common::notes::FileNote;
 use swath_common::parallel::{core_count, in_parallel};
 use swath_common::platform::paths::{
     canonicalize, from_file_url, is_share_or_device, path_text, strip_home, with_slashes,
@@ -117,7 +117,7 @@ pub struct Listing {
     /// The skipped entries, by reason and then by name.
     pub(crate) skipped: Vec<Skipped>,
     /// Findings about whole directories and archives.
-    pub(crate) notes: BTreeSet<(NoteKind, String)>,
+    pub(crate) notes: BTreeSet<FileNote>,
     /// Archives of the current location that are not yet expanded.
     archives: Vec<PendingArchive>,
     /// Files of the current location that may have to be skipped, with the reason for that.

@@ -12,12 +12,12 @@ use swath_formats::{InputFormat, read_content_head};
 use swath_storage::archive::is_archive_name;
 
 use super::archive::PendingArchive;
+use super::databricks::is_commit_marker;
 use super::pattern::{Named, Step, match_path};
 use super::skip::{
     SkipReason, Verdict, classify, classify_match, extension, file_name, has_data_extension,
     why_hidden,
 };
-use super::uncommitted::is_commit_marker;
 use super::{Listing, Skipped, tables};
 use crate::{REQUESTS_MAX, in_parallel};
 
@@ -152,7 +152,7 @@ impl Listing {
     }
 
     /// Skips what a function such as `read_csv` cannot read, where a mix of formats is usual:
-    /// workbooks beside other files, and the members of archives. Other mixes are errors.
+    /// workbooks beside other files, JSON beside CSV, and the members of archives. Other mixes are errors.
     pub(crate) fn skip_other_formats(&mut self, wanted: InputFormat, locations: &[String]) {
         let is_other = |file: &Arc<SourceFile>| {
             let extension = extension(&file.name);
@@ -160,10 +160,11 @@ impl Listing {
                 |format: &InputFormat| format.reader().extensions().contains(&extension.as_str());
             InputFormat::all().find(has_extension).is_some_and(|found| {
                 let formats = [found, wanted];
-                found != wanted
-                    && formats.iter().any(|format| format.capabilities().is_binary)
-                    && (formats.contains(&InputFormat::Excel) || file.archive_entry().is_some())
-                    && !locations.contains(&file.name)
+                let is_usual_mix = formats == [InputFormat::Json, InputFormat::Csv]
+                    || formats.iter().any(|format| format.capabilities().is_binary)
+                        && (formats.contains(&InputFormat::Excel)
+                            || file.archive_entry().is_some());
+                found != wanted && is_usual_mix && !locations.contains(&file.name)
             })
         };
         // If nothing would remain, the error of the reader says more.

@@ -36,7 +36,9 @@ pub enum SkipReason {
     Backup,
     /// A format that may hold tables but is not supported.
     UnsupportedFormat,
-    /// A workbook or a member of an archive that the table function cannot read.
+    /// A part that a later Databricks job has replaced.
+    Replaced,
+    /// A workbook, a JSON file or a member of an archive that the table function cannot read.
     OtherFormat,
     /// A log file.
     Log,
@@ -66,6 +68,7 @@ impl SkipReason {
             SkipReason::Unfinished => "unfinished or temporary file",
             SkipReason::Backup => "backup copy",
             SkipReason::UnsupportedFormat => "unsupported format",
+            SkipReason::Replaced => "replaced by a later Databricks job",
             SkipReason::OtherFormat => "not the format that the function reads",
             SkipReason::Log => "log file",
             SkipReason::SideFile => "manifest or metadata",

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use swath_common::error::Result;
-use swath_common::notes::NoteKind;
+use swath_common::notes::{FileNote, NoteKind};
 use swath_common::platform::paths::path_text;
 use swath_formats::InputFormat;
 use swath_formats::source_file::SourceFile;
@@ -51,7 +51,7 @@ pub(super) fn detect_in_path(name: &str, path: &str, listing: &mut Listing) {
 
 fn report_streaming_log(root: &str, listing: &mut Listing) {
     let message = format!("{root}{STREAMING_LOG} is ignored: uncommitted files are read too");
-    listing.notes.insert((NoteKind::Layout, message));
+    listing.notes.insert(FileNote::new(NoteKind::Layout, message));
 }
 
 impl Listing {

@@ -20,13 +20,13 @@ use swath_storage::object_store;
 use swath_storage::sandbox::resolve_links;
 
 use super::archive::PendingArchive;
+use super::databricks::is_commit_marker;
 use super::deferral::PendingDirectory;
 use super::directory::{Entry, read_entries, read_staged_entries};
 use super::pattern::{Glob, Named, Step, compile, has_glob, match_path};
 use super::skip::{
     SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
 };
-use super::uncommitted::is_commit_marker;
 use super::{Listing, StorageContext, core_count, remote, resolve, tables};
 
 /// The entries of a directory are walked in parallel if there are this many ...

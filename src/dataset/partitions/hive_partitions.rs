@@ -11,14 +11,14 @@ use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::{HashMap, HashSet};
 use datafusion::scalar::ScalarValue;
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::notes::{FileNote, NoteKind, Notes};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::display::Values;
-use swath_common::values::parse::{LeadingZeros, has_leading_zero};
+use swath_common::values::parse::{DateOrder, LeadingZeros, has_leading_zero};
 use swath_output::{is_code, is_null_partition_word, key_and_value, null_word_key};
 
-use super::partition_types::{self, TypedKey};
+use super::partition_types::{self, OtherDates, TypedKey};
 use super::path_keys::PathKeys;
 use crate::options::ReadOptions;
 
@@ -172,11 +172,43 @@ fn type_key(
         None if has_null_string(name, values, paths, typing) => None,
         None => {
             let key = partition_types::infer(values);
+            if key.is_none()
+                && let Some(dates) = partition_types::infer_other_dates(values, &csv.notation)
+            {
+                let (key, note) = choose_other_dates(name, dates, paths);
+                return Ok((key.map(|key| key.in_zone(*zone)), note));
+            }
             note = partition_types::describe(name, values, key.as_ref());
             key.map(|key| partition_types::with_local_times(key, values, *zone))
         }
     };
     Ok((key.map(|key| key.in_zone(*zone)), note))
+}
+
+/// A key such as `12-28-2024` is a date, as in a column. A `key=value` directory needs `dateformat`
+/// for that, because writers would add directories in ISO 8601 beside it.
+fn choose_other_dates(
+    name: &str,
+    dates: OtherDates,
+    paths: &[&str],
+) -> (Option<TypedKey>, Option<FileNote>) {
+    let cure = match dates {
+        OtherDates::Read(key, order)
+            if order == DateOrder::Given || !paths.iter().any(|path| has_key(path, name)) =>
+        {
+            return (Some(key), None);
+        }
+        OtherDates::Read(key, _) => {
+            let sql_type = sql_type_name(key.values.data_type());
+            format!("hive_types => {{{}: '{sql_type}'}}", quote_literal(name))
+        }
+        OtherDates::Ambiguous(options) => options.join(" or "),
+    };
+    let message = format!(
+        "partition key `{name}` is read as VARCHAR, so its dates are not in the order of time; to read them as dates: {cure}"
+    );
+    let note = FileNote::tagged(NoteKind::DateOrder, NoteTag::ReadAsString, message);
+    (None, Some(note.about([name])))
 }
 
 /// Whether a key has a value such as `NULL` that is known to be a string: the files record the type

@@ -101,8 +101,7 @@ fn infer_present(values: &[&str]) -> Option<TypedKey> {
         let is_converted = !is_written_as(&typed, values, |written, value| written == value);
         return Some(TypedKey { values: typed, is_converted });
     }
-    let (mut evidence, notation) = (Evidence::default(), Notation::default());
-    values.iter().for_each(|value| evidence.observe(value, &notation));
+    let evidence = gather_evidence(values, &Notation::default());
     let is_boolean =
         |value: &&str| value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false");
     // `16:10` could also be a ratio or a score.
@@ -119,6 +118,37 @@ fn infer_present(values: &[&str]) -> Option<TypedKey> {
     Some(TypedKey { values: typed?, is_converted: true })
 }
 
+/// What a text column would make of values that are dates or timestamps in another notation than ISO
+/// 8601.
+pub(crate) enum OtherDates {
+    Read(TypedKey, DateOrder),
+    /// They fit several orders. With the options that choose one.
+    Ambiguous(Vec<String>),
+}
+
+pub(crate) fn infer_other_dates(values: &[&str], notation: &Notation) -> Option<OtherDates> {
+    let present = without_null_words(values);
+    let evidence = gather_evidence(&present, notation);
+    let decision = evidence.decide();
+    if decision.ambiguous_order {
+        return Some(OtherDates::Ambiguous(evidence.date_format_options()));
+    }
+    // With two digits for the year, it could as well be a version.
+    let is_date = matches!(decision.data_type, DataType::Date32 | DataType::Timestamp(..));
+    if !is_date || decision.order.has_two_digit_year() {
+        return None;
+    }
+    let dates = decode(&present, decision.column_spec("", notation)).ok()?;
+    let key = TypedKey { values: insert_nulls(&dates, values)?, is_converted: true };
+    Some(OtherDates::Read(key, decision.order))
+}
+
+fn gather_evidence(values: &[&str], notation: &Notation) -> Evidence {
+    let mut evidence = Evidence::default();
+    values.iter().for_each(|value| evidence.observe(value, notation));
+    evidence
+}
+
 /// The type of a key that has only this string; `None` for VARCHAR.
 pub fn infer_key_type(value: &str) -> Option<DataType> {
     Some(infer_present(&[value])?.values.data_type().clone())
@@ -130,7 +160,7 @@ pub fn is_string_key(values: &[&str]) -> bool {
 }
 
 /// Converts the values of a key to the type that the user gave it, or returns one that does not
-/// fit. Dates and timestamps may be in ISO 8601 or in the format of `notation`.
+/// fit. Dates and timestamps may be in ISO 8601, in the format of `notation`, or in an order that they prove.
 pub(crate) fn declared<'a>(
     values: &[&'a str],
     data_type: &DataType,
@@ -141,6 +171,10 @@ pub(crate) fn declared<'a>(
     iso.null_words = Some(null_words.map(str::to_string).collect());
     let mut given = iso.clone();
     (given.order, given.notation) = (notation.order_of(data_type), notation.clone());
+    if data_type.is_temporal() && given.order != DateOrder::Given {
+        given.order =
+            gather_evidence(&without_null_words(values), notation).decide_for_type(data_type).order;
+    }
     let values = decode(values, given).or_else(|value| decode(values, iso).map_err(|_| value))?;
     Ok(TypedKey { values, is_converted: false })
 }

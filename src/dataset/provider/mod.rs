@@ -51,11 +51,14 @@ pub use parquet_scan::DefersFooters;
 pub(super) use partition_filter::depends_only_on;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub(super) use partition_filter::matching_partitions;
+use swath_common::error::ErrorCode;
 use swath_common::forward_scan;
 use swath_common::notes::Counts;
+use swath_common::notes::{FileNote, NoteKind};
 use swath_formats::Wanted;
 use swath_formats::convert::{Drift, LOCAL_TIMES};
 use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::reject::OnError;
 use swath_formats::file_source::{FilePlan, RowSource};
 
 use self::pruning::FilePruner;
@@ -368,6 +371,26 @@ impl TableProvider for DatasetTable {
 }
 
 impl DatasetTable {
+    /// A file whose inspection failed is an error now that it would be read. `on_error => 'reject'`
+    /// skips it if its content is to blame, and not the access to it.
+    fn without_unreadable<'a>(
+        &self,
+        mut files: Vec<&'a DatasetFile>,
+    ) -> Result<Vec<&'a DatasetFile>> {
+        let rejects = self.dataset.options.format.csv.on_error == OnError::Reject;
+        for file in &files {
+            let Err(error) = &file.layout else { continue };
+            if !rejects || error.code() != ErrorCode::BadFileFormat {
+                return Err(DataFusionError::from(error.clone()));
+            }
+            let message = format!("skipped the file, which cannot be read: {}", error.message());
+            let note = FileNote::new(NoteKind::Skipped, message);
+            self.dataset.notes.add_file_note(&note.named(&file.source.name));
+        }
+        files.retain(|file| file.layout.is_ok());
+        Ok(files)
+    }
+
     async fn plan_scan(
         &self,
         state: &dyn Session,
@@ -386,12 +409,7 @@ impl DatasetTable {
         }
         let all: Vec<usize> = (0..self.dataset.schema.fields().len()).collect();
         let projection = projection.unwrap_or(&all);
-        // A file whose inspection failed is an error now that it would be read.
-        for file in &files {
-            if let Err(error) = &file.layout {
-                return Err(DataFusionError::from(error.clone()));
-            }
-        }
+        let files = self.without_unreadable(files)?;
         let files = self.check_type_drift(state, files, projection, filters)?;
         self.dataset.report_stored_keys(&files, |key| {
             projection.iter().any(|idx| self.dataset.schema.field(*idx).name() == key)

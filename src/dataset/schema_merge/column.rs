@@ -14,10 +14,12 @@ use swath_formats::convert::Drift;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::csv::reject::OnError;
+use swath_formats::file_notation::FileReading;
 use swath_formats::text::type_inference::{Decision, Evidence};
 
 use super::column_notes::ColumnNotes;
 use super::conflict::{choose_type, holds};
+use super::notations::{self, Group, Notations};
 use super::widen::{Loss, find_loss};
 use super::{TypeMismatches, format_widening_note, widen};
 use crate::options::{Counterpart, ReadOptions};
@@ -26,6 +28,7 @@ use crate::options::{Counterpart, ReadOptions};
 pub(super) struct Column {
     pub(super) name: String,
     pub(super) evidence: Evidence,
+    pub(super) notations: Notations,
     /// The common type of the declared types, or the chosen type if there is a conflict.
     typed: Option<DataType>,
     /// A type that does not go with the chosen one, with its first file.
@@ -45,6 +48,7 @@ impl Column {
         Column {
             name,
             evidence: Evidence::default(),
+            notations: Notations::default(),
             typed: None,
             seen: Vec::new(),
             sniffed: Vec::new(),
@@ -100,6 +104,33 @@ impl Column {
         type_mismatches: &TypeMismatches,
         notes: &Notes,
     ) -> Result<ColumnSpec> {
+        let by_notation = match self.notations.separate(&self.evidence) {
+            Some(groups) => self.decide_by_notation(groups, options, type_mismatches, notes)?,
+            None => None,
+        };
+        let spec = match by_notation {
+            Some(spec) => spec,
+            None => self.decide_for_all(options, type_mismatches, notes)?,
+        };
+        if let Some((file, sibling)) = self.notations.find_borrowed_order()
+            && spec.data_type.is_temporal()
+            && spec.order != DateOrder::Given
+        {
+            let message = format!(
+                "has dates in {file} that fit either order; they are read like those in {sibling}, \
+                 which has another delimiter; to set the order, read the files separately with dateformat"
+            );
+            self.notes(notes).add(NoteKind::DateOrder, None, &message);
+        }
+        Ok(spec)
+    }
+
+    fn decide_for_all(
+        &mut self,
+        options: &ReadOptions,
+        type_mismatches: &TypeMismatches,
+        notes: &Notes,
+    ) -> Result<ColumnSpec> {
         let csv = &options.format.csv;
         let lower = self.name.to_lowercase();
         let mut spec = match options.types.get(&lower) {
@@ -145,6 +176,71 @@ impl Column {
             spec.null_words.get_or_insert_default();
         }
         Ok(spec)
+    }
+
+    /// Reads each group of files in its own notation. `None` if they have no type in common.
+    fn decide_by_notation(
+        &mut self,
+        mut groups: Vec<Group>,
+        options: &ReadOptions,
+        type_mismatches: &TypeMismatches,
+        notes: &Notes,
+    ) -> Result<Option<ColumnSpec>> {
+        let lower = self.name.to_lowercase();
+        let data_type = match options.types.get(&lower) {
+            Some(declared) => declared.clone(),
+            None => {
+                let notation = &options.format.csv.notation;
+                let mut mismatches = type_mismatches.get(&lower).into_iter().flatten();
+                let are_read =
+                    mismatches.all(|text| notations::observe_mismatch(&mut groups, text, notation));
+                let inferred = if are_read { notations::merge_types(&groups) } else { None };
+                let common = match &self.typed {
+                    Some(typed) => inferred.and_then(|inferred| widen(typed, &inferred)),
+                    None => inferred,
+                };
+                let Some(common) = common.filter(|common| !common.is_string()) else {
+                    self.keep_as_written(notes);
+                    return Ok(None);
+                };
+                common
+            }
+        };
+        let mut specs = Vec::new();
+        for Group { key, evidence, first_file } in groups {
+            let mut column = Column::new(self.name.clone());
+            column.add(&first_file, &Found::Sniffed(evidence));
+            specs.push((key, column.decide(options, &TypeMismatches::new(), notes)?));
+        }
+        let readings = specs.iter().map(|(key, spec)| {
+            let mut conversion = spec.conversion.clone();
+            conversion.mixes_zones |= spec.guessed && self.mixes_zones(&data_type);
+            FileReading { key: *key, order: spec.order, decimal: spec.notation.decimal, conversion }
+        });
+        let file_readings = readings.collect();
+        let mut filled = specs.iter().map(|(_, spec)| spec).filter(|spec| !spec.has_no_values);
+        let Some(first) = filled.next() else { return Ok(None) };
+        let guessed = first.guessed && self.typed.is_none();
+        let mut merged = ColumnSpec { data_type, guessed, file_readings, ..first.clone() };
+        for spec in filled {
+            merged.is_converted |= spec.is_converted;
+            merged.seen_notation.merge(spec.seen_notation);
+        }
+        Ok(Some(merged))
+    }
+
+    /// Makes the column VARCHAR, because no one notation reads all of its files as they are meant.
+    fn keep_as_written(&mut self, notes: &Notes) {
+        if !self.evidence.decide().data_type.is_string() {
+            self.evidence.force_text();
+        }
+        if self.sniffed.iter().any(|(seen, _)| !seen.is_string()) && self.typed.is_none() {
+            let has_dates = self.sniffed.iter().any(|(seen, _)| seen.is_temporal());
+            let kind = if has_dates { NoteKind::DateOrder } else { NoteKind::Dialect };
+            let message = "is read as VARCHAR because its files have different notations, and some \
+                           values fit several or none of them; read the files separately";
+            self.notes(notes).add(kind, Some(NoteTag::ReadAsString), message);
+        }
     }
 
     /// Keeps the digits that a DECIMAL counterpart has room for, and has rounded values reported.
@@ -253,9 +349,6 @@ impl Column {
             spec.has_quoted_numbers = self.evidence.has_only_quoted_numbers();
             let majority = self.evidence.decide_for_majority();
             spec.majority = majority.map(|majority| Arc::new(self.spec_from(&majority, csv)));
-            if !decision.ambiguous_order && !self.has_mismatches {
-                self.report_conflicting_formats(&column_notes);
-            }
         }
         spec.drift = self.find_drift(&spec.data_type);
         self.report_widening(&spec, &column_notes);
@@ -337,9 +430,8 @@ impl Column {
 
     /// Names the types of the files. It is a warning only if values may change.
     fn report_widening(&self, spec: &ColumnSpec, notes: &ColumnNotes<'_>) {
-        // Text files have no types of their own, but it helps to know which one has the strings.
-        if self.typed.is_none() && !spec.data_type.is_string() && !self.mixes_zones(&spec.data_type)
-        {
+        // Text files have no types of their own: how a table is split would decide on the note.
+        if self.typed.is_none() && !self.mixes_zones(&spec.data_type) {
             return;
         }
         let chosen = &spec.data_type;
@@ -376,24 +468,6 @@ impl Column {
         let message =
             format!("is {first_type} in {first_file}{other}: read as {chosen_name}{consequence}");
         notes.add(NoteKind::Widened, is_routine.then_some(NoteTag::Routine), &message);
-    }
-
-    /// Reports files whose dates or numbers can be read by themselves, but not together.
-    fn report_conflicting_formats(&self, notes: &ColumnNotes<'_>) {
-        let all_are = |test: fn(&DataType) -> bool| {
-            !self.sniffed.is_empty() && self.sniffed.iter().all(|(seen, _)| test(seen))
-        };
-        let (kind, cause) = if all_are(is_date_or_timestamp) {
-            (NoteKind::DateOrder, "date formats")
-        } else if all_are(DataType::is_numeric) && self.evidence.mixes_decimal_separators() {
-            (NoteKind::Dialect, "decimal separators")
-        } else {
-            return;
-        };
-        let message = format!(
-            "is read as VARCHAR because the files use different {cause}; read the files separately"
-        );
-        notes.add(kind, Some(NoteTag::ReadAsString), &message);
     }
 }
 

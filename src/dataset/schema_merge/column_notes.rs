@@ -40,12 +40,11 @@ impl ColumnNotes<'_> {
 
     /// Reports what had to be assumed to read dates and timestamps.
     pub(super) fn report_date_assumptions(&self, spec: &ColumnSpec) {
-        if let Some(first) = spec.order.first() {
-            let reason = match self.evidence.date_separator() {
-                Some('.') => ", as is usual for dates with periods",
-                _ => ": no other order matches its dates",
-            };
-            let message = format!("is read with the {first} first{reason}");
+        if let Some(first) = spec.order.first()
+            && self.evidence.date_separator() == Some('.')
+        {
+            let message =
+                format!("is read with the {first} first, as is usual for dates with periods");
             self.add(NoteKind::DateOrder, Some(NoteTag::Routine), &message);
         }
         if spec.order.has_two_digit_year() {

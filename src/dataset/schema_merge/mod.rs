@@ -12,10 +12,12 @@
 
 mod column;
 mod column_notes;
+pub mod compared;
 pub(crate) mod conflict;
 mod missing;
 mod names;
 mod nested_json;
+mod notations;
 mod null_words;
 mod unrelated;
 mod widen;
@@ -74,6 +76,12 @@ pub(crate) fn merge_schemas(
     for matched in &matched {
         let shape_type = nested_json::merged_type(matched, files, options, &mut type_mismatches);
         let mut column = merge_column(matched, files, shape_type.as_ref());
+        if let Some(compared) = &options.compared_files
+            && shape_type.is_none()
+            && matched.sources.iter().all(|source| source.evidence(files).is_some())
+        {
+            compared.add_to(&mut column);
+        }
         let first = || Some(matched.sources[0].own_type(files)).filter(|_| options.first_schema);
         column.unify_types(|| selection.requested_type(&matched.name).or_else(first));
         columns.push(column);
@@ -83,7 +91,10 @@ pub(crate) fn merge_schemas(
     let is_partition =
         |name: &str| partitions.iter().any(|field| field.name().eq_ignore_ascii_case(name));
     let in_files = matched.iter().filter(|column| !is_partition(&column.name));
-    report_missing(in_files, files, &counts, options.earlier_loads.is_some(), notes);
+    let is_load = options.earlier_loads.is_some();
+    if unrelated.is_none() || is_load {
+        report_missing(in_files, files, &counts, is_load, notes);
+    }
     let decide = |(column, matched): (&mut Column, &MatchedColumn)| {
         let spec = column.decide(options, type_mismatches, notes);
         spec.map_err(|error| explain(locate_in_files(error, matched, files, options)))
@@ -106,6 +117,7 @@ pub(crate) fn merge_schemas(
     }
     let notation = &options.format.csv.notation;
     if let Some(format) = notation.date_format.as_ref().or(notation.timestamp_format.as_ref())
+        && !partitions.iter().any(|key| key.data_type().is_temporal())
         && specs.iter().all(|spec| spec.order != DateOrder::Given && !has_nested_dates(spec))
     {
         notes.add(NoteKind::DateOrder, format!("no column matches the date format {format}"));
@@ -150,6 +162,13 @@ fn merge_column(
                 column.add(file, &Found::Sniffed(evidence));
             }
             (found, ..) => column.add(file, found),
+        }
+        let layout = files[sources[0].file].1;
+        let position = layout.columns.iter().position(|it| std::ptr::eq(it, first));
+        if let (Found::Sniffed(evidence), None) = (&first.found, shape_type)
+            && let Some(key) = position.and_then(|position| layout.notation_key(position))
+        {
+            column.notations.add(file, key, evidence);
         }
     }
     column

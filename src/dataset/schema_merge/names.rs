@@ -151,10 +151,10 @@ fn split_by_spelling(
             let mut candidates = (columns.len()..).map(|suffix| format!("{written}_{suffix}"));
             unique = candidates.find(|name| taken.insert(name.to_lowercase())).unwrap_or_default();
             let message = format!(
-                "{file}: column {} has the duplicate name `{written}`; renamed it to `{unique}`",
+                "column {} has the duplicate name `{written}`; renamed it to `{unique}`",
                 source.position + 1
             );
-            let note = FileNote::new(NoteKind::Renamed, message);
+            let note = FileNote::new(NoteKind::Renamed, message).named(file);
             notes.add_file_note(&note.about([name.as_str(), unique.as_str()]));
         }
         let source_name = Some(written.clone());
@@ -169,6 +169,6 @@ fn report_spellings(name: &str, sources: &[Source], files: &Files<'_>, notes: &N
     let (file, [one, other]) =
         (files[pair[0].file].0, [0, 1].map(|idx| &pair[idx].column(files).name));
     let message =
-        format!("{file}: keys `{one}` and `{other}` differ only by case; read them as one column");
-    notes.add_file_note(&FileNote::new(NoteKind::Renamed, message).about([name]));
+        format!("keys `{one}` and `{other}` differ only by case; read them as one column");
+    notes.add_file_note(&FileNote::new(NoteKind::Renamed, message).named(file).about([name]));
 }

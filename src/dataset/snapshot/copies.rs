@@ -121,6 +121,6 @@ pub(crate) fn read_first_rows(
         rejects: Arc::new(Rejects::counted(None)),
         notes: Notes::default(),
     });
-    let mut batches = layout.format.reader().open(file, layout, FilePart::default(), &request)?;
+    let mut batches = layout.open(file, FilePart::default(), &request)?;
     batches.find(|batch| !batch.as_ref().is_ok_and(|it| it.num_rows() == 0)).transpose()
 }

@@ -65,9 +65,10 @@ impl Snapshot {
         if let Some(format) = request.options.format.format {
             listing.skip_other_formats(format, request.locations);
         }
+        listing.skip_replaced_parts(request.storage);
         listing.report_uncommitted(request.notes);
         let Listing { mut files, mut skipped, notes, .. } = listing;
-        notes.into_iter().for_each(|(kind, message)| request.notes.add(kind, message));
+        notes.iter().for_each(|note| request.notes.add_file_note(note));
         skipped.retain(|entry| entry.reason != SkipReason::NotData);
         if request.selection.is_quick_sample() {
             files = file_selection::sample_files(&files);
@@ -92,7 +93,7 @@ impl Snapshot {
             }
             match reason {
                 // Exports are expected to have these, so `check` does not fail on them.
-                SkipReason::SideFile => {
+                SkipReason::SideFile | SkipReason::Replaced => {
                     notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, message)
                 }
                 _ => notes.add(NoteKind::Skipped, message),

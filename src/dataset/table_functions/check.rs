@@ -58,7 +58,7 @@ fn read_through(file: &DatasetFile, request: &Arc<ReadRequest>) -> Option<Error>
         Ok(layout) => layout,
         Err(error) => return Some(error.clone()),
     };
-    let read = || layout.format.reader().validate(&file.source, layout, request).err();
+    let read = || layout.validate(&file.source, request).err();
     catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| {
         Some(
             Error::data("cannot decode the file: malformed data")

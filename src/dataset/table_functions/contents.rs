@@ -20,7 +20,7 @@ use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place};
 use swath_common::forward_scan;
-use swath_common::notes::{NoteKind, Notes};
+use swath_common::notes::{FileNote, NoteKind, Notes};
 use swath_common::scan_budget::ScanBudget;
 use swath_common::units::format_counted;
 use swath_formats::source_file::SourceFile;
@@ -217,8 +217,9 @@ impl ContentScan {
             let skipped = read_values(file, framing, self.table.skips_invalid, &mut send_values)?;
             if skipped > 0 {
                 let lines = format_counted(skipped, "line");
-                let message = format!("{}: skipped {lines} of invalid JSON", file.name);
-                self.table.notes.add(NoteKind::Rejected, message);
+                let message = format!("skipped {lines} of invalid JSON");
+                let note = FileNote::new(NoteKind::Rejected, message);
+                self.table.notes.add_file_note(&note.named(&file.name));
             }
             if !is_wanted {
                 break;

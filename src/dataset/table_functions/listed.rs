@@ -122,9 +122,9 @@ impl ListedFunction {
         let list = if only_data { listing::list } else { listing::list_all };
         let Listing { files, mut skipped, notes, .. } = list(request.locations, request.storage)?;
         skipped.retain(|it| !matches!(it.reason, SkipReason::NotData | SkipReason::OtherCase));
-        let skipped = Skipped::describe(&skipped).map(|(_, message)| (NoteKind::Skipped, message));
-        for (kind, message) in notes.into_iter().chain(skipped) {
-            request.notes.add(kind, message);
+        notes.iter().for_each(|note| request.notes.add_file_note(note));
+        for (_, message) in Skipped::describe(&skipped) {
+            request.notes.add(NoteKind::Skipped, message);
         }
         if files.is_empty() && self.0 != Kind::Glob {
             let locations: Vec<_> = request.locations.iter().map(|it| shown(it)).collect();

@@ -56,6 +56,9 @@ pub(crate) fn is_built_in(name: &str) -> bool {
 /// Adds to an error about an unknown table or function the name or the syntax that was probably
 /// meant.
 pub(crate) fn with_name_hints(catalog: &SessionCatalog, error: Error) -> Error {
+    if error.written_name().is_some() {
+        return error;
+    }
     let Some(name) = error.subjects().next().map(str::to_string) else { return error };
     let name = name.as_str();
     let registered = catalog.registered_table_functions();
@@ -88,9 +91,13 @@ pub(crate) fn with_name_hints(catalog: &SessionCatalog, error: Error) -> Error {
         let calls: Vec<&str> = known.map(|(_, call)| call.as_str()).collect();
         return match calls[..] {
             [] => error,
-            _ => Error::sql(format!("`{name}` does not accept these arguments"))
-                .with_code(ErrorCode::UndefinedFunction)
-                .hint(format!("usage: {}", calls.join(" or "))),
+            _ => {
+                let error = Error::sql(format!("`{name}` does not accept these arguments"))
+                    .with_code(ErrorCode::UndefinedFunction)
+                    .hint(format!("usage: {}", calls.join(" or ")));
+                // The statement may have any name of the function.
+                registry::aliases(name).iter().copied().fold(error.subject(name), Error::subject)
+            }
         };
     }
     if error.code() != ErrorCode::UndefinedTable {

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
-use swath_common::error::{Detail, Error, ErrorCode, Place};
+use swath_common::error::{Detail, Error, ErrorCode, Place, ReadCall};
+use swath_common::notes::Notes;
 use swath_sql::binder::VirtualColumns;
 use swath_sql::error_span::StatementCasts;
 use swath_sql::locations::sources::Source;
@@ -33,7 +34,7 @@ impl BoundInputs {
             let engine = executor.runtime.engine();
             return error.at(Place::file(engine.spill_directory.path().to_string_lossy()));
         }
-        let error = self.casts.locate(error);
+        let error = self.word_read_hints(self.casts.locate(error), &executor.notes);
         if let Some(inputs) = self.inferred.clone().filter(|inputs| inputs.may_explain(&error))
             && !error.has_detail(&Detail::FarTimestamp)
         {
@@ -47,5 +48,24 @@ impl BoundInputs {
         let (in_flight, copy) = (executor.in_flight.clone(), error.clone());
         let diagnosis = spawn_blocking(move || in_flight.diagnose(&copy)).await;
         diagnosis.ok().flatten().unwrap_or(error)
+    }
+
+    /// Gives the hints of a reader the location and the options with which the statement reads its
+    /// file.
+    fn word_read_hints(&self, error: Error, notes: &Notes) -> Error {
+        let Some(file) = error.hinted_file() else { return error };
+        let shared_len = |source: &&Source| {
+            let common = |location: &String| {
+                location.bytes().zip(file.bytes()).take_while(|(a, b)| a == b).count()
+            };
+            source.locations.iter().map(common).max()
+        };
+        let sources = self.sources.iter().filter(|source| source.purpose.has_locations());
+        let Some(source) = sources.rev().max_by_key(shared_len) else { return error };
+        error.for_call(ReadCall {
+            locations: &source.locations,
+            options: &source.written_options,
+            file_count: notes.for_dataset(source.id).file_count().unwrap_or(1),
+        })
     }
 }

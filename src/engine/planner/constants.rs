@@ -42,6 +42,8 @@ impl Resolver<'_> {
             user: self.runtime.user_name(),
             database: crate::catalog::names::DATABASE,
             schema: &self.catalog.current_schema(),
+            checks_operations: false,
+            has_far_timestamps: false,
         };
         let Binding::Bound(BoundStatement::Plan(BoundPlan { plan, .. })) =
             binder::bind(&statement, environment)?

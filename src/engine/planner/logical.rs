@@ -127,6 +127,8 @@ impl Planner<'_> {
                 user: self.executor.runtime.user_name(),
                 database: crate::catalog::names::DATABASE,
                 schema: &self.catalog.current_schema(),
+                checks_operations: self.checks_operations,
+                has_far_timestamps: self.executor.has_far_timestamps,
             };
             let query = match binder::bind(statement, environment)? {
                 Binding::Bound(bound)

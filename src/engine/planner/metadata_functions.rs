@@ -25,6 +25,7 @@ use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::declarations::Declarations;
 use swath_sql::statement::setting::StandardSetting;
 use swath_sql::statement::table_names::{NamedTable, Replacement, replace_tables};
+use swath_storage::object_store::shown;
 
 use super::Planner;
 use super::definitions::{create_statement, standard_setting};
@@ -81,6 +82,7 @@ async fn call(planner: &Planner<'_>, function: &str) -> Result<Option<Columns>> 
         "duckdb_functions" => list_functions(catalog),
         "duckdb_indexes" => list_indexes(&all_declarations(catalog).await),
         "duckdb_schemas" => list_schemas(&catalog.schema_names()),
+        "duckdb_secrets" => list_secrets(&planner.executor.runtime),
         "duckdb_sequences" => list_sequences(catalog),
         "duckdb_settings" => list_settings(catalog, &planner.executor.runtime),
         "duckdb_tables" => list_relations(&relations.await, "table_name"),
@@ -121,6 +123,22 @@ fn list_functions(catalog: &SessionCatalog) -> Columns {
         ("function_name", strings(rows.iter().map(|(name, _)| name))),
         ("description", optional_strings(rows.iter().map(|(_, text)| text.as_deref()))),
         ("internal", booleans(internal)),
+    ]
+}
+
+/// No column shows a credential, or an option that may contain one.
+fn list_secrets(runtime: &SessionRuntime) -> Columns {
+    let rows = runtime.storage().objects.list_secrets();
+    let mut scopes = ListBuilder::new(StringBuilder::new());
+    for (.., scope) in &rows {
+        scopes.append_value(scope.iter().map(|scope| Some(shown(scope))));
+    }
+    vec![
+        ("name", strings(rows.iter().map(|(name, ..)| name))),
+        ("type", strings(rows.iter().map(|(_, kind, _)| kind))),
+        ("persistent", booleans(rows.iter().map(|_| false))),
+        ("storage", strings(rows.iter().map(|_| "memory"))),
+        ("scope", Arc::new(scopes.finish()) as ArrayRef),
     ]
 }
 

@@ -14,6 +14,7 @@ pub(super) mod assignment;
 pub(super) mod bound_inputs;
 mod change;
 pub(super) mod column_use;
+mod compared_sources;
 mod constants;
 pub(super) mod definitions;
 pub(super) mod destination;
@@ -166,6 +167,8 @@ pub(super) struct Planner<'a> {
     pub(super) ties: Ties,
     /// The column types that the statement has chosen. `None` if it must use the inferred ones.
     pub(super) overrides: Option<TypeOverrides>,
+    /// Whether the binder checks each operation, to explain why the statement has failed.
+    checks_operations: bool,
     pub(super) views: MaterializedViews,
     /// The destination and the inputs of the query that was planned last.
     pub(super) destination: Destination,
@@ -188,6 +191,7 @@ impl<'a> Planner<'a> {
             inherited,
             ties: Ties::OfFirstGroups,
             overrides: None,
+            checks_operations: false,
             views: MaterializedViews::default(),
             destination: Destination::default(),
             inputs: BoundInputs::default(),

@@ -20,12 +20,14 @@ use swath_formats::csv::reject::OnError;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::has;
 use swath_sql::binder::{VirtualColumns, identifiers};
+use swath_sql::locations::compared::find_comparisons;
 use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
 use swath_sql::locations::scan_hints::NamedJoinKeys;
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 
+use super::compared_sources::align;
 use super::materialized_view::{MaterializedViews, Rows};
 use super::opener::SourceUse;
 use super::{Planner, Request};
@@ -109,9 +111,13 @@ impl<'a> Planner<'a> {
     ) -> Result<Registered<'a>> {
         self.record_reads(statement);
         let join_keys = NamedJoinKeys::find(statement);
+        let comparisons = find_comparisons(statement);
         // A sample of the files is not enough for stdin, which may prevent a restart, or for a
-        // NATURAL join, whose keys depend on all columns.
-        if reads_stdin(&self.inputs.sources) || join_keys.has_natural_join {
+        // NATURAL join or a diff, which depend on all columns.
+        if reads_stdin(&self.inputs.sources)
+            || join_keys.has_natural_join
+            || !comparisons.is_empty()
+        {
             self.executor.files.select_all();
         }
         if reads_pipe(&self.inputs.sources) {
@@ -119,13 +125,34 @@ impl<'a> Planner<'a> {
         }
         // A column takes the case of an earlier column of the same name.
         let columns = session_columns(self.catalog, statement).await.into_iter();
-        let mut spelling: HashMap<String, String> =
+        let spelling: HashMap<String, String> =
             columns.map(|column| (column.to_lowercase(), column)).collect();
         let mut mentioned = identifiers::mentioned(statement);
         mentioned.extend(join_keys.using_columns);
+        let mut sources = self.inputs.sources.clone();
+        let checkpoint = self.executor.notes.checkpoint();
+        loop {
+            let tables = self
+                .open_sources(&sources, &mentioned, spelling.clone(), scan_hints, request)
+                .await?;
+            if !comparisons.iter().any(|it| align(it, &mut sources, &tables, statement)) {
+                return Registered::new(self.catalog.context(), tables);
+            }
+            self.executor.notes.restore(&checkpoint);
+        }
+    }
+
+    async fn open_sources(
+        &self,
+        sources: &[Source],
+        mentioned: &HashSet<String>,
+        mut spelling: HashMap<String, String>,
+        scan_hints: ScanHints,
+        request: Request<'_>,
+    ) -> Result<Vec<OpenTable>> {
         let no_hints = ScanHints::default();
-        let mut tables = Vec::with_capacity(self.inputs.sources.len());
-        for (idx, mut source) in self.inputs.sources.iter().cloned().enumerate() {
+        let mut tables = Vec::with_capacity(sources.len());
+        for (idx, mut source) in sources.iter().cloned().enumerate() {
             // First, because a later `rejects()` must not get the types of this statement.
             self.opener.remember_reject_options(&source);
             if let Some(overrides) = &self.overrides {
@@ -141,19 +168,19 @@ impl<'a> Planner<'a> {
                 Purpose::Answer => self.open_nested_statement(&source, request).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
                 Purpose::Read => {
-                    self.open_source(&mentioned, &source, &spelling, scan_hints).await?
+                    self.open_source(mentioned, &source, &spelling, scan_hints).await?
                 }
-                _ => self.open_source(&mentioned, &source, &spelling, no_hints).await?,
+                _ => self.open_source(mentioned, &source, &spelling, no_hints).await?,
             };
             for field in table.provider.schema().fields() {
                 spelling.entry(field.name().to_lowercase()).or_insert_with(|| field.name().clone());
             }
-            if table.as_dataset().is_some_and(|it| it.dataset().has_shifted_column(&mentioned)) {
+            if table.as_dataset().is_some_and(|it| it.dataset().has_shifted_column(mentioned)) {
                 Difference::ColumnNumbers.remark(&self.executor.notes);
             }
             tables.push(table);
         }
-        Registered::new(self.catalog.context(), tables)
+        Ok(tables)
     }
 
     /// Tells the check for lost updates what a statement reads, whose views have been inlined.

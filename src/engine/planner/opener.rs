@@ -37,6 +37,8 @@ pub(crate) struct DatasetOpener {
     layouts: Arc<LayoutCache>,
     /// Values that did not fit, by location. A type stays widened once it had to be.
     mismatches: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
+    /// The locations in which a sample has missed the encoding or the escape of a file.
+    unproven_dialects: Mutex<HashSet<String>>,
     /// The options of the last read of each location that could skip rows, for `rejects()`.
     reject_options: Mutex<HashMap<Vec<String>, ReadOptions>>,
 }
@@ -131,6 +133,13 @@ impl DatasetOpener {
         Some(FileNote::tagged(NoteKind::Widened, tag, message))
     }
 
+    /// Makes later reads of a source search its files whole for their encodings and escapes. Returns
+    /// whether that is new, and may cure the error.
+    pub(crate) fn record_unproven_dialect(&self, error: &Error, sources: &[Source]) -> bool {
+        let source = sources.iter().find(|source| Some(source.id) == error.unproven_dialect());
+        source.is_some_and(|source| self.unproven_dialects.lock().insert(source_key(source)))
+    }
+
     /// Remembers the options of a read that may skip rows, so that a later `rejects()` uses them.
     pub(crate) fn remember_reject_options(&self, source: &Source) {
         let csv = &source.options.format.csv;
@@ -188,13 +197,15 @@ impl DatasetOpener {
             true => Arc::clone(&self.layouts),
             false => Arc::new(LayoutCache::new(engine.footer_cache.clone())),
         };
+        let mut options = source.options.clone();
+        options.describes_files = matches!(source.purpose, Purpose::Sniff | Purpose::SniffCsv);
+        // `check` reads all rows anyway, and must find what a query finds.
+        options.format.csv.proves_dialect |= source.purpose == Purpose::Check
+            || self.unproven_dialects.lock().contains(&source_key(source));
         let request = OpenRequest {
             id: source.id,
             locations: &source.locations,
-            options: ReadOptions {
-                describes_files: matches!(source.purpose, Purpose::Sniff | Purpose::SniffCsv),
-                ..source.options.clone()
-            },
+            options,
             // The stored result of a view is our own file, wherever the sandbox is.
             storage: match source.purpose {
                 Purpose::MaterializedView => &StorageContext::default(),

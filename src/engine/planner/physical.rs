@@ -42,8 +42,8 @@ impl Planner<'_> {
     /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks
     /// for that.
     pub(crate) fn with_types(&self, planned: Planned, types: &[Option<LogicalType>]) -> Planned {
-        let embedded = if self.executor.runtime.settings().embed_json { types } else { &[] };
-        let schema = with_embedded_json(&planned.schema, embedded);
+        let embeds_json = self.executor.runtime.settings().embed_json;
+        let schema = with_embedded_json(&planned.schema, types, embeds_json);
         Planned { schema, types: types.to_vec(), ..planned }
     }
 

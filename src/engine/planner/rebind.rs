@@ -7,9 +7,12 @@
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::notes::Notes;
 use swath_optimizer::trace;
 use swath_sql::params::Params;
+use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::written_operations;
 
 use super::column_use::{TypeChange, TypeOverrides};
 use super::destination::Destination;
@@ -78,6 +81,41 @@ impl Planner<'_> {
         make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
     ) -> Result<T> {
         self.destination = destination;
+        match self.plan_until_complete(statement, request, &make_plan).await {
+            Err(error) if error.may_be_about_operands() && error.written_name().is_none() => {
+                Err(Box::pin(self.diagnose(statement, request, &make_plan)).await.unwrap_or(error))
+            }
+            planned => planned,
+        }
+    }
+
+    /// Plans a statement that has failed again, with a check of each operation. Returns the error of
+    /// the first that does not accept its operands.
+    async fn diagnose<T>(
+        &self,
+        statement: &SqlStatement,
+        request: Request<'_>,
+        make_plan: &impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
+    ) -> Option<Error> {
+        let mut planner = Planner { checks_operations: true, ..self.clone() };
+        planner.executor.notes = Notes::default();
+        let mut marked = statement.clone();
+        with_stack(|| written_operations::mark(&mut marked));
+        let found = planner.plan_until_complete(&marked, request, make_plan).await.err();
+        if let Some(error) = found.filter(|error| error.written_name().is_some()) {
+            return Some(error);
+        }
+        // The operation is in a view, or in syntax that cannot have markers.
+        let found = planner.plan_until_complete(statement, request, make_plan).await.err();
+        found.filter(|error| error.rejecting_operation().is_some())
+    }
+
+    async fn plan_until_complete<T>(
+        &mut self,
+        statement: &SqlStatement,
+        request: Request<'_>,
+        make_plan: &impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
+    ) -> Result<T> {
         let files = self.executor.files.clone();
         let checkpoint = self.executor.notes.checkpoint();
         let read_count = self.inherited.read_set.as_ref().map_or(0, |reads| reads.datasets().len());

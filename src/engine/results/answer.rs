@@ -36,7 +36,7 @@ pub enum AnswerKind {
 /// [`AnswerStream::into_stream`]. It ends after the first error. Dropping it cancels the statement.
 pub struct AnswerStream {
     schema: SchemaRef,
-    types: LogicalTypes,
+    pub(super) types: LogicalTypes,
     kind: AnswerKind,
     notes: Notes,
     cancel: Handle,

@@ -7,7 +7,9 @@ use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, Result};
+use swath_common::logical_type::LogicalType;
 use swath_common::notes::{Note, NoteKind, Notes};
+use swath_functions::json::unquote::unquote_all;
 use swath_output::{FileOptions, OutputFormat, TableOptions, text_lines};
 
 use super::answer::{Answer, AnswerKind, AnswerStream};
@@ -72,10 +74,40 @@ impl AnswerStream {
         let (schema, notes) = (self.schema_for(format), self.notes().clone());
         let options = self.file_options();
         let export = Export { schema: &schema, kind: self.kind(), options, format };
-        let mut report = export.write(&mut self, out).inspect_err(|error| self.end_after(error))?;
+        let types = self.types.clone();
+        let batches = self.by_ref().map(|batch| to_stored(batch?, &types, format));
+        let mut report = export.write(batches, out).inspect_err(|error| self.end_after(error))?;
         report.notes.extend(notes.list());
         Ok(report)
     }
+}
+
+impl AnswerStream {
+    /// One of its batches as a format stores it.
+    ///
+    /// # Errors
+    /// When a VARIANT is not stored as a string.
+    #[doc(hidden)]
+    pub fn to_stored(&self, batch: RecordBatch, format: OutputFormat) -> Result<RecordBatch> {
+        to_stored(batch, &self.types, format)
+    }
+}
+
+fn to_stored(
+    batch: RecordBatch,
+    types: &[Option<LogicalType>],
+    format: OutputFormat,
+) -> Result<RecordBatch> {
+    if !format.stores_variants_as_strings() || !types.contains(&Some(LogicalType::Variant)) {
+        return Ok(batch);
+    }
+    let (schema, mut columns, _) = batch.into_parts();
+    for (column, logical_type) in columns.iter_mut().zip(types) {
+        if *logical_type == Some(LogicalType::Variant) {
+            *column = unquote_all(column)?;
+        }
+    }
+    Ok(RecordBatch::try_new(schema, columns)?)
 }
 
 impl Answer {
@@ -87,7 +119,8 @@ impl Answer {
         let schema = format.mark_types(self.schema(), &self.types);
         let options = self.origin.file_options();
         let export = Export { schema: &schema, kind: self.kind(), options, format };
-        let mut report = export.write(self.batches().iter().cloned().map(Ok), out)?;
+        let batches = self.batches().iter().map(|it| to_stored(it.clone(), &self.types, format));
+        let mut report = export.write(batches, out)?;
         report.notes.extend_from_slice(self.notes());
         Ok(report)
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::error::{Detail, Error, ErrorKind, Result};
 use swath_common::notes::{FileNote, Notes};
 use swath_dataset::inspect::file_selection::FileSelection;
 use swath_formats::source_file::OpenStreams;
@@ -56,8 +56,12 @@ pub(super) enum Cause {
     Change,
     /// A value does not fit the type that was inferred for its column.
     NarrowType,
+    /// A text file has an encoding or an escape that its sample did not show.
+    LateDialect,
     /// A value has nanoseconds, after a Parquet file was begun in microseconds.
     LateNanoseconds,
+    /// TRY_CAST to TIMESTAMPTZ has met a year that only microseconds reach.
+    FarTimestamp,
 }
 
 impl Cause {
@@ -65,8 +69,9 @@ impl Cause {
         match self {
             // Each time, more of the files is inspected, which comes to an end.
             Cause::ProvisionalLayout | Cause::ShortSample => usize::MAX,
-            // It happens once for each column.
-            Cause::LateNanoseconds => usize::MAX,
+            // These happen once for each column, and once for each location.
+            Cause::LateNanoseconds | Cause::LateDialect => usize::MAX,
+            Cause::FarTimestamp => 1,
             Cause::Conflict => CONFLICTS_MAX,
             Cause::Change => CHANGES_MAX,
             Cause::NarrowType => WIDENINGS_MAX,
@@ -137,6 +142,12 @@ impl Attempts {
         {
             self.nanosecond_columns.push(column.to_string());
             return self.count(Cause::LateNanoseconds);
+        }
+        if error.has_detail(&Detail::FarTryCast) {
+            return self.count(Cause::FarTimestamp);
+        }
+        if session.opener.record_unproven_dialect(error, sources) {
+            return self.count(Cause::LateDialect);
         }
         let engine = session.runtime.engine();
         let note = session.opener.record_mismatch(error, sources, &self.streams, engine)?;
@@ -218,6 +229,7 @@ impl Runner {
             remote: runtime.remote(),
             files: attempts.files.clone(),
             nanosecond_columns: attempts.nanosecond_columns.clone(),
+            has_far_timestamps: attempts.counts.contains_key(&Cause::FarTimestamp),
             ..Executor::new(runtime)
         };
         let options = &runtime.engine().options;

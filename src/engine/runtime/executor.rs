@@ -60,6 +60,8 @@ pub(crate) struct Executor {
     pub(crate) has_emitted_rows: Arc<AtomicBool>,
     /// The written columns in which an earlier attempt has met nanoseconds too late.
     pub(crate) nanosecond_columns: Vec<String>,
+    /// Whether an earlier attempt has met a year that a TIMESTAMPTZ in nanoseconds does not reach.
+    pub(crate) has_far_timestamps: bool,
     /// Keeps the data files of the catalog that the statement reads.
     pub(crate) catalog_lease: Option<Arc<dyn CatalogLease>>,
 }
@@ -88,6 +90,7 @@ impl Executor {
             in_flight: InFlight::default(),
             has_emitted_rows: Arc::default(),
             nanosecond_columns: Vec::new(),
+            has_far_timestamps: false,
             catalog_lease: None,
         }
     }

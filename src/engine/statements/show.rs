@@ -58,6 +58,9 @@ pub(super) async fn show(
     request: Request<'_>,
 ) -> Result<Planned> {
     let catalog = planner.catalog;
+    if let Some(query) = swath_sql::duckdb_names::show_all_tables(parts) {
+        return plan_query(planner, &query, request).await;
+    }
     let words = parts.iter().map(|word| word.value.to_lowercase());
     let isolation = [Ident::new("transaction_isolation")];
     let parts =

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{Field, SchemaRef};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use swath_common::error::Result;
+use swath_functions::json::unquote;
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::types::assignment::TargetColumn;
 use swath_sql::types::logical::{LogicalType, LogicalTypes};
@@ -63,4 +64,29 @@ pub(super) fn assign_logical_types(
         true => Ok(LogicalPlanBuilder::from(plan).project(values)?.build()?),
         false => Ok(plan),
     }
+}
+
+/// Replaces each VARIANT by its value where it is written as a string: in a format without JSON, and
+/// as a partition key.
+pub(super) fn unquote_variants(
+    target: &Target,
+    (plan, names): (LogicalPlan, &[String]),
+    types: &mut LogicalTypes,
+) -> Result<LogicalPlan> {
+    let mut values = Vec::from_iter(plan.schema().iter().map(Expr::from));
+    let mut has_changed = false;
+    for (at, (logical_type, name)) in types.iter_mut().zip(names).enumerate() {
+        let is_string = target.format.stores_variants_as_strings()
+            || target.partition_keys().iter().any(|key| is_same_name(key, name));
+        if is_string && logical_type.take_if(|it| *it == LogicalType::Variant).is_some() {
+            let (table, field) = plan.schema().qualified_field(at);
+            values[at] = unquote::call(values[at].clone(), &[])
+                .alias_qualified(table.cloned(), field.name());
+            has_changed = true;
+        }
+    }
+    if !has_changed {
+        return Ok(plan);
+    }
+    Ok(LogicalPlanBuilder::from(plan).project(values)?.build()?)
 }

@@ -521,9 +521,10 @@ impl Target {
         types: &[Option<LogicalType>],
     ) -> SchemaRef {
         let is_asked = || self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json);
-        let embeds = matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl)
-            && (self.is_insert || self.load.is_none() && is_asked());
-        self.format.mark_types(&with_embedded_json(schema, if embeds { types } else { &[] }), types)
+        let embeds_json = self.is_insert || self.load.is_none() && is_asked();
+        let is_json = matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl);
+        let marked = with_embedded_json(schema, if is_json { types } else { &[] }, embeds_json);
+        self.format.mark_types(&marked, types)
     }
 
     /// Adapts the write to what its query reads. Another commit is a conflict only if that

@@ -15,7 +15,7 @@ use swath_sql::types::assignment::TargetColumn;
 
 use super::Target;
 use super::append_check::check_appended_numbers;
-use super::logical_types::{assign_logical_types, find_stored_types};
+use super::logical_types::{assign_logical_types, find_stored_types, unquote_variants};
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
 use crate::planner::assignment::{self, AssignedQuery, Conversion};
@@ -68,6 +68,7 @@ impl Target {
             let rows = Projection::new_from_schema(Arc::new(logical), schema);
             logical = fill_defaults(planner, rows, &names, defaults)?;
         }
+        logical = unquote_variants(self, (logical, &names[..]), &mut types)?;
         logical = assign_logical_types(planner, stored, (logical, &names[..]), &mut types)?;
         let mut logical =
             add_defaults(logical, &mut names, defaults, &planner.catalog.context().state())?;

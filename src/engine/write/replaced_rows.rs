@@ -134,6 +134,6 @@ fn count_rows(file: &Arc<SourceFile>) -> Option<u64> {
         rejects: Arc::new(Rejects::counted(None)),
         notes: Notes::default(),
     });
-    let batches = layout.format.reader().open(file, &layout, FilePart::default(), &request).ok()?;
+    let batches = layout.open(file, FilePart::default(), &request).ok()?;
     batches.map(|batch| batch.ok().map(|batch| batch.num_rows() as u64)).sum()
 }

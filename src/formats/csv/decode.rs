@@ -18,7 +18,7 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::arrow::error::ArrowError;
-use swath_common::error::{Detail, Error, ErrorCode};
+use swath_common::error::{Detail, Error, ErrorCode, ReadHint, Suits};
 use swath_common::logical_type::LogicalType;
 use swath_common::sql_type::sql_type_name;
 use swath_common::time_zone::local_to_utc;
@@ -34,6 +34,7 @@ use self::number_patterns::NumberPatterns;
 use super::reject::OnError;
 use super::simd::strings::ViewBuilder;
 use crate::convert::Drift;
+use crate::file_notation::FileReading;
 use crate::text::type_inference::{SeenNotation, is_code, wider_type};
 
 /// How one column of a dataset is read from text.
@@ -58,6 +59,9 @@ pub struct ColumnSpec {
     pub notation: Notation,
     /// How the values of this column are written, beyond what the user specified.
     pub conversion: Conversion,
+    /// If files differ in their notation, what each has in place of `order`, `conversion` and the
+    /// decimal separator.
+    pub file_readings: Arc<[FileReading]>,
     /// The type was inferred from a notation that SQL casts do not accept, such as `$1,200` or
     /// `15 Jan 2024`. String operations read it as it is written.
     pub is_converted: bool,
@@ -93,6 +97,7 @@ impl ColumnSpec {
             null_words: None,
             notation: Notation::default(),
             conversion: Conversion::default(),
+            file_readings: Arc::default(),
             is_converted: false,
             majority: None,
             has_no_values: false,
@@ -154,14 +159,19 @@ impl ColumnSpec {
         }
     }
 
-    /// The calls of a table function that read a value which does not fit the type.
-    pub(crate) fn mismatch_hints(
+    /// Adds the calls of a table function that read a value which does not fit the type.
+    pub(crate) fn add_mismatch_hints(
         &self,
+        error: Error,
         function: &str,
         file: &str,
         text: &str,
-    ) -> impl Iterator<Item = String> {
-        let (file, name) = (quote_literal(file), quote_literal(&self.name));
+    ) -> Error {
+        let read_as = |sql_type: &str| {
+            let types = format!("{{{}: '{sql_type}'}}", quote_literal(&self.name));
+            ReadHint::new(format!("to read it as {sql_type}"), function, file, Suits::AllFiles)
+                .with("types", types)
+        };
         let has_dates = matches!(self.data_type, DataType::Date32 | DataType::Timestamp(..));
         // A value that is parsed but does not fit needs another type, not another format.
         let is_parsed = self.notation.moment(text.trim().as_bytes(), self.order).is_some();
@@ -169,18 +179,14 @@ impl ColumnSpec {
             true => wider.is_numeric() && !is_code(text.as_bytes()),
             false => has_dates && is_parsed,
         });
-        let wider = wider.map(|wider| {
-            let wider = sql_type_name(&wider);
-            format!("to read it as {wider}: {function}({file}, types => {{{name}: '{wider}'}})")
-        });
+        let wider = wider.map(|wider| read_as(&sql_type_name(&wider)));
         let formats =
             parse::format_options(text).filter(|_| has_dates && !self.guessed && !is_parsed);
         let formats = formats.map(|options| {
             format!("if all values are written like this, specify the format: {options}")
         });
-        let as_string =
-            format!("to read it as VARCHAR: {function}({file}, types => {{{name}: 'VARCHAR'}})");
-        formats.into_iter().chain(wider).chain([as_string])
+        let error = formats.into_iter().fold(error, Error::hint);
+        wider.into_iter().chain([read_as("VARCHAR")]).fold(error, Error::read_hint)
     }
 
     /// The name under which zone maps store the column. Each way of reading it has its own.
@@ -194,6 +200,9 @@ impl ColumnSpec {
             && self.conversion == Conversion::default();
         if !is_usual && self.data_type != DataType::Utf8View {
             name += &format!("\n{:?} {} {:?}", self.order, self.guessed, self.conversion);
+        }
+        if !self.file_readings.is_empty() {
+            name += &format!("\n{:?}", self.file_readings);
         }
         if let Some(labels) = self.labels() {
             name += &format!("\n{labels:?}");

@@ -177,6 +177,8 @@ pub struct CsvOptions {
     pub formula_totals: Vec<u64>,
     /// The columns in which all quoted numbers are compared, which takes a pass over the file.
     pub compared_columns: Vec<String>,
+    /// Whether the whole file decides on an encoding or escape that its sample leaves open.
+    pub proves_dialect: bool,
     /// `normalize_names`: the names in the header become plain lower-case identifiers.
     pub normalizes_names: bool,
     /// `duckdb_names`: columns without a name are numbered from 0.

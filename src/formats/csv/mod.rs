@@ -11,6 +11,7 @@
 pub mod decode;
 pub mod dialect;
 pub(super) mod filter_pushdown;
+mod late_dialect;
 mod nested;
 pub mod reader;
 pub mod reject;
@@ -81,7 +82,7 @@ impl FileFormat for CsvFormat {
     }
 
     fn takes_option(&self, name: &str) -> bool {
-        !matches!(name, "sheet" | "range" | "fill_merged" | "format" | "records")
+        !matches!(name, "sheet" | "range" | "fill_merged" | "stop_at_empty" | "format" | "records")
             && !matches!(name, "binary_as_string" | "maximum_depth" | "maximum_object_size")
     }
 
@@ -200,6 +201,15 @@ fn complete_layout(
     options: &CsvOptions,
     depth: Depth,
 ) -> Result<FileLayout> {
+    if options.proves_dialect
+        && truncated
+        && !file.is_stream()
+        && let Some(revision) = late_dialect::revise(file, compression, &sniffed, options)?
+    {
+        let mut layout = inspect(file, compression, &revision.options, depth)?;
+        layout.notes.extend(revision.note);
+        return Ok(layout);
+    }
     let is_utf8 = sniffed.dialect.encoding == encoding_rs::UTF_8;
     let is_plain = is_utf8 && compression == Compression::None && !file.is_stream();
     let mut all_seen = !truncated;

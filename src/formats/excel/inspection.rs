@@ -13,7 +13,7 @@ use super::column::{ColumnCells, Value, data_cells};
 use super::outline::{Table, find_table};
 use super::sheet::Sheet;
 use super::workbook::Workbook;
-use super::{ExcelOptions, SheetChoice, SheetLayout, merged, other_tables};
+use super::{ExcelOptions, SHEET_COLUMN, SheetChoice, SheetLayout, merged, other_tables};
 use crate::compression::Compression;
 use crate::csv::dialect::CsvOptions;
 use crate::source_file::SourceFile;
@@ -110,7 +110,7 @@ fn name_all_sheets(
         let mut names = visible.into_iter().map(|sheet| sheet.name);
         options.excel.sheet = names.next().map(SheetChoice::Name);
         options.excel.more_sheets = names.collect();
-        options.excel.sheet_column.get_or_insert_with(|| "sheet".to_string());
+        options.excel.sheet_column.get_or_insert_with(|| SHEET_COLUMN.to_string());
     }
     Ok(options)
 }

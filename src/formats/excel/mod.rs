@@ -70,6 +70,9 @@ const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
 /// The container of xls files and of encrypted workbooks.
 const OLE_SIGNATURE: &[u8] = b"\xd0\xcf\x11\xe0";
 
+/// The default name of the column that has the name of the sheet.
+pub const SHEET_COLUMN: &str = "sheet";
+
 /// The options of `read_xlsx` that select cells.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExcelOptions {
@@ -82,6 +85,8 @@ pub struct ExcelOptions {
     pub range: Option<CellRange>,
     /// Every cell of a merged range gets its value, not only the first.
     pub fills_merged: bool,
+    /// The first empty row after the first row of data ends the table.
+    pub stops_at_empty: bool,
 }
 
 /// The value of the `sheet` option.

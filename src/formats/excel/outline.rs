@@ -82,20 +82,33 @@ pub(super) fn find_table(
         filter: hint.filter.as_deref().map(restore_breaks),
         sheet: Some(sheet.name.clone()),
     };
-    notes.extend(layout.notes.iter().map(|note| FileNote {
-        message: reword(&note.message),
-        columns: note.columns.iter().map(|name| restore_breaks(name)).collect(),
-        hints: note.hints.iter().map(for_sheet).collect(),
-        ..note.clone()
-    }));
+    for mut note in layout.notes.iter().cloned() {
+        note.detach(&place);
+        note.name = note.is_detached.then(|| place.clone());
+        note.message = reword(&note.message);
+        note.columns = note.columns.iter().map(|name| restore_breaks(name)).collect();
+        note.hints = note.hints.iter().map(for_sheet).collect();
+        // The name of a sheet is no value of `filename`.
+        if place != sheet.file_name {
+            note.totals = None;
+        }
+        notes.push(note);
+    }
     let names: Vec<String> = layout.columns.iter().map(|it| restore_breaks(&it.name)).collect();
     let first_column = bounds.first().1;
     let columns = first_column..first_column.saturating_add(names.len() as u32);
-    let rows = match written.map(|it| u32::from(it.has_header)..it.row_count) {
+    let mut rows = match written.map(|it| u32::from(it.has_header)..it.row_count) {
         _ if names.is_empty() => Vec::new(),
         Some(rows) => Vec::from_iter((!rows.is_empty()).then_some(rows)),
         None => find_rows(&place, bounds, &text, csv, notes),
     };
+    if options.excel.stops_at_empty
+        && let Some(start) = rows.first().map(|run| run.start)
+        && let Some(end) = (start..).find(|row| sheet.cells_in_rows(*row, *row).is_empty())
+    {
+        rows.retain(|run| run.start < end);
+        rows.iter_mut().for_each(|run| run.end = run.end.min(end));
+    }
     let later_header = csv.shape.later_header.map(|row| row as u32);
     Ok(Table { names, rows, columns, later_header })
 }

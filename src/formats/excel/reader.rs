@@ -16,7 +16,7 @@ use datafusion::arrow::compute::{
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, Place, Result, TypeMismatch};
-use swath_common::notes::{Counts, NoteKind, Notes};
+use swath_common::notes::{Counts, FileNote, NoteKind, Notes};
 use swath_common::units::quote_literal;
 use swath_common::values::parse::LeadingZeros;
 use swath_common::values::parse::{Conversion, DateOrder, format_options};
@@ -304,12 +304,12 @@ impl Decoder {
             .filter(|_| spec.guessed || spec.conversion.leading_zeros != LeadingZeros::Accept)
         {
             let message = format!(
-                "{file}: `{name}` is read as {type_name}, without the leading zeros that the sheet \
+                "`{name}` is read as {type_name}, without the leading zeros that the sheet \
                  shows, as in {}; to keep them: types => {{{}: 'VARCHAR'}}",
                 quote_literal(sheet.strings.text(&cell)),
                 quote_literal(name)
             );
-            notes.add(NoteKind::Dialect, message);
+            notes.add_file_note(&FileNote::new(NoteKind::Dialect, message).named(file));
         }
     }
 }
@@ -345,8 +345,13 @@ impl InvalidCell<'_> {
                     text: Some(self.sheet.strings.text(&self.cell).to_string()),
                     ..Reject::from_error(file, &self.to_error(request.dataset))
                 };
-                let subject = format!("{file}: skipped invalid rows");
-                request.notes.tally(NoteKind::Rejected, &subject, 1, || reject.reason.clone());
+                request.notes.tally_in_file(
+                    NoteKind::Rejected,
+                    file,
+                    "skipped invalid rows",
+                    1,
+                    || reject.reason.clone(),
+                );
                 request.rejects.push(reject);
             }
         }

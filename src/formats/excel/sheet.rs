@@ -153,12 +153,14 @@ impl Sheet {
     }
 
     /// A note that starts with the names of the file and the sheet.
+    #[track_caller]
     pub(super) fn note(&self, kind: NoteKind, predicate: &str) -> FileNote {
         let sheet = quote_literal(&self.name);
         FileNote::new(kind, format!("{}: sheet {sheet} {predicate}", self.file_name))
     }
 
     /// A note about rows that may not be data. They make columns VARCHAR, so type errors show it.
+    #[track_caller]
     pub(super) fn range_note(&self, predicate: &str) -> FileNote {
         FileNote { tag: Some(NoteTag::OtherRange), ..self.note(NoteKind::Layout, predicate) }
     }

@@ -7,8 +7,8 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::units::{format_count, quote_literal};
+use swath_common::error::{Error, ErrorCode, Place, ReadHint, Result, Suits};
+use swath_common::units::format_count;
 
 use super::observe::{COLUMNS_MAX, Observer};
 use super::records::{BUFFER_LEN_BYTES, Next, Position, Records};
@@ -244,9 +244,15 @@ pub(super) fn too_many_keys(file: &str, place: Place) -> Error {
     Error::data(format!("the objects have more than {count} distinct keys"))
         .with_code(ErrorCode::LimitExceeded)
         .at(place)
-        .hint(format!(
-            "each key becomes a column; to read each line as a string: read_csv({}, delim => \
-             '\\x01', quote => '', header => false)",
-            quote_literal(file)
-        ))
+        .read_hint(
+            ReadHint::new(
+                "each key becomes a column; to read each line as a string",
+                "read_csv",
+                file,
+                Suits::OneFile,
+            )
+            .with("delim", r"'\x01'")
+            .with("quote", "''")
+            .with("header", false),
+        )
 }

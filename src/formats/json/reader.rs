@@ -13,10 +13,9 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
-use swath_common::error::{Error, Place, Result, TypeMismatch};
+use swath_common::error::{Error, Place, ReadHint, Result, Suits, TypeMismatch};
 use swath_common::notes::{Counts, NoteKind};
 use swath_common::sql_type::sql_type_name;
-use swath_common::units::quote_literal;
 
 use super::decode::{Basis, Context, Decoder, Mismatch, ObjectDecoder};
 use super::provisional::{Verifier, unconfirmed};
@@ -305,13 +304,16 @@ impl ErrorPolicy {
         let text = String::from_utf8_lossy(value.text().bytes);
         let error = spec.mark_mismatch(error, &text);
         if spec.guessed && self.is_sample {
-            let file = quote_literal(file);
-            return error.hint(format!(
-                "to infer types from all objects: read_json({file}, sample_size => -1)"
-            ));
+            let hint = ReadHint::new(
+                "to infer types from all objects",
+                "read_json",
+                file,
+                Suits::AllFiles,
+            );
+            return error.read_hint(hint.with("sample_size", -1));
         }
         let part = ColumnSpec { data_type: mismatch.expected.clone(), ..spec.clone() };
-        part.mismatch_hints("read_json", file, &text).fold(error, Error::hint)
+        part.add_mismatch_hints(error, "read_json", file, &text)
     }
 
     /// Lets the statement run again with a type that fits the value, if the type was inferred.
@@ -331,10 +333,13 @@ impl ErrorPolicy {
     }
 
     fn reject(&self, reject: Reject) {
-        let subject = format!("{}: skipped invalid rows", reject.file);
-        self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
-            format!("line {}: {}", reject.line.unwrap_or(0), reject.reason)
-        });
+        self.request.notes.tally_in_file(
+            NoteKind::Rejected,
+            &reject.file,
+            "skipped invalid rows",
+            1,
+            || format!("line {}: {}", reject.line.unwrap_or(0), reject.reason),
+        );
         self.request.rejects.push(reject);
     }
 }

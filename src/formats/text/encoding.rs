@@ -7,7 +7,7 @@
 use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
-use swath_common::error::{Error, ErrorCode, Place};
+use swath_common::error::{Error, ErrorCode, Place, ReadHint, Suits};
 
 const BLOCK_LEN_BYTES: usize = 64 * 1024;
 /// Latin scripts are mostly ASCII, so one is assumed if fewer than one in this many bytes is not.
@@ -98,6 +98,11 @@ fn detect_utf16_without_bom(head: &[u8]) -> Option<&'static Encoding> {
     }
 }
 
+pub(crate) fn encoding_hint(function: &str, file: &str) -> ReadHint {
+    ReadHint::new("to specify the encoding", function, file, Suits::OneFile)
+        .with("encoding", "'windows-1252'")
+}
+
 /// Transcodes bytes of any encoding to UTF-8.
 pub(crate) struct Utf8Reader<R> {
     inner: R,
@@ -152,10 +157,7 @@ impl<R: Read> Utf8Reader<R> {
         Error::data(format!("invalid byte sequence for encoding {encoding}"))
             .with_code(ErrorCode::BadFileFormat)
             .at(Place::file(&self.name))
-            .hint(format!(
-                "to specify the encoding: read_csv('{}', encoding => 'windows-1252')",
-                self.name
-            ))
+            .read_hint(encoding_hint("read_csv", &self.name))
             .into()
     }
 }

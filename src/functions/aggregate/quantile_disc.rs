@@ -47,6 +47,7 @@ impl ScalarUDFImpl for DiscreteQuantile {
     }
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        crate::errors::require_cast("quantile_disc", &types[1], &DataType::Float64)?;
         Ok(match &types[0] {
             DataType::List(item) => item.data_type().clone(),
             _ => DataType::Null,

@@ -316,9 +316,13 @@ impl Caster {
             && let Some(row) =
                 (0..strings.len()).find(|&row| strings.is_valid(row) && result.is_null(row))
         {
-            // Arrow's error names the value as it was written, and gets the usual hints.
-            self.arrow_cast(&strings.slice(row, 1), target)?;
-            return Err(Error::invalid_cast(strings.value(row), &sql_type_name(target)).into());
+            // Arrow knows whether the value is out of range, but names every decimal DECIMAL(38,10).
+            let found = self.arrow_cast(&strings.slice(row, 1), target).err().map(Error::from);
+            let value = strings.value(row).trim_end();
+            let overflow = found.filter(|error| error.invalid_value().is_none());
+            return Err(overflow
+                .unwrap_or_else(|| Error::invalid_cast_with_hints(value, &sql_type_name(target)))
+                .into());
         }
         Ok(result)
     }

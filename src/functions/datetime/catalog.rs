@@ -1,6 +1,8 @@
 //! Registry entries for the date and time functions, in alphabetical order.
 
-use crate::registry::Property::{Expensive, HiddenInExplain, ReadsString, TakesDatePart};
+use crate::registry::Property::{
+    Expensive, HiddenInExplain, ReadsString, TakesDatePart, TakesScalars,
+};
 use crate::registry::{Entry, Property, function, unlisted};
 
 #[rustfmt::skip]
@@ -8,6 +10,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("age(end, start) or age(start)",
         "Returns the interval from start to end (default: today) in years, months, days and time.",
         "SELECT age(DATE '2024-03-15', DATE '2023-01-10')")
+        .properties(&[TakesScalars])
         .macros(&["age(x) AS age(CAST(current_date() AS TIMESTAMP), x)"]),
     function("ago(interval)", "Subtracts an interval from the time at which the statement started.",
         "SELECT ago(INTERVAL '2 hours')")
@@ -298,7 +301,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("to_date(value [, format, ...])",
         "Converts a value to a date, trying each format in turn.",
         "SELECT to_date('15.03.2024', '%d.%m.%Y')")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_days(n)", "Returns an interval of n days.", "SELECT to_days(3)")
         .macros(&["to_days(n) AS INTERVAL '1 day' * n"]),
     function("to_decades(n)", "Returns an interval of n decades.", "SELECT to_decades(2)")
@@ -326,31 +329,31 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("to_time(value [, format, ...])",
         "Converts a value to a time of day, trying each format in turn.",
         "SELECT to_time('10h47', '%Hh%M')")
-        .properties(&[ReadsString]),
+        .properties(&[ReadsString, TakesScalars]),
     function("to_timestamp(value [, format, ...])",
         "Converts a string, or seconds since 1970-01-01, to a timestamp.",
         "SELECT to_timestamp(1700000000)")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_timestamp_micros(value [, format, ...])",
         "Converts a string, or microseconds since 1970-01-01, to a timestamp in microseconds.",
         "SELECT to_timestamp_micros(1500000)")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_timestamp_millis(value [, format, ...])",
         "Converts a string, or milliseconds since 1970-01-01, to a timestamp in milliseconds.",
         "SELECT to_timestamp_millis(1500)")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_timestamp_nanos(value [, format, ...])",
         "Converts a string, or nanoseconds since 1970-01-01, to a timestamp in nanoseconds.",
         "SELECT to_timestamp_nanos(1500000000)")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_timestamp_seconds(value [, format, ...])",
         "Converts a string, or seconds since 1970-01-01, to a timestamp in seconds.",
         "SELECT to_timestamp_seconds(90)")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_unixtime(value [, format, ...])",
         "Converts a timestamp or string to seconds since 1970-01-01, as an integer.",
         "SELECT to_unixtime(TIMESTAMP '2024-03-15 10:47:30')")
-        .properties(&[Expensive, ReadsString]),
+        .properties(&[Expensive, ReadsString, TakesScalars]),
     function("to_weeks(n)", "Returns an interval of n weeks.", "SELECT to_weeks(2)")
         .macros(&["to_weeks(n) AS INTERVAL '7 days' * n"]),
     function("to_years(n)", "Returns an interval of n years.", "SELECT to_years(2)")

@@ -86,6 +86,11 @@ impl ScalarUDFImpl for Strptime {
     }
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
+        crate::errors::require_cast(
+            self.name,
+            args.arg_fields[0].data_type(),
+            &DataType::Utf8View,
+        )?;
         let formats = match args.scalar_arguments[1] {
             Some(formats) => formats_in(&formats.to_array()?, 0)?,
             None => Vec::new(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use chrono::{DateTime, Offset, TimeZone};
 use datafusion::arrow::array::{
-    Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, StringViewBuilder,
+    Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, StringViewBuilder, new_empty_array,
 };
 use datafusion::arrow::datatypes::{
     DataType, Float64Type, IntervalMonthDayNano, IntervalUnit, TimeUnit,
@@ -15,13 +15,14 @@ use datafusion::common::Result;
 use datafusion::common::cast::{
     as_int64_array, as_string_view_array, as_timestamp_microsecond_array,
 };
-use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Signature, Volatility};
+use datafusion::logical_expr::{ColumnarValue, ScalarUDF};
 use swath_common::error::{Error, ErrorCode};
 use swath_common::zone::Zone;
 
 use super::TIMESTAMP;
-use crate::array_function::{array_udf, udf_with_signature};
+use crate::array_function::array_udf;
 use crate::errors::{quote_value, wrong_argument_type};
+use crate::polymorphic_function::polymorphic_udf;
 
 /// `swath_date_part_name(part, valid)` returns the canonical name of a date part, or an error if it
 /// is not in `valid`, a comma-separated list.
@@ -71,21 +72,34 @@ pub fn unit_of_date_part(text: &str) -> String {
     .to_string()
 }
 
-/// The functions of this module. Those of any type check it only when they are evaluated, because
-/// `date_part` with a computed part plans a call for every part.
+/// The functions of this module. Which temporal types they accept is checked only when they are
+/// evaluated, because `date_part` with a computed part plans a call for every part.
 pub(crate) fn functions() -> Vec<ScalarUDF> {
-    let any = || Signature::any(1, Volatility::Immutable);
     let interval = DataType::Interval(IntervalUnit::MonthDayNano);
     vec![
-        udf_with_signature("swath_timezone", any(), DataType::Int64, |arrays| {
-            utc_offsets(&arrays[0])
-        }),
-        udf_with_signature("swath_julian", any(), DataType::Float64, |arrays| {
-            julian_days(&arrays[0])
-        }),
+        polymorphic_udf(
+            &["swath_timezone"],
+            &[1],
+            |_, types| check_temporal(&types[0], utc_offsets).map(|()| DataType::Int64),
+            |call| utc_offsets(&call.array(0)?),
+        ),
+        polymorphic_udf(
+            &["swath_julian"],
+            &[1],
+            |_, types| check_temporal(&types[0], julian_days).map(|()| DataType::Float64),
+            |call| julian_days(&call.array(0)?),
+        ),
         array_udf("to_microseconds", vec![DataType::Int64], interval, to_microseconds),
         array_udf(PART_NAME, vec![DataType::Utf8View; 2], DataType::Utf8View, part_names),
     ]
+}
+
+/// Gives the error of a function for a type that `date_part` does not accept with any part.
+fn check_temporal(given: &DataType, function: fn(&ArrayRef) -> Result<ArrayRef>) -> Result<()> {
+    if given.is_temporal() || given.is_string() {
+        return Ok(());
+    }
+    function(&new_empty_array(given)).map(drop)
 }
 
 /// The seconds by which the zone of each value is ahead of UTC.

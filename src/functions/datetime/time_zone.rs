@@ -70,6 +70,11 @@ impl ScalarUDFImpl for AtTimeZone {
             let error = wrong_argument_type("AT TIME ZONE", "a string", zone_type);
             return Err(error.hint(ZONE_HINT).into());
         }
+        crate::errors::require_cast(
+            "AT TIME ZONE",
+            args.arg_fields[0].data_type(),
+            &super::TIMESTAMP,
+        )?;
         let literal = args.scalar_arguments[1].and_then(|zone| zone.try_as_str().flatten());
         let zone = literal.filter(|_| !self.is_per_row).map_or("+00:00", canonical_name);
         parse_zone(zone)?;

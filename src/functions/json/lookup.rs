@@ -82,6 +82,9 @@ impl ScalarUDFImpl for Lookup {
     }
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
+        let paths = args.arg_fields[1].data_type();
+        let path = swath_common::nested_types::element_of(paths).unwrap_or(paths);
+        crate::errors::require_cast(self.name(), path, &DataType::Utf8View)?;
         let constant = args.scalar_arguments.get(1).copied().flatten();
         let steps = constant.and_then(|path| path.try_as_str()?).map(path::parse).transpose()?;
         let is_list = args.arg_fields[1].data_type().is_nested()

@@ -44,5 +44,6 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
         .chain(encode::functions())
         .chain([blobs::function()])
         .chain(variant::functions())
-        .chain([leaves::function(), unquote::function()])
+        .chain(unquote::functions())
+        .chain([leaves::function()])
 }

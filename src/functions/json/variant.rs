@@ -4,6 +4,7 @@
 //! and NULL for `null`. A sort key is a string whose order is that of the values: booleans,
 //! numbers, strings, arrays, objects. The canonical form follows it, so that `max` can return it.
 
+use std::borrow::Cow;
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -16,14 +17,20 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, ScalarUDF, lit};
 use swath_common::nested_values::map_values_at;
 use swath_common::values::json_number::Number;
+use swath_common::values::parse::parse_boolean;
 
 use super::arguments::with_stack;
-use super::unquote::field_names;
+use super::unquote::{field_names, unquote};
 use super::value::Json;
 use crate::polymorphic_function::polymorphic_udf;
 
 /// Converts JSON to its canonical form.
 pub const NORMALIZE: &str = "swath_variant";
+/// The same for JSON that is compared with a number. It may be any string, and one that spells a
+/// number is that number.
+pub const BESIDE_NUMBER: &str = "swath_variant_beside_number";
+/// Likewise beside a boolean.
+pub const BESIDE_BOOLEAN: &str = "swath_variant_beside_boolean";
 pub const TO_KEY: &str = "swath_variant_key";
 pub const FROM_KEY: &str = "swath_variant_value";
 
@@ -41,7 +48,7 @@ pub fn call(name: &str, value: Expr, path: &[&str]) -> Expr {
 }
 
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
-    [NORMALIZE, TO_KEY, FROM_KEY].into_iter().map(function)
+    [NORMALIZE, BESIDE_NUMBER, BESIDE_BOOLEAN, TO_KEY, FROM_KEY].into_iter().map(function)
 }
 
 fn function(name: &str) -> ScalarUDF {
@@ -88,7 +95,19 @@ fn convert_all(values: &ArrayRef, function: &str) -> Result<ArrayRef> {
             converted.append_option(text.and_then(|key| key.rsplit(SEPARATOR).next()));
             continue;
         }
-        let Some(mut json) = text.map(Json::parse).transpose()?.filter(|it| !it.is_null()) else {
+        let spelled = match function {
+            BESIDE_NUMBER => text.and_then(spelled_number),
+            BESIDE_BOOLEAN => text.and_then(spelled_boolean),
+            _ => None,
+        };
+        let parse = |text| match Json::parse(text) {
+            Err(_) if [BESIDE_NUMBER, BESIDE_BOOLEAN].contains(&function) => {
+                Ok(Json::String(Cow::Borrowed(text)))
+            }
+            parsed => parsed,
+        };
+        let json = spelled.as_deref().or(text).map(parse).transpose()?;
+        let Some(mut json) = json.filter(|it| !it.is_null()) else {
             converted.append_null();
             continue;
         };
@@ -102,6 +121,23 @@ fn convert_all(values: &ArrayRef, function: &str) -> Result<ArrayRef> {
         converted.append_value(&out);
     }
     Ok(cast(&converted.finish(), values.data_type())?)
+}
+
+/// The JSON number that a document spells in another way, such as `"007"`.
+fn spelled_number(document: &str) -> Option<String> {
+    let content = unquote(document)?;
+    let content = content.trim_ascii();
+    let number = content.parse::<f64>().ok().filter(|number| number.is_finite())?;
+    Some(match content.parse::<i128>() {
+        Ok(integer) => integer.to_string(),
+        Err(_) if Json::parse(content).is_ok() => content.to_string(),
+        Err(_) => number.to_string(),
+    })
+}
+
+/// The boolean that a cast reads in a document, such as `1` or `"yes"`.
+fn spelled_boolean(document: &str) -> Option<String> {
+    parse_boolean(unquote(document)?.trim_ascii().as_bytes(), false).map(|it| it.to_string())
 }
 
 fn write_number_key(number: &Number, out: &mut String) {

@@ -114,7 +114,10 @@ impl ScalarUDFImpl for Format {
         &self.signature
     }
 
-    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+    fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
+        if let Some(pattern) = arguments.first() {
+            crate::errors::require_cast(self.name(), pattern, &DataType::Utf8View)?;
+        }
         Ok(DataType::Utf8View)
     }
 

@@ -22,6 +22,7 @@ pub(crate) mod join_literal_order;
 pub(crate) mod lambda_positions;
 pub(crate) mod map_key_type;
 pub(crate) mod mark_join_fields;
+pub(crate) mod negative_zero;
 pub(crate) mod not_in_nulls;
 pub(crate) mod null_equality;
 pub(crate) mod null_struct_fields;

@@ -3,6 +3,9 @@
 //! The reader skips totals, units, remarks, repeated headers and empty rows, but never a row with
 //! redundant quotes. It finds most of these only at the start and the end of a file, so the rest of
 //! a large result is examined only for the labels of totals.
+//!
+//! Invariant: a mark never changes a value. `""` is an empty string in a VARCHAR column, so an empty
+//! row of strings is kept by a mark on another row.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -56,13 +59,15 @@ pub(super) struct Marks {
 pub(super) struct Marker {
     delimiter: u8,
     has_header: bool,
-    /// After a byte order mark, the reader skips any empty row unless some early row has a mark.
+    /// After a byte order mark, or beside a column that looks like numbers or dates, the reader
+    /// skips any empty row unless some early row has a mark.
     needs_early_mark: bool,
+    has_early_mark: bool,
     row_count: usize,
     /// A lower bound of what has been written, until it exceeds the head.
     len_bytes: usize,
-    /// The first column that had a number or a date. Without one, an empty row cannot be
-    /// marked. The reader then skips it only at the end, so the last other row gets the mark.
+    /// The first column of numbers or dates that had a value. Without one, an empty row cannot be
+    /// marked. The reader skips it at the end unless the last other row has a mark.
     typed_column: Option<usize>,
 }
 
@@ -119,7 +124,7 @@ impl Marker {
             }
             row += 1;
         }
-        if self.needs_early_mark && is_unmarkable {
+        if is_unmarkable && !self.has_early_mark {
             self.add_early_mark(&rows, &mut marks);
         }
         self.row_count += batch.num_rows();
@@ -131,14 +136,30 @@ impl Marker {
 
     /// Marks the first row that can show a mark, unless one of the first rows shows one.
     fn add_early_mark(&mut self, rows: &Rows<'_>, marks: &mut Vec<Mark>) {
+        let typed_strings = rows.find_typed_strings();
+        if !self.needs_early_mark && typed_strings.is_none() {
+            return;
+        }
         let delimiter = self.delimiter;
         let has_word = |row: usize| rows.has_plain_word(row, delimiter);
-        let Some(row) = (0..rows.batch.num_rows()).find(|row| has_word(*row)) else { return };
-        if !marks.iter().any(|mark| mark.row < row + HEAD_ROWS_MIN && has_word(mark.row)) {
-            let idx = marks.partition_point(|mark| mark.row < row);
-            marks.insert(idx, Mark::new(row));
+        // Without a header, quotes could make the first row look like one.
+        let mut candidates =
+            usize::from(!self.has_header && self.row_count == 0)..rows.batch.num_rows();
+        let mark = match (candidates.clone().find(|row| has_word(*row)), typed_strings) {
+            (Some(row), None) => Mark::new(row),
+            (Some(row), Some(_)) if row < HEAD_ROWS_MIN => Mark::new(row),
+            (_, Some(column)) => {
+                let values = rows.batch.column(column);
+                let Some(row) = candidates.find(|row| values.is_valid(*row)) else { return };
+                Mark { number_column: Some(column), ..Mark::new(row) }
+            }
+            (None, None) => return,
+        };
+        self.has_early_mark = true;
+        if !marks.iter().any(|known| known.row < mark.row + HEAD_ROWS_MIN && has_word(known.row)) {
+            marks.retain(|known| known.row != mark.row);
+            marks.insert(marks.partition_point(|known| known.row < mark.row), mark);
         }
-        self.needs_early_mark = false;
     }
 }
 
@@ -222,13 +243,14 @@ impl<'a> Rows<'a> {
     }
 
     fn find_typed_column(&self) -> Option<usize> {
-        let has_values = |array: &dyn Array| array.null_count() < array.len();
         let mut columns = self.batch.columns().iter();
-        columns.position(|it| is_scalar(it.data_type()) && has_values(it.as_ref())).or_else(|| {
-            let mut columns = self.strings.iter().filter(|(_, strings)| has_values(strings));
-            let typed = columns.find(|(_, strings)| strings.iter().flatten().all(is_typed));
-            typed.map(|(idx, _)| *idx)
-        })
+        columns.position(|it| is_scalar(it.data_type()) && it.null_count() < it.len())
+    }
+
+    /// The first column of strings that will be read as numbers or dates.
+    fn find_typed_strings(&self) -> Option<usize> {
+        let mut columns = self.strings.iter().filter(|(_, it)| it.null_count() < it.len());
+        columns.find(|(_, strings)| strings.iter().flatten().all(is_typed)).map(|(idx, _)| *idx)
     }
 
     fn repeats_header(&self, row: usize) -> bool {

@@ -239,7 +239,7 @@ fn hash_rows<'a>(
         notes: Notes::default(),
     });
     for (file, layout) in files {
-        for batch in layout.format.reader().open(file, layout, FilePart::default(), &request)? {
+        for batch in layout.open(file, FilePart::default(), &request)? {
             merger.commit_point.check()?;
             for (column, hasher) in batch?.columns().iter().zip(&mut hashers) {
                 let strings = column.as_string_view_opt();

@@ -261,6 +261,7 @@ impl Binder<'_> {
             Error::sql(format!(
                 "COLUMNS requires a regular expression, a list of names or *, got {call}"
             ))
+            .subject("columns")
             .hint("use COLUMNS('^price_'), COLUMNS(['a', 'b']) or COLUMNS(*)")
         };
         let ast::Expr::Function(function) = call else { return Err(invalid().into()) };

@@ -54,7 +54,7 @@ use swath_common::error::{Error, Place};
 use swath_common::notes::Difference;
 use swath_functions::bounds::Bounds;
 use swath_plan::outer_refs::outer_columns;
-use swath_plan::printed_numbers;
+use swath_plan::{input_order, printed_numbers};
 
 use self::change::{BoundChange, ChangedTable};
 pub(crate) use self::columns::{has_columns, has_packed_operands};
@@ -101,6 +101,10 @@ pub struct Environment<'a> {
     /// The values of `current_catalog` and `current_schema`.
     pub database: &'a str,
     pub schema: &'a str,
+    /// Whether each operation is checked, to explain why the statement has failed.
+    pub checks_operations: bool,
+    /// Whether a TRY_CAST to TIMESTAMPTZ has met a year that nanoseconds do not reach.
+    pub has_far_timestamps: bool,
 }
 
 /// A query or a command.
@@ -157,6 +161,7 @@ pub fn bind(
         outer_reference_count: 0,
         uses_column0: false,
         prints_numbers: Cell::new(false),
+        numbers_rows: Cell::new(false),
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
         cast_types: HashMap::new(),
@@ -164,9 +169,13 @@ pub fn bind(
     };
     environment.tables.values().flatten().for_each(|it| binder.requests.add_table(&*it.provider));
     let bound = binder.bind_statement(statement);
-    let requests = binder.requests.list;
+    let requests = std::mem::take(&mut binder.requests.list);
     if let (Ok(bound), true) = (&bound, binder.prints_numbers.get() && requests.is_empty()) {
         printed_numbers::report_order(bound.first_plan(), environment.state.config_options());
+    }
+    if let (Ok(bound), true) = (&bound, binder.numbers_rows.get()) {
+        let numbers_join = input_order::follows_order_of_join(bound.first_plan());
+        binder.remark_if(numbers_join, Difference::JoinOrder);
     }
     match bound {
         _ if !requests.is_empty() => Ok(Binding::NeedsTypes(requests)),
@@ -225,6 +234,8 @@ struct Binder<'a> {
     uses_column0: bool,
     /// Whether a CASE turns numbers into strings; see [`printed_numbers`].
     prints_numbers: Cell<bool>,
+    /// Whether a window has neither PARTITION BY nor ORDER BY.
+    numbers_rows: Cell<bool>,
     alias_uses: AliasUses,
     /// The id of each written call of a volatile function.
     call_sites: HashMap<Span, usize>,

@@ -1,6 +1,7 @@
 //! Locations in statements, and the options with which they are read. This is the only part of the
 //! front end that knows file formats and datasets. It opens no file.
 
+pub mod compared;
 pub mod copy_from;
 pub mod external_table;
 pub mod fields;

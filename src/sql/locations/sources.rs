@@ -44,6 +44,8 @@ pub struct Source {
     pub locations: Vec<String>,
     /// The options.
     pub options: ReadOptions,
+    /// The options in its call: each name in lower case, with its value as SQL.
+    pub written_options: Vec<(String, String)>,
     /// How the statement uses it.
     pub purpose: Purpose,
 }
@@ -51,8 +53,14 @@ pub struct Source {
 impl Source {
     /// The rows at a location, without options.
     pub fn at(location: impl Into<String>) -> Self {
-        let (locations, options) = (vec![location.into()], ReadOptions::default());
-        Source { id: 0, table: String::new(), locations, options, purpose: Purpose::Read }
+        Source {
+            id: 0,
+            table: String::new(),
+            locations: vec![location.into()],
+            options: ReadOptions::default(),
+            written_options: Vec::new(),
+            purpose: Purpose::Read,
+        }
     }
 }
 
@@ -366,7 +374,12 @@ impl Binder<'_> {
         }
         let id = (self.context.next_id)();
         let table = format!("__swath_{id}");
-        self.sources.push((Source { id, table: table.clone(), locations, options, purpose }, call));
+        let written = call.iter().flat_map(|(_, args)| args).filter_map(as_option);
+        let written_options =
+            written.map(|(name, value)| (name.to_lowercase(), value.to_string())).collect();
+        let source =
+            Source { id, table: table.clone(), locations, options, written_options, purpose };
+        self.sources.push((source, call));
         table
     }
 
@@ -419,13 +432,6 @@ impl Binder<'_> {
         let mut locations = Vec::new();
         for (idx, arg) in args.iter().enumerate() {
             match arg {
-                FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::BinaryOp {
-                    left,
-                    op: BinaryOperator::Eq,
-                    right,
-                })) if idx > 0 => {
-                    set(&left.to_string(), right)?;
-                }
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) if idx == 0 => {
                     locations = match value(expr)? {
                         OptionValue::Text(location) => vec![location],
@@ -433,12 +439,7 @@ impl Binder<'_> {
                         _ => return Err(needs_path(function)),
                     };
                 }
-                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(expr), .. } => {
-                    set(&name.value, expr)?;
-                }
-                FunctionArg::ExprNamed { name, arg: FunctionArgExpr::Expr(expr), .. } => {
-                    set(&name.to_string(), expr)?;
-                }
+                option if let Some((name, value)) = as_option(option) => set(&name, value)?,
                 other => {
                     return Err(Error::sql(format!("invalid argument to {function}: {other}"))
                         .hint(format!(
@@ -451,6 +452,24 @@ impl Binder<'_> {
             return Err(needs_path(function));
         }
         Ok((locations, options))
+    }
+}
+
+/// The name and the value of `name => value` or `name = value`.
+fn as_option(argument: &FunctionArg) -> Option<(String, &Expr)> {
+    match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::BinaryOp {
+            left,
+            op: BinaryOperator::Eq,
+            right,
+        })) => Some((left.to_string(), right)),
+        FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
+            Some((name.value.clone(), value))
+        }
+        FunctionArg::ExprNamed { name, arg: FunctionArgExpr::Expr(value), .. } => {
+            Some((name.to_string(), value))
+        }
+        _ => None,
     }
 }
 

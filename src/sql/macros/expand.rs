@@ -11,7 +11,8 @@ use datafusion::sql::sqlparser::ast::{
     TableFactor, ValueWithSpan, VisitorMut, WindowFrame, WindowFrameBound, WindowFrameUnits,
     WindowType,
 };
-use swath_common::error::{Error, ErrorCode, Result};
+use datafusion::sql::sqlparser::tokenizer::Location;
+use swath_common::error::{Detail, Error, ErrorCode, Place, Result};
 use swath_functions::registry::{Property, has_property};
 
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
@@ -481,7 +482,8 @@ impl VisitorMut for Expander<'_> {
         rewrite_extract(expr);
         loop {
             let before = self.expansion_count;
-            flow(self.expand_call(expr))?;
+            let written = function_name(expr);
+            flow(self.expand_call(expr).map_err(|error| locate_call(error, written)))?;
             self.unqualify_call(expr);
             rewrite_method_chain(expr);
             // A macro may be nothing but a call of another one.
@@ -493,6 +495,22 @@ impl VisitorMut for Expander<'_> {
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         flow(self.expand_table(table))
+    }
+}
+
+fn function_name(expr: &Expr) -> Option<Ident> {
+    let Expr::Function(call) = expr else { return None };
+    call.name.0.last()?.as_ident().cloned()
+}
+
+/// The message may name another spelling of the function.
+fn locate_call(error: Error, name: Option<Ident>) -> Error {
+    match name {
+        Some(name) if error.place().is_none() && error.code() != ErrorCode::UndefinedColumn => {
+            let Location { line, column } = name.span.start;
+            error.with_detail(Detail::WrittenName(name.value)).at(Place::Sql { line, column })
+        }
+        _ => error,
     }
 }
 

@@ -20,6 +20,9 @@ pub(crate) const ASSIGNED: &str = "__swath_assigned";
 /// Wraps two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
 pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 
+/// Wraps an operation with its written form; see `written_operations`.
+pub(crate) const WRITTEN: &str = "__swath_written";
+
 /// Wraps the text of a statement such as DESCRIBE that is used as a subquery.
 pub(crate) const NESTED_STATEMENT: &str = "__swath_answer_of";
 /// Qualifies a string that names a table if there is one, and otherwise a location.

@@ -89,6 +89,18 @@ impl Objects {
         matches.max_by_key(|(rank, _)| *rank).map(|(_, secret)| secret.objects.clone())
     }
 
+    /// The name, the type and the scope of each secret that CREATE SECRET has made.
+    pub fn list_secrets(&self) -> Vec<(String, String, Option<String>)> {
+        let secrets = self.secrets();
+        let secrets = secrets.lock();
+        let created = secrets.iter().filter(|(name, _)| *name != FROM_SETTINGS);
+        created
+            .map(|(name, it)| {
+                (name.clone(), it.kind().to_string(), it.options.get("scope").cloned())
+            })
+            .collect()
+    }
+
     /// Whether there is a secret of this name.
     pub fn has_secret(&self, name: &str) -> bool {
         self.secrets().lock().contains_key(name)

@@ -238,6 +238,25 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "bounds_at_negative_zero",
+        files: &["src/optimizer/workarounds/negative_zero.rs"],
+        defect: "Of the bounds `f > -0` and `f >= 0`, only the second is kept.",
+        sql: "SELECT count(*) FROM (SELECT i::DOUBLE AS f FROM range(2) t(i) LIMIT 5) WHERE f > \
+              '-0'::DOUBLE AND f >= '0'::DOUBLE",
+        plain: Gives(Rows("2")),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "list_of_untyped_columns",
+        files: &["src/sql/binder/expr/arguments.rs"],
+        defect: "`make_array` returns one row for a whole batch if no item has a type.",
+        sql: "SELECT count(make_array(n)) FROM (VALUES (NULL), (NULL)) t(n)",
+        plain: Gives(Error(&["different number of rows"])),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "lambda_in_join_filter",
         files: &["src/optimizer/workarounds/disabled_rules/projection_pushdown.rs"],
         defect: "`ProjectionPushdown` moves an expression out of a lambda in the filter of a \

@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::cast_hints::{hint_cast, timestamp_hint, try_cast_hint};
+use super::cast_hints::{timestamp_hint, try_cast_hint};
 use super::type_names::in_sql;
-use super::{Detail, Error, ErrorCode, ErrorKind, Translation, between, lower_first};
+use super::{Detail, Error, ErrorCode, ErrorKind, Translation, between, lower_first, untranslated};
 
 const TRANSLATIONS: &[Translation] = &[
     division_by_zero,
@@ -33,7 +33,7 @@ pub(super) fn translate(text: &str) -> Error {
         true => Error::data(text)
             .with_code(ErrorCode::InvalidTextRepresentation)
             .with_detail(Detail::StringOperand),
-        false => Error::data(text),
+        false => untranslated(ErrorKind::Data, &text),
     })
 }
 
@@ -62,7 +62,8 @@ fn scan_function(text: &str) -> Option<Error> {
         "file_row_index()" => ("Parquet files", "file_row_number"),
         _ => return None,
     };
-    let error = Error::sql(format!("{call} works only directly on a scan of {files}"));
+    let error = Error::sql(format!("{call} works only directly on a scan of {files}"))
+        .subject(call.trim_end_matches("()"));
     Some(error.with_code(ErrorCode::FeatureNotSupported).hint(format!("use the column `{column}`")))
 }
 
@@ -71,7 +72,7 @@ fn invalid_cast(text: &str) -> Option<Error> {
         .or_else(|| between(text, "annot cast value '", "' to value of "))?
         .trim_end();
     let target = in_sql(between(text, "' to value of ", " type")?);
-    Some(hint_cast(Error::invalid_cast(value, &target), value, &target))
+    Some(Error::invalid_cast_with_hints(value, &target))
 }
 
 fn cast_overflow(text: &str) -> Option<Error> {

@@ -43,13 +43,13 @@ impl From<DataFusionError> for Error {
             | DataFusionError::Execution(_) => execution::translate(text),
             // DataFusion reports mismatched types in BETWEEN as an internal error.
             DataFusionError::Internal(_) if !text.contains("in BETWEEN expression") => {
-                Error::internal(lower_first(text))
+                untranslated(ErrorKind::Internal, text)
                     .hint("this is a bug in swath or DataFusion; please report it")
             }
             DataFusionError::NotImplemented(_) => planning::translate(text).unwrap_or_else(|| {
-                Error::sql(lower_first(text)).with_code(ErrorCode::FeatureNotSupported)
+                untranslated(ErrorKind::Sql, text).with_code(ErrorCode::FeatureNotSupported)
             }),
-            _ => planning::translate(text).unwrap_or_else(|| Error::sql(lower_first(text))),
+            _ => planning::translate(text).unwrap_or_else(|| untranslated(ErrorKind::Sql, text)),
         };
         if swath_error.kind() == ErrorKind::Sql && type_names::mentions_string(text) {
             swath_error = swath_error.with_detail(Detail::StringOperand);
@@ -64,11 +64,26 @@ impl From<DataFusionError> for Error {
 }
 
 impl Error {
+    /// [`Error::invalid_cast`], with the hints that suit the string.
+    #[doc(hidden)]
+    pub fn invalid_cast_with_hints(value: &str, sql_type: &str) -> Self {
+        cast_hints::hint_cast(Error::invalid_cast(value, sql_type), value, sql_type)
+    }
+
     /// The swath error among the causes of a DataFusion error, if there is one.
     #[doc(hidden)]
     pub fn found_in(error: &DataFusionError) -> Option<Self> {
         find_swath_error(error)
     }
+}
+
+/// DataFusion's message with SQL's names for types. A word such as `to_date` in it may be the
+/// function that has failed, and so locates it.
+fn untranslated(kind: ErrorKind, text: &str) -> Error {
+    let error = Error::new(kind, type_names::in_sql(&lower_first(text)))
+        .with_detail(Detail::FromDataFusion);
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    words.filter(|word| word.contains('_')).fold(error, Error::subject)
 }
 
 /// Searches the chain of causes for a swath error.

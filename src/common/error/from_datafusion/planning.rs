@@ -1,44 +1,29 @@
 //! Translation of the errors of DataFusion's plan builders and analyzer. Its SQL planner sees only
-//! literals, types and statements without queries, such as SET.
+//! literals, types and statements without queries, such as SET. The binder explains calls and
+//! operators itself (`sql/binder/expr/type_errors.rs`).
 
 use datafusion::config::ConfigOptions;
 
-use super::type_names::in_sql;
-use super::{Detail, Error, ErrorCode, Translation, between, lower_first, nearest};
+use super::{Error, ErrorCode, Translation, between, lower_first, nearest};
 
 /// Translations to a fixed message: the prefix of DataFusion's message, the code, our message and a
 /// hint.
-const FIXED: &[(&str, ErrorCode, &str, &str)] = &[
-    (
-        "LIMIT must be >= 0",
-        ErrorCode::InvalidStatement,
-        "`LIMIT` must not be negative",
-        "to get the last rows, reverse the order: ORDER BY x DESC LIMIT 5",
-    ),
-    (
-        "Unary operator '-' only supports signed",
-        ErrorCode::DatatypeMismatch,
-        "unary `-` requires a signed number, an interval or a timestamp",
-        "add a cast: -x::BIGINT",
-    ),
-];
+const FIXED: &[(&str, ErrorCode, &str, &str)] = &[(
+    "LIMIT must be >= 0",
+    ErrorCode::InvalidStatement,
+    "`LIMIT` must not be negative",
+    "to get the last rows, reverse the order: ORDER BY x DESC LIMIT 5",
+)];
 
-/// The first match wins, so the general translations of function calls come last.
 const TRANSLATIONS: &[Translation] = &[
     fixed,
     undefined_table,
     file_as_target,
     undefined_field,
     non_boolean_predicate,
-    undefined_arithmetic,
     undefined_setting,
     debug_output,
     sliding_frame,
-    like_operand,
-    undefined_comparison,
-    argument_type,
-    no_matching_signature,
-    argument_count,
 ];
 
 pub(super) fn translate(text: &str) -> Option<Error> {
@@ -79,24 +64,6 @@ fn non_boolean_predicate(text: &str) -> Option<Error> {
     let name = between(text, "Cannot create filter with non-boolean predicate '", "'")?;
     let message = format!("the condition `{name}` is not a BOOLEAN");
     error(ErrorCode::DatatypeMismatch, message, "add a comparison, such as x > 0 or x <> ''")
-}
-
-fn undefined_operator(operation: &str, hint: &str) -> Option<Error> {
-    let message = format!("operator does not exist: {}", in_sql(operation));
-    error(ErrorCode::UndefinedFunction, message, hint)
-}
-
-fn undefined_arithmetic(text: &str) -> Option<Error> {
-    let operation = between(text, "Cannot coerce arithmetic expression ", " to valid types")?;
-    undefined_operator(
-        operation,
-        "cast an operand, as in x::DOUBLE; to concatenate strings, use ||",
-    )
-}
-
-fn undefined_comparison(text: &str) -> Option<Error> {
-    let (_, operation) = text.split_once("for comparison operation ")?;
-    undefined_operator(operation, "cast an operand, as in x::VARCHAR or x::BOOLEAN")
 }
 
 fn undefined_setting(text: &str) -> Option<Error> {
@@ -154,89 +121,4 @@ fn sliding_frame(text: &str) -> Option<Error> {
     let name = call.split('(').next().unwrap_or(call);
     let error = Error::unsupported(format!("{name} over a sliding window frame"));
     Some(error.hint("start the frame at UNBOUNDED PRECEDING"))
-}
-
-fn like_operand(text: &str) -> Option<Error> {
-    let types = in_sql(between(text, "common type to coerce ", " in LIKE expression")?);
-    let other = types.split(" and ").find(|name| *name != "VARCHAR").unwrap_or(&types);
-    let message = format!("`LIKE` requires string arguments, got {other}");
-    error(ErrorCode::DatatypeMismatch, message, "add a cast: x::VARCHAR LIKE '2024-01%'")
-}
-
-/// A call with strings where numbers are required, or the reverse.
-fn argument_type(text: &str) -> Option<Error> {
-    let function = between(text, "unction '", "'").or_else(|| between(text, "a call to '", "'"))?;
-    let signature = text.split_once("to the signature ").map_or("", |(_, signature)| signature);
-    let requires = |classes: &[&str]| {
-        classes.iter().any(|class| {
-            text.contains(&format!("' requires {class}"))
-                || text.contains(&format!("' expects {class} but"))
-                || signature.contains(class)
-        })
-    };
-    let given = in_parentheses(text, "(DataType: ")
-        .or_else(|| {
-            between(text, "coercion from ", " to the signature").filter(|all| !all.contains(','))
-        })
-        .or_else(|| Some(between(text, "name and argument types '", ")'")?.split_once('(')?.1))?;
-    let given = in_sql(given);
-    let name = if function == "btrim" { "trim" } else { function };
-    let mismatch = |class| {
-        Error::sql(format!("`{name}` requires {class} arguments, got {given}"))
-            .with_code(ErrorCode::DatatypeMismatch)
-    };
-    if given == "VARCHAR" && requires(&["Numeric", "Decimal", "Float", "Integer"]) {
-        return Some(mismatch("numeric").with_detail(Detail::StringOperand).hint(CAST_TO_NUMBER));
-    }
-    if given != "VARCHAR" && requires(&["String"]) {
-        let error = mismatch("string").hint("add a cast: x::VARCHAR");
-        return Some(match given.starts_with("DATE") || given.starts_with("TIMESTAMP") {
-            true => error.hint("or format it: strftime(x, '%Y-%m')"),
-            false => error,
-        });
-    }
-    let is_numeric = requires(&["Numeric", "Decimal", "Float"]) && !given.contains(',');
-    is_numeric.then(|| match function {
-        "median" => mismatch("numeric")
-            .hint("percentile_disc(0.5) WITHIN GROUP (ORDER BY x) accepts any type"),
-        _ => mismatch("numeric"),
-    })
-}
-
-/// TRY_CAST would silently drop numbers such as `1,200`; a cast that fails gives its own hints.
-const CAST_TO_NUMBER: &str = "add a cast: x::DOUBLE";
-
-/// The text after `before`, up to the parenthesis that closes the one that `before` opens.
-fn in_parentheses<'a>(text: &'a str, before: &str) -> Option<&'a str> {
-    let (_, rest) = text.split_once(before)?;
-    let mut depth = 1;
-    let end = rest.find(|c| {
-        depth += i32::from(c == '(') - i32::from(c == ')');
-        depth == 0
-    })?;
-    Some(&rest[..end])
-}
-
-fn signature_hint(function: &str) -> String {
-    format!(".functions {function} shows the accepted arguments")
-}
-
-fn no_matching_signature(text: &str) -> Option<Error> {
-    let call = between(text, "name and argument types '", "'. You might need")?;
-    let (name, arguments) = call.split_once('(')?;
-    let message = format!("`{name}` does not accept the argument types ({}", in_sql(arguments));
-    let hint = if name == "avg" { CAST_TO_NUMBER.to_string() } else { signature_hint(name) };
-    error(ErrorCode::UndefinedFunction, message, hint)
-}
-
-fn argument_count(text: &str) -> Option<Error> {
-    let name = between(text, "Function '", "'").or_else(|| between(text, "function '", "'"))?;
-    let expected = between(text, "' expects ", " arguments but")?;
-    let (_, rest) = text.split_once("but received ")?;
-    let given: String = rest.chars().take_while(char::is_ascii_digit).collect();
-    let message = match given.is_empty() {
-        true => format!("`{name}` does not accept these arguments"),
-        false => format!("`{name}` expects {expected} arguments, got {given}"),
-    };
-    error(ErrorCode::UndefinedFunction, message, signature_hint(name))
 }

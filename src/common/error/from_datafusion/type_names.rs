@@ -11,9 +11,11 @@ pub(super) fn mentions_string(text: &str) -> bool {
 
 /// The text with `Int64` as `BIGINT`, `List(Utf8)` as `VARCHAR[]`, and so on.
 pub(super) fn in_sql(call: &str) -> String {
-    const NAMES: [(&str, &str); 23] = [
-        ("String", "VARCHAR"),
-        ("Decimal,", "DECIMAL,"),
+    const NAMES: [(&str, &str); 25] = [
+        ("UInt8", "UTINYINT"),
+        ("UInt16", "USMALLINT"),
+        ("UInt32", "UINTEGER"),
+        ("UInt64", "UBIGINT"),
         ("Decimal128(", "DECIMAL("),
         ("Float32", "FLOAT"),
         ("Int8", "TINYINT"),
@@ -38,11 +40,29 @@ pub(super) fn in_sql(call: &str) -> String {
     ];
     static LIST: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r"List\(((?:[^()]|\([^()]*\))*)\)").ok());
-    let mut text = NAMES.iter().fold(call.to_string(), |text, (from, to)| text.replace(from, to));
+    let mut text =
+        NAMES.iter().fold(call.to_string(), |text, (from, to)| replace_word(&text, from, to));
     while let Some(inner) = LIST.as_ref().map(|list| list.replace(&text, "$1[]"))
         && inner != text
     {
         text = inner.into_owned();
     }
     text.replace("Struct(", "STRUCT(").replace("\": ", "\" ")
+}
+
+/// Leaves longer words alone, such as `Int64Array` or the name of a user's column.
+fn replace_word(text: &str, from: &str, to: &str) -> String {
+    let is_letter = |c: char| c.is_alphanumeric() || c == '_';
+    let mut replaced = String::new();
+    let mut end = 0;
+    for (start, _) in text.match_indices(from) {
+        let continues =
+            from.ends_with(is_letter) && text[start + from.len()..].starts_with(is_letter);
+        if !continues && !text[..start].ends_with(is_letter) {
+            replaced += &text[end..start];
+            replaced += to;
+            end = start + from.len();
+        }
+    }
+    replaced + &text[end..]
 }

@@ -151,6 +151,7 @@ async fn table_version(table: &dyn TableProvider, state: &SessionState) -> Resul
 
 fn dataset_version(dataset: &Dataset) -> Option<String> {
     let Dataset {
+        mismatches: _,
         files,
         skipped,
         columns,

@@ -3,13 +3,17 @@
 //! A line number requires counting the newlines before this reader's byte range, so it is computed
 //! only when an error or a note needs it.
 
-use swath_common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
-use swath_common::units::{format_bytes, format_count, format_counted, quote_literal};
+use swath_common::error::{
+    Detail, Error, ErrorCode, ErrorKind, Place, ReadHint, Suits, TypeMismatch,
+};
+use swath_common::units::{format_bytes, format_count, format_counted};
 
 use super::CsvReader;
 use super::table_end::TrailingLines;
 use crate::csv::decode::{ColumnSpec, ValueIssue};
+use crate::csv::sniff::findings::has_escaped_quote;
 use crate::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
+use crate::text::encoding::encoding_hint;
 
 impl CsvReader {
     /// The 1-based line number of a position in the buffer.
@@ -42,9 +46,8 @@ impl CsvReader {
             return Error::data(format!("column `{name}` contains invalid UTF-8: {text:?}"))
                 .with_code(ErrorCode::BadFileFormat)
                 .at(place)
-                .hint(format!(
-                    "to specify the encoding: read_csv('{file}', encoding => 'windows-1252')"
-                ))
+                .with_detail(Detail::UnprovenDialect(self.request.dataset))
+                .read_hint(encoding_hint("read_csv", file))
                 .hint("if the rest of the file is UTF-8, skip such rows: on_error => 'reject'");
         }
         let wanted = spec.type_name();
@@ -52,7 +55,7 @@ impl CsvReader {
             Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
                 .at(place);
         let error = spec.mark_mismatch(error, text);
-        let error = spec.mismatch_hints("read_csv", file, text).fold(error, Error::hint);
+        let error = spec.add_mismatch_hints(error, "read_csv", file, text);
         if spec.guessed {
             error.misfit(TypeMismatch {
                 dataset: self.request.dataset,
@@ -74,8 +77,14 @@ impl CsvReader {
         ))
         .with_code(ErrorCode::BadFileFormat)
         .at(self.locate(self.position, at));
-        let call =
-            |option: &str| format!("read_csv({}, {option})", quote_literal(&self.input.name));
+        let error = self.mark_unproven_escape(error);
+        let file = &self.input.name;
+        let for_all = |purpose: &str, name: &str, value: &str| {
+            ReadHint::new(purpose, "read_csv", file, Suits::AllFiles).with(name, value)
+        };
+        let skip = |purpose: &str, count: usize| file_hint(purpose, file).with("skip", count);
+        let skip_rest =
+            |purpose: &str, count: usize| file_hint(purpose, file).with("skip_footer", count);
         let line = self.line_number(self.position);
         let is_comment = self.buffer[self.position..self.filled].starts_with(b"#");
         let delimiter = self.input.dialect.delimiter_text().unwrap_or_default();
@@ -85,43 +94,38 @@ impl CsvReader {
         let wider_rows = shape.wider_rows.filter(|count| found > width || is_before(count));
         if let Some(count) = wider_rows.or(shape.later_header.filter(is_before)) {
             // Skipping the rows of another width would skip the whole table.
-            let call = call(&format!("skip => {count}"));
-            let error = error.hint(format!("if the table starts in line {}: {call}", count + 1));
+            let error =
+                error.read_hint(skip(&format!("if the table starts in line {}", count + 1), count));
             return if found > width && count == 1 { error.hint(quoting) } else { error };
         }
         let rest = self.find_table_end();
-        let skip_rest = |count: usize| call(&format!("skip_footer => {count}"));
         if let Some(TrailingLines { line_count, header_line: Some(header) }) = rest {
             // Padding its rows would mix the two tables.
-            let first = skip_rest(line_count);
+            let purpose = format!("another table starts in line {header}; to read the first");
             return error
-                .hint(format!("another table starts in line {header}; to read the first: {first}"))
-                .hint(format!("to read the other: {}", call(&format!("skip => {}", header - 1))));
+                .read_hint(skip_rest(&purpose, line_count))
+                .read_hint(skip("to read the other", header as usize - 1));
         }
         let hint = if is_comment && self.has_hash_rows() {
-            format!("to skip the lines that are not rows: {}", call("ragged => 'reject'"))
+            for_all("to skip the lines that are not rows", "ragged", "'reject'")
         } else if is_comment {
-            format!("to skip comment lines: {}", call("comment => '#'"))
+            for_all("to skip comment lines", "comment", "'#'")
         } else if found < width {
-            format!("to pad short rows with NULL: {}", call("ragged => 'pad'"))
+            for_all("to pad short rows with NULL", "ragged", "'pad'")
         } else {
-            format!("{quoting}; to skip such rows: {}", call("ragged => 'reject'"))
+            for_all(&format!("{quoting}; to skip such rows"), "ragged", "'reject'")
         };
         let skip_hint = if line == 1 || line == 2 && (found > width || found == 1) {
-            Some(format!("if line 1 is a title: {}", call("skip => 1")))
+            Some(skip("if line 1 is a title", 1))
         } else {
-            rest.map(|rest| format!("if this is a footer: {}", skip_rest(rest.line_count)))
+            rest.map(|rest| skip_rest("if this is a footer", rest.line_count))
         };
-        skip_hint.into_iter().chain([hint]).fold(error, Error::hint)
+        skip_hint.into_iter().chain([hint]).fold(error, Error::read_hint)
     }
 
     pub(super) fn malformed_error(&self, malformed: Malformed) -> Error {
         let file = &self.input.name;
-        let hint = format!(
-            "if quotes are ordinary characters in this file: read_csv({}, quote => '')",
-            quote_literal(file)
-        );
-        match malformed {
+        let error = match malformed {
             Malformed::TooWide => return too_wide(file).at(self.locate(self.position, 0)),
             Malformed::UnclosedQuote(at) => {
                 Error::data("unterminated quoted field").at(self.locate(self.position, at))
@@ -130,17 +134,27 @@ impl CsvReader {
                 let error = Error::data("unexpected character after a closing quote")
                     .at(self.locate(self.position, at));
                 match self.buffer[self.position + at..self.filled] {
-                    [delimiter @ (b',' | b';' | b'|'), b'"', ..] => error.hint(format!(
-                        "if this is the delimiter: read_csv({}, delim => '{}')",
-                        quote_literal(file),
-                        char::from(delimiter)
-                    )),
+                    [delimiter @ (b',' | b';' | b'|'), b'"', ..] => error.read_hint(
+                        file_hint("if this is the delimiter", file)
+                            .with("delim", format!("'{}'", char::from(delimiter))),
+                    ),
                     _ => error,
                 }
             }
+        };
+        self.mark_unproven_escape(error)
+            .with_code(ErrorCode::BadFileFormat)
+            .read_hint(quote_hint(file))
+    }
+
+    /// A record with `\"` in it may be malformed only because the sample had no such escape.
+    fn mark_unproven_escape(&self, error: Error) -> Error {
+        if self.input.dialect.escape.is_none()
+            && has_escaped_quote(&self.buffer[self.position..self.filled])
+        {
+            return error.with_detail(Detail::UnprovenDialect(self.request.dataset));
         }
-        .with_code(ErrorCode::BadFileFormat)
-        .hint(hint)
+        error
     }
 
     pub(super) fn too_long_error(&self) -> Error {
@@ -149,23 +163,29 @@ impl CsvReader {
     }
 }
 
+fn file_hint(purpose: &str, file: &str) -> ReadHint {
+    ReadHint::new(purpose, "read_csv", file, Suits::OneFile)
+}
+
+pub(crate) fn quote_hint(file: &str) -> ReadHint {
+    file_hint("if quotes are ordinary characters in this file", file).with("quote", "''")
+}
+
 /// The error for a record that exceeds the maximum length, without a position.
 pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
     let len_max = format_bytes(len_max_bytes as u64);
-    Error::new(ErrorKind::Limit, format!("record exceeds the maximum size of {len_max}")).hint(
-        format!(
-            "check for a missing quote; if quotes are ordinary characters in this file: \
-             read_csv('{name}', quote => ''); to allow longer records: read_csv('{name}', \
-             max_line_size => 1000000000)"
-        ),
-    )
+    let longer = ReadHint::new("to allow longer records", "read_csv", name, Suits::AllFiles);
+    Error::new(ErrorKind::Limit, format!("record exceeds the maximum size of {len_max}"))
+        .hint("check for a missing quote")
+        .read_hint(quote_hint(name))
+        .read_hint(longer.with("max_line_size", 1_000_000_000))
 }
 
 /// The error for [`Malformed::TooWide`], without a position.
 pub(crate) fn too_wide(file_name: &str) -> Error {
     Error::data(format!("record has more than {} fields", format_count(FIELDS_MAX as u64)))
         .with_code(ErrorCode::BadFileFormat)
-        .hint(format!("if the file uses another delimiter: read_csv('{file_name}', delim => ';')"))
+        .read_hint(file_hint("if the file uses another delimiter", file_name).with("delim", "';'"))
 }
 
 pub(crate) fn shorten(text: &str) -> String {

@@ -15,6 +15,7 @@ mod records;
 mod rejects;
 mod runs;
 mod skipped;
+mod swallowed_rows;
 mod table_end;
 #[cfg(test)]
 mod tests;
@@ -34,7 +35,7 @@ use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, Place, Result};
 use swath_common::notes::Counts;
 
-pub(crate) use self::errors::{shorten, too_long, too_wide};
+pub(crate) use self::errors::{quote_hint, shorten, too_long, too_wide};
 use self::runs::ScanResult;
 pub(crate) use self::unseen::Unseen;
 use super::decode::ColumnBuilder;
@@ -218,6 +219,7 @@ impl CsvReader {
             };
             if !self.skip_by_filter(record_len) {
                 self.count_stray_quotes(record_len);
+                self.report_swallowed_rows(self.position..self.position + record_len);
                 row_count += usize::from(self.decode_record(row_count)?);
             }
             self.position += record_len;

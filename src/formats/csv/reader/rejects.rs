@@ -5,7 +5,7 @@
 //! note.
 
 use swath_common::error::{Error, Result};
-use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::notes::{FileNote, NoteKind, NoteTag};
 use swath_common::units::quote_literal;
 
 use super::errors::shorten;
@@ -61,10 +61,13 @@ impl CsvReader {
 
     /// Counts a rejected row in a note and passes it to the collector.
     fn reject(&self, reject: Reject) {
-        let subject = format!("{}: skipped invalid rows", self.input.name);
-        self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
-            format!("line {}: {}", reject.line.unwrap_or(0), reject.reason)
-        });
+        self.request.notes.tally_in_file(
+            NoteKind::Rejected,
+            &self.input.name,
+            "skipped invalid rows",
+            1,
+            || format!("line {}: {}", reject.line.unwrap_or(0), reject.reason),
+        );
         self.request.rejects.push(Reject { byte: Some(self.offset()), ..reject });
     }
 
@@ -100,27 +103,24 @@ impl CsvReader {
             .get(width..)
             .is_some_and(|extra| extra.iter().all(|field| field.start == field.end));
         if found > width && extra_is_empty {
-            let subject =
-                format!("{}: ignored empty fields after the last column", self.input.name);
+            let event = "ignored empty fields after the last column";
             // A value may hold a comma that shifts the later fields, but hardly a tab.
             if self.input.dialect.delimiter != Some(b'\t') {
-                self.count_repaired_row(&subject);
+                self.count_repaired_row(event);
             } else if !std::mem::replace(&mut self.has_noted_tabs, true) {
                 self.zones = None;
-                self.request.notes.add_tagged(NoteKind::Padded, NoteTag::Routine, subject);
+                let note = FileNote::tagged(NoteKind::Padded, NoteTag::Routine, event.into());
+                self.request.notes.add_file_note(&note.named(&self.input.name));
             }
             self.fields.truncate(width);
             return Ok(true);
         }
         if found < width && matches!(self.input.ragged, Ragged::Pad | Ragged::Fit) {
-            let subject = format!("{}: padded short rows with NULL", self.input.name);
-            self.count_repaired_row(&subject);
+            self.count_repaired_row("padded short rows with NULL");
             return Ok(true);
         }
         if found > width && self.input.ragged == Ragged::Fit {
-            let subject =
-                format!("{}: ignored extra fields after the last column", self.input.name);
-            self.count_repaired_row(&subject);
+            self.count_repaired_row("ignored extra fields after the last column");
             self.fields.truncate(width);
             return Ok(true);
         }
@@ -134,12 +134,12 @@ impl CsvReader {
     }
 
     /// Counts a repaired record in a note. The line number is computed only for the first one.
-    fn count_repaired_row(&mut self, subject: &str) {
+    fn count_repaired_row(&mut self, event: &str) {
         if let Some(zones) = &mut self.zones {
             zones.discard_zone();
         }
         let line = || format!("line {}", self.line_number(self.position));
-        self.request.notes.tally(NoteKind::Padded, subject, 1, line);
+        self.request.notes.tally_in_file(NoteKind::Padded, &self.input.name, event, 1, line);
     }
 
     /// Counts a record with unpaired quotes, if the dialect tolerates them.
@@ -149,10 +149,7 @@ impl CsvReader {
         }
         let record = &self.buffer[self.position..self.position + record_len];
         if self.tokenizer.has_strays(record, &self.fields) {
-            self.count_repaired_row(&format!(
-                "{}: treated stray quotes as ordinary characters",
-                self.input.name
-            ));
+            self.count_repaired_row("treated stray quotes as ordinary characters");
         }
     }
 

@@ -92,7 +92,13 @@ impl CsvReader {
         self.row_number += records.len() as i64;
         self.scanned.consumed_count = records.end;
         self.position = self.scanned.record_start(records.end);
-        if !self.scanned.structure.has_quoted_newlines {
+        if self.scanned.structure.has_quoted_newlines {
+            for record in records {
+                self.report_swallowed_rows(
+                    self.scanned.record_start(record)..self.scanned.record_start(record + 1),
+                );
+            }
+        } else {
             let before = self.newlines_before(self.scanned.record_start(first_record));
             self.newline_checkpoint = (self.position, before + records.len() as u64);
         }

@@ -154,7 +154,7 @@ impl Sample<'_> {
                 let count = above.iter().filter(|row| !totals.contains(offset_of(row))).count();
                 last.iter().all(|row| !row.filled().any(is_stray)).then_some(count)
             });
-            notes.extend(ending.notes(excerpt));
+            notes.extend(ending.notes(excerpt, &shape.filter));
             ending.apply(excerpt, &mut shape);
             if specified.is_none() {
                 let rows = shape.filter.select(&records, text);
@@ -230,6 +230,7 @@ impl Sample<'_> {
     }
 
     /// A note about rows that make columns VARCHAR, which type errors show as their hint.
+    #[track_caller]
     fn note_other_range(&self, message: &str) -> FileNote {
         FileNote { tag: Some(NoteTag::OtherRange), ..self.excerpt.note(message) }
     }
@@ -318,15 +319,15 @@ impl Sample<'_> {
             };
             columns::is_typed(&rows.iter().copied().filter(is_value).collect::<Vec<_>>(), *idx)
         };
-        let has_key = keys.iter().any(|idx| is_export || is_typed(idx))
-            && !rows.iter().any(|row| table.quoting.is_marked(row, text));
+        if table.quoting.has_mark(records, text) {
+            return filter;
+        }
+        let has_key = keys.iter().any(|idx| is_export || is_typed(idx));
         if has_key && is_rare && rows.iter().any(|row| !row.is_empty()) {
             let quotes_all =
                 !table.quoting.can_mark() && text.get(first.start) == self.dialect.quote.as_ref();
             filter.empty_rows = Some(EmptyRows::new(self.dialect, width, quotes_all));
-        } else if let Some(row) =
-            body.iter().find(|row| row.is_empty() && !table.quoting.is_marked(row, text))
-        {
+        } else if let Some(row) = body.iter().find(|row| row.is_empty()) {
             let condition = match keys.first() {
                 Some(idx) => format!("{} IS NOT NULL", quote_name(&self.names[*idx])),
                 None => "concat(*COLUMNS(*)) <> ''".to_string(),

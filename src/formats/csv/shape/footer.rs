@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
-use swath_common::notes::{FileNote, RowsNote};
+use swath_common::notes::{FileNote, RowsNote, TotalRows};
 use swath_common::table_words::{
     Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
 };
@@ -71,13 +71,15 @@ impl Footer {
 }
 
 /// How a text ends, as offsets in it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::csv) struct Ending {
     /// The start of the footer.
     pub(in crate::csv) footer: Option<usize>,
     pub(in crate::csv) doubtful: Option<Doubt>,
     /// See [`FileNote::chance_bits`], for the doubtful lines.
     pub(super) chance_bits: Option<u8>,
+    /// The possible totals among the doubtful lines.
+    pub(super) totals: Option<TotalRows>,
     /// The number of rows before the doubtful lines, if it is known.
     pub(super) row_count: Option<usize>,
     /// If the user specified the footer: the end of the last row that is not a total.
@@ -127,7 +129,7 @@ impl Ending {
     }
 
     /// Makes this the ending of the file.
-    pub(in crate::csv) fn apply(self, excerpt: &Excerpt<'_>, shape: &mut Shape) {
+    pub(in crate::csv) fn apply(&self, excerpt: &Excerpt<'_>, shape: &mut Shape) {
         shape.footer = self.footer.map_or(Footer::None, |at| Footer::At {
             offset: excerpt.offset + at as u64,
             line_count: excerpt.count_lines_from(at),
@@ -139,7 +141,7 @@ impl Ending {
         }
     }
 
-    pub(in crate::csv) fn notes(&self, excerpt: &Excerpt<'_>) -> Vec<FileNote> {
+    pub(in crate::csv) fn notes(&self, excerpt: &Excerpt<'_>, filter: &RowFilter) -> Vec<FileNote> {
         let skipped = self.footer.filter(|_| self.specified_data_end.is_none()).map(|at| {
             let line = excerpt.describe_line(at);
             let lines = match excerpt.count_lines_from(at) {
@@ -147,7 +149,14 @@ impl Ending {
                 count => format!("{line} and {}", format_counted(count as u64 - 1, "more line")),
             };
             let message = format!("skipped {lines} as a footer");
-            with_keep_hint(excerpt.rows_note(RowsNote::SkippedFooter, &message))
+            let count =
+                filter.subtotals.iter().filter(|it| **it >= excerpt.offset + at as u64).count();
+            let totals = (count == excerpt.count_lines_from(at))
+                .then_some(TotalRows::Skipped { count: count as u64 });
+            FileNote {
+                totals,
+                ..with_keep_hint(excerpt.rows_note(RowsNote::SkippedFooter, &message))
+            }
         });
         let kept = self.doubtful.map(|Doubt { start, row }| {
             let line = excerpt.describe_line(row);
@@ -157,7 +166,7 @@ impl Ending {
                 .rows_note(RowsNote::KeptFooter, &message)
                 .with_options("to skip it", options);
             note.hints[0].filter = self.row_count.map(|count| format!("file_row_number < {count}"));
-            FileNote { chance_bits: self.chance_bits, ..note }
+            FileNote { chance_bits: self.chance_bits, totals: self.totals.clone(), ..note }
         });
         skipped.into_iter().chain(kept).collect()
     }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use swath_common::notes::{FileNote, RowsNote};
+use swath_common::notes::{FileNote, RowsNote, TotalLabels, TotalRows};
 use swath_common::table_words::total_label;
-use swath_common::units::{format_counted, quote_literal};
+use swath_common::units::format_counted;
 
 use super::columns::is_typed_value;
 use super::footer::Ending;
@@ -105,8 +105,12 @@ impl Kept<'_> {
         self.totals = &self.totals[..self.totals.partition_point(|it| it.offset < end)];
         let first = self.totals.first()?;
         let chance_bits = self.totals.iter().map(|it| it.chance_bits).max();
+        let filter = self.find_filter();
+        let labels = filter.as_ref().and_then(|(_, column)| self.labels_in((*column)?));
+        let totals = Some(TotalRows::Kept { count: self.totals.len() as u64, labels });
         match doubtful {
             Some((start, _)) if first.offset >= start => {
+                ending.totals = totals;
                 ending.chance_bits = ending.chance_bits.max(chance_bits);
                 return None;
             }
@@ -124,10 +128,13 @@ impl Kept<'_> {
                 (format!("{others} and {last} may be totals, but were read as data"), "them")
             }
         };
-        let note =
-            FileNote { chance_bits, ..self.excerpt.rows_note(RowsNote::KeptTotal, &message) };
-        Some(match self.find_filter() {
-            Some(filter) => note.with_filter(format!("to exclude {pronoun}"), filter),
+        let note = FileNote {
+            chance_bits,
+            totals,
+            ..self.excerpt.rows_note(RowsNote::KeptTotal, &message)
+        };
+        Some(match filter {
+            Some((filter, _)) => note.with_filter(format!("to exclude {pronoun}"), filter),
             None => note,
         })
     }
@@ -136,8 +143,17 @@ impl Kept<'_> {
         self.totals.binary_search_by_key(&offset, |it| it.offset).is_ok()
     }
 
-    /// A condition that is false for the totals, and true for the other rows that are known.
-    fn find_filter(&self) -> Option<String> {
+    /// The values that the totals have in a column, if all are words for totals.
+    fn labels_in(&self, idx: usize) -> Option<TotalLabels> {
+        let values = BTreeSet::from_iter(self.totals.iter().map(|it| it.value(idx).to_string()));
+        let are_labels =
+            values.len() <= LISTED_VALUES_MAX && values.iter().all(|it| total_label(it).is_some());
+        are_labels.then(|| TotalLabels { column: quote_name(&self.names[idx]), values })
+    }
+
+    /// A condition that is false for the totals, and true for the other rows that are known. Also
+    /// returns the position of its column.
+    fn find_filter(&self) -> Option<(String, Option<usize>)> {
         let is_data = |row: &&Record<'_>| {
             let offset = self.excerpt.offset + row.start as u64;
             !self.contains(offset) && self.skipped.binary_search(&offset).is_err()
@@ -149,15 +165,24 @@ impl Kept<'_> {
             let values = || self.totals.iter().map(|it| it.value(*idx));
             (values().any(|it| total_label(it).is_none()), values().any(str::is_empty))
         });
-        columns.into_iter().find_map(|idx| self.filter_by_column(idx, &data)).or_else(|| {
-            let numbers = self.totals.iter().map(|total| {
-                let skipped_count = self.skipped.partition_point(|it| *it < total.offset);
-                total.index.saturating_sub(skipped_count).to_string()
-            });
-            (self.totals.len() <= LISTED_ROW_NUMBERS_MAX).then(|| {
-                format!("file_row_number NOT IN ({})", numbers.collect::<Vec<_>>().join(", "))
+        columns
+            .into_iter()
+            .find_map(|idx| Some((self.filter_by_column(idx, &data)?, Some(idx))))
+            .or_else(|| {
+                let numbers = self.totals.iter().map(|total| {
+                    let skipped_count = self.skipped.partition_point(|it| *it < total.offset);
+                    total.index.saturating_sub(skipped_count).to_string()
+                });
+                (self.totals.len() <= LISTED_ROW_NUMBERS_MAX).then(|| {
+                    (
+                        format!(
+                            "file_row_number NOT IN ({})",
+                            numbers.collect::<Vec<_>>().join(", ")
+                        ),
+                        None,
+                    )
+                })
             })
-        })
     }
 
     fn filter_by_column(&self, idx: usize, data: &[&Record<'_>]) -> Option<String> {
@@ -175,10 +200,9 @@ impl Kept<'_> {
         Some(match Vec::from_iter(values)[..] {
             [""] if has_empty_strings && others.clone().any(is_string) => format!("{name} <> ''"),
             [""] => format!("{name} IS NOT NULL"),
-            [label] => format!("{name} IS DISTINCT FROM {}", quote_literal(label)),
             ref labels if labels.len() <= LISTED_VALUES_MAX => {
-                let labels: Vec<String> = labels.iter().map(|it| quote_literal(it)).collect();
-                format!("coalesce({name}, '') NOT IN ({})", labels.join(", "))
+                let values = labels.iter().map(ToString::to_string).collect();
+                TotalLabels { column: name, values }.to_filter()
             }
             ref labels => {
                 let mut words = labels[0].split(|c: char| !c.is_alphabetic());

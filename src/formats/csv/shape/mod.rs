@@ -133,6 +133,7 @@ impl Excerpt<'_> {
         }
     }
 
+    #[track_caller]
     pub(super) fn note(&self, message: &str) -> FileNote {
         FileNote::new(NoteKind::Dialect, format!("{}: {message}", self.file_name))
     }

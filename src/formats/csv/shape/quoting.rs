@@ -55,6 +55,15 @@ impl Quoting {
             || line.split(|byte| *byte == delimiter).any(|field| field == b"\"\"")
     }
 
+    /// Whether any of the first rows has a mark. Without words, that is one number in quotes.
+    pub(super) fn has_mark(self, rows: &[Record<'_>], text: &[u8]) -> bool {
+        let Some(delimiter) = self.delimiter else { return false };
+        let quoted =
+            rows.iter().flat_map(|row| row.quoted.iter().filter_map(|at| row.values.get(*at)));
+        let numbers = quoted.filter(|it| !needs_quotes(it, delimiter) && is_typed_value(it));
+        numbers.take(2).count() == 1 || rows.iter().any(|row| self.is_marked(row, text))
+    }
+
     /// Whether the writer would have marked a row in a way that shows, if it had reason to.
     pub(super) fn lacks_mark(self, row: &Record<'_>, text: &[u8]) -> bool {
         let Some(delimiter) = self.delimiter else { return true };

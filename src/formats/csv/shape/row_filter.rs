@@ -4,6 +4,7 @@
 //! so every task of a scan, and every later sample, skips the same rows.
 
 use serde::{Deserialize, Serialize};
+use swath_common::notes::SKIPPED_SUBTOTALS;
 
 use super::{quote_record, trim_line_ending};
 use crate::csv::dialect::Dialect;
@@ -40,7 +41,7 @@ impl Skipped {
             Skipped::RepeatedHeader => "skipped repeated header lines",
             Skipped::Empty => "skipped rows in which every field is empty",
             Skipped::Comment => "skipped comment lines",
-            Skipped::Subtotal => "skipped subtotal rows",
+            Skipped::Subtotal => SKIPPED_SUBTOTALS,
         }
     }
 

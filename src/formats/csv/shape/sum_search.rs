@@ -36,6 +36,8 @@ const ODD_KEY_BITS: f64 = 8.0;
 /// The squares of some terms as a share of the square of the only large one.
 const REPEAT_SHARES: Range<f64> = 1.0 - SHARE_ERROR..1.01;
 const SHARE_ERROR: f64 = 1e-10;
+/// A chain of slight matches must cover at least one in this many rows.
+const CHAIN_SHARE_MIN: usize = 4;
 const HEADINGS_MAX: usize = 4;
 const OUTLIERS_MAX: usize = 64;
 /// The number of neighbors that rule out most rows as a total of the whole file.
@@ -102,6 +104,8 @@ struct Evidence {
     digit_count: usize,
     /// Whether it has a label, or a word in a column of numbers or dates.
     is_named: bool,
+    /// Whether nothing but a short sum in one column speaks for it, as among the readings of a sensor.
+    is_slight: bool,
 }
 
 impl Evidence {
@@ -136,6 +140,8 @@ struct Match {
     is_heading: bool,
     /// Matches whose runs follow each other have the same number, and confirm each other.
     chain: usize,
+    /// The number of rows in its run.
+    len: usize,
     /// Whether its run starts with the table.
     is_from_start: bool,
     /// The row count of the prefix at the end of its run.
@@ -322,7 +328,15 @@ impl SumSearch {
         let previous = self.matches.last().filter(|it| !it.is_heading && it.end >= start);
         let chain = previous.map_or(self.matches.len(), |it| it.chain);
         let (is_from_start, end) = (start == 0, self.rows.row_count);
-        self.add_match(Match { row, evidence, is_heading: false, chain, is_from_start, end });
+        self.add_match(Match {
+            row,
+            evidence,
+            is_heading: false,
+            chain,
+            len: end - start,
+            is_from_start,
+            end,
+        });
         for start in &mut self.starts[..=level.clamp(1, 2)] {
             start.clone_from(&self.rows);
         }
@@ -340,7 +354,15 @@ impl SumSearch {
         let chain = chain.unwrap_or(self.matches.len());
         let (is_from_start, end) = (start.row_count == 1, self.rows.row_count);
         self.next_chain = Some(chain);
-        self.add_match(Match { row, evidence, is_heading: true, chain, is_from_start, end });
+        self.add_match(Match {
+            row,
+            evidence,
+            is_heading: true,
+            chain,
+            len: end - start.row_count,
+            is_from_start,
+            end,
+        });
     }
 
     fn add_match(&mut self, found: Match) {
@@ -401,6 +423,7 @@ impl SumSearch {
                 is_convincing: false,
                 digit_count: 0,
                 is_named: false,
+                is_slight: false,
             };
             return (has_only_sums && row_count == 1).then_some(trivial);
         }
@@ -444,8 +467,11 @@ impl SumSearch {
         let is_convincing = is_named && (other_count <= sums.len() || digit_count > 1)
             || has_gap && (is_bare || is_distinctive && is_broad)
             || has_several && is_broad && digit_count >= CONVINCING_DIGITS_MIN;
-        (is_convincing || is_distinctive && is_broad || has_gap && has_only_sums)
-            .then_some(Evidence { is_trivial: false, is_convincing, digit_count, is_named })
+        let is_slight =
+            !is_named && !has_gap && !has_several && digit_count < CONVINCING_DIGITS_MIN;
+        (is_convincing || is_distinctive && is_broad || has_gap && has_only_sums).then_some(
+            Evidence { is_trivial: false, is_convincing, digit_count, is_named, is_slight },
+        )
     }
 
     /// The rows that may be totals, in no particular order. Some occur twice.
@@ -457,13 +483,18 @@ impl SumSearch {
         let matched_count = self.matches.iter().filter(|it| has_all(&it.row)).count();
         let is_category = self.all_count > CATEGORY_FACTOR * (matched_count + 1);
         self.matches.retain(|it| !(is_category && has_all(&it.row)));
+        let mut covered_counts = vec![0; weights.len()];
+        self.matches.iter().for_each(|it| covered_counts[it.chain] += it.len);
         for Match { row, evidence, chain, is_from_start, end, .. } in &self.matches {
+            // Real subtotals go on through the table, and coincidences soon end.
+            let is_short = covered_counts[*chain] * CHAIN_SHARE_MIN < self.rows.row_count;
             let covers_all = *is_from_start && *end == self.rows.row_count;
             bits[*chain] += evidence.bits(&row.total);
             weights[*chain] += match evidence.is_trivial {
                 // The total of a table of one row shows only by its empty key.
                 true if covers_all && row.total.cells[0].is_empty() => 2,
                 true => 0,
+                false if evidence.is_slight && !evidence.is_convincing && is_short => 0,
                 false if covers_all && evidence.digit_count >= DISTINCTIVE_DIGITS_MIN => 2,
                 false => 1 + usize::from(evidence.is_convincing),
             };

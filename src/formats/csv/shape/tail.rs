@@ -91,7 +91,7 @@ impl<'a> Tail<'a> {
         let mut notes = Vec::from_iter(kept.report(&mut ending));
         if ending.has_notes() {
             self.excerpt.first_line = first_line();
-            notes.extend(ending.notes(&self.excerpt));
+            notes.extend(ending.notes(&self.excerpt, &shape.filter));
         }
         ending.apply(&self.excerpt, shape);
         Ok(notes)

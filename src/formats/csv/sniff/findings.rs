@@ -163,7 +163,7 @@ impl Clues {
     }
 }
 
-pub(super) fn has_escaped_quote(text: &[u8]) -> bool {
+pub(in crate::csv) fn has_escaped_quote(text: &[u8]) -> bool {
     memchr::memchr_iter(b'\\', text).any(|at| text.get(at + 1) == Some(&b'"'))
 }
 

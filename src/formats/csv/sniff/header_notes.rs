@@ -136,7 +136,8 @@ pub(super) fn unique_names(
         false => "",
     };
     let message = match &nameless[..] {
-        [] => None,
+        // pandas and R write their row labels under an empty name.
+        [] | [(0, _)] => None,
         [(idx, (_, name))] => Some(format!("column {} has no name; named it `{name}`", idx + 1)),
         [(_, (_, first)), .., (_, (_, last))] => Some(format!(
             "{} columns have no name; named them `{first}` to `{last}`{hint}",

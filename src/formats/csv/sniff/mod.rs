@@ -36,7 +36,7 @@ use std::borrow::Borrow;
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
-use swath_common::units::{format_counted, quote_literal};
+use swath_common::units::format_counted;
 
 use self::declared::is_declared_row;
 use self::dialect::sniff_dialect;
@@ -47,13 +47,12 @@ use self::header::{begins_with_names, has_header, has_only_quoted_names, has_quo
 use self::header_notes::{remark_on_first, report_doubt, report_unconfirmed_header, unique_names};
 use self::header_rows::{may_have_two_rows, merge_header_rows};
 use self::header_search::{TableStart, find_longest_table, find_table_start, find_wider_rows};
-use self::notes::{
-    report_encoding, report_prose, report_repeated_header, report_values, share_number_hints,
-};
+pub(super) use self::notes::report_encoding;
+use self::notes::{report_prose, report_repeated_header, report_values, share_number_hints};
 use self::sample::{Record, gather_evidence, read_records, skip_lines, values_of, walk_records};
 pub(crate) use self::sample::{sniff_inner_sample, sniff_records};
 use super::dialect::{CsvOptions, Dialect, Padding, Ragged};
-use super::reader::too_wide;
+use super::reader::{quote_hint, too_wide};
 use super::shape::body::{Body, Sample};
 use super::shape::totals::Totals;
 use super::shape::{Excerpt, Shape};
@@ -465,10 +464,7 @@ fn check_first_record(
         Malformed::TooWide => too_wide(file_name),
         _ => Error::data("cannot read the first record: unmatched quote")
             .with_code(ErrorCode::BadFileFormat)
-            .hint(format!(
-                "if quotes are ordinary characters in this file: read_csv({}, quote => '')",
-                quote_literal(file_name)
-            )),
+            .read_hint(quote_hint(file_name)),
     };
     Err(error.at(Place::File { path: file_name.to_string(), line: Some(line), column: Some(1) }))
 }

@@ -15,7 +15,7 @@ use crate::text::encoding::Detected;
 use crate::text::type_inference::{Evidence, NumberHints};
 
 /// Reports an encoding that is only a guess.
-pub(super) fn report_encoding(detected: Detected, file_name: &str) -> Option<FileNote> {
+pub(in crate::csv) fn report_encoding(detected: Detected, file_name: &str) -> Option<FileNote> {
     let name = detected.encoding.name();
     let message = || format!("{file_name}: not valid UTF-8; guessed the encoding {name}");
     detected.guessed.then(|| FileNote::new(NoteKind::Encoding, message()))

@@ -2,11 +2,12 @@
 //!
 //! Each function describes the record that begins at the first unread byte.
 
-use swath_common::error::{Error, ErrorCode, ErrorKind};
-use swath_common::units::{format_bytes, format_count, quote_literal};
+use swath_common::error::{Error, ErrorCode, ErrorKind, ReadHint, Suits};
+use swath_common::units::{format_bytes, format_count};
 
 use super::Records;
 use crate::json::tokenizer::{DEPTH_MAX, Problem, SyntaxError};
+use crate::text::encoding::encoding_hint;
 
 const EXCERPT_CHARS_MAX: usize = 60;
 
@@ -57,12 +58,9 @@ impl Records {
             Problem::InvalidEscape => {
                 self.error_at(at, format!("invalid JSON: invalid escape sequence at '{}'", found()))
             }
-            Problem::InvalidUtf8 => {
-                self.error_at(at, format!("invalid UTF-8 at '{}'", found())).hint(format!(
-                    "to specify the encoding: read_json({}, encoding => 'windows-1252')",
-                    quote_literal(&self.name)
-                ))
-            }
+            Problem::InvalidUtf8 => self
+                .error_at(at, format!("invalid UTF-8 at '{}'", found()))
+                .read_hint(encoding_hint("read_json", &self.name)),
         }
     }
 
@@ -71,9 +69,11 @@ impl Records {
         let error = self.error_at(0, format!("expected a JSON object, found '{found}'"));
         match self.has_other_records() {
             true => error,
-            false => error.hint(format!(
-                "to read it as delimited text regardless of its name: read_csv({})",
-                quote_literal(&self.name)
+            false => error.read_hint(ReadHint::new(
+                "to read it as delimited text regardless of its name",
+                "read_csv",
+                &self.name,
+                Suits::OneFile,
             )),
         }
     }
@@ -99,18 +99,18 @@ impl Records {
         let len_max = format_bytes(self.options.len_max_bytes as u64);
         Error::new(ErrorKind::Limit, format!("a JSON object is larger than {len_max}"))
             .at(self.place_in_record(0))
-            .hint(format!(
-                "to allow larger objects: read_json({}, max_line_size => 1000000000)",
-                quote_literal(&self.name)
-            ))
+            .read_hint(self.hint("to allow larger objects").with("max_line_size", 1_000_000_000))
+    }
+
+    fn hint(&self, purpose: &str) -> ReadHint {
+        ReadHint::new(purpose, "read_json", &self.name, Suits::AllFiles)
     }
 
     pub(super) fn with_skip_hint(&self, error: Error) -> Error {
         if !self.has_other_records() {
             return error;
         }
-        let name = quote_literal(&self.name);
-        error.hint(format!("to skip invalid records: read_json({name}, on_error => 'reject')"))
+        error.read_hint(self.hint("to skip invalid records").with("on_error", "'reject'"))
     }
 
     /// Whether skipping the current record is likely to leave any, as far as the buffer shows.

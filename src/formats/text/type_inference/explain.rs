@@ -22,11 +22,6 @@ impl Evidence {
         self.numbers.may_have_thousands_periods()
     }
 
-    /// Whether all values are numbers, but no decimal separator fits them all.
-    pub fn mixes_decimal_separators(&self) -> bool {
-        self.numbers.count() == self.value_count && self.reading_of_all_numbers().is_none()
-    }
-
     /// The separator of dates that do not start with the year, if they all have the same one.
     pub fn date_separator(&self) -> Option<char> {
         self.dates.separator()

@@ -9,8 +9,9 @@
 //! - The fast parsers in `formats/csv/simd/` and `formats/csv/decode.rs` must accept the same
 //!   values. Otherwise a type is inferred that the scan cannot read.
 //! - JSON, spreadsheets and Hive partition values share this inference, so they change too.
-//! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in `dataset/cache/metadata_cache.rs`, even if
-//!   no struct changes, or the change has no effect on files that are already cached.
+//! - Evidence is cached on disk. Increase `LAYOUTS_VERSION` in
+//!   `dataset/cache/metadata_cache.rs`, even if no struct changes, or the change has no effect on
+//!   files that are already cached.
 
 mod cells;
 mod column;
@@ -43,6 +44,7 @@ use self::spellings::SpellingEvidence;
 pub use self::spellings::SpellingRisk;
 pub(crate) use self::widening::wider_type;
 use crate::csv::decode::ColumnSpec;
+use crate::file_notation::ShownNotation;
 
 /// At most this many distinct words are kept to explain why a column is VARCHAR.
 const WORDS_MAX: usize = 3;
@@ -392,6 +394,34 @@ impl Evidence {
 
     pub(crate) fn add_number_hints(&mut self, hints: NumberHints) {
         self.numbers.hints.merge(hints);
+    }
+
+    /// What the values of one file show about their notation.
+    pub(crate) fn shown_notation(&self) -> ShownNotation {
+        if self.is_empty() || self.string_count > 0 {
+            return ShownNotation::Nothing;
+        }
+        if let Some(dates) = self.dates.reading().filter(|it| it.count == self.value_count) {
+            let separators = self.dates.separators;
+            let shown = dates.order.map(|order| ShownNotation::DateOrder(order, separators));
+            return shown.unwrap_or(ShownNotation::Open);
+        }
+        let numbers = &self.numbers;
+        if !numbers.needs_hints() {
+            let decimal = numbers.proven_decimal();
+            return decimal.map_or(ShownNotation::Nothing, ShownNotation::DecimalSeparator);
+        }
+        match numbers.choose_decimal() {
+            Some(decimal) if numbers.hints.decimal_comma || numbers.hints.decimal_point => {
+                ShownNotation::DecimalSeparator(decimal)
+            }
+            _ => ShownNotation::Open,
+        }
+    }
+
+    /// The currency or unit of its numbers, if all have the same.
+    pub fn currency(&self) -> Option<&str> {
+        self.numbers.currency()
     }
 
     /// The narrowest type that holds all values without changing one.

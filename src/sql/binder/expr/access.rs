@@ -152,6 +152,10 @@ impl Binder<'_> {
                 self.bind_field(value, name, scope)
             }
             (DataType::Struct(fields), Expr::Literal(ScalarValue::Int64(Some(number)), _)) => {
+                if *number < 0 {
+                    let error = Error::sql("only a list has positions that count from its end");
+                    return Err(error.with_code(ErrorCode::DatatypeMismatch).into());
+                }
                 let field = usize::try_from(*number)
                     .ok()
                     .and_then(|number| fields.get(number.checked_sub(1)?))

@@ -9,10 +9,12 @@ use datafusion::logical_expr::{Expr, ScalarUDF, cast};
 use swath_common::time_zone::is_utc;
 use swath_functions::cast::common_type::Context;
 use swath_functions::datetime::{self, units};
+use swath_functions::errors::wrong_argument_type;
 use swath_functions::registry::{Parameter, Property, generic_parameters, has_property};
 
 use super::json::read_variants;
 use super::unify::{Operand, narrow_nullif_literal};
+use crate::binder::plans::{contains, is_aggregate, is_unnest};
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
 use crate::types::assignment::check_assignment;
@@ -28,12 +30,19 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let name = function.name();
         read_variants(name, &mut args, scope);
+        if has_property(name, Property::TakesScalars)
+            && let Some(nested) =
+                args.iter().filter_map(|it| scope.type_of(it).ok()).find(DataType::is_nested)
+        {
+            return Err(wrong_argument_type(name, "scalar arguments", &nested).into());
+        }
         if name == "nvl" && args.len() == 2 {
             // Unlike `coalesce`, it accepts a label beside numbers.
             self.unify(&mut args, Context::Branches, "`nvl`", scope)?;
             function = self.state.udf("coalesce")?;
         } else if name == "make_array" {
             self.unify(&mut args, Context::Arguments, "the list", scope)?;
+            replace_untyped_columns(&mut args, scope);
         } else if name == "date_bin" && args.len() == 3 {
             self.align_zones(&mut args[1..], scope);
         } else if has_property(name, Property::UnifiesArguments) {
@@ -142,6 +151,20 @@ pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr>
         check_assignment(&scope.type_of(value)?, &Field::new(name, scope.type_of(column)?, true))?;
     }
     Ok(args.into_iter().next().unwrap_or_default())
+}
+
+/// DataFusion's `make_array` returns one row for a whole batch if no item has a type.
+fn replace_untyped_columns(items: &mut [Expr], scope: &Scope<'_>) {
+    for item in items {
+        let shapes_rows = contains(item, |part| is_aggregate(part) || is_unnest(part));
+        if item.as_literal().is_none()
+            && !shapes_rows
+            && scope.type_of(item).is_ok_and(|it| it.is_null())
+            && !contains(item, |part| matches!(part, Expr::Placeholder(_)))
+        {
+            *item = Expr::default();
+        }
+    }
 }
 
 /// Gives the fields of a list and of the lists in it Arrow's default name. In Parquet it is

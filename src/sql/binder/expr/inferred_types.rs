@@ -8,15 +8,12 @@ use std::collections::VecDeque;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::catalog::TableProvider;
-use datafusion::common::DFSchema;
-use datafusion::common::tree_node::TreeNodeRewriter;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, cast};
-use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
+use datafusion::logical_expr::{Expr, LogicalPlan, cast};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::{Error, ErrorCode};
-use swath_common::traverse::Traverse;
 
 use super::field_text::{cast_string_operands, is_ordering};
+use super::type_errors::check_operands;
 use crate::binder::plans::contains;
 use crate::binder::scope::{Input, Scope};
 use crate::binder::{Binder, Interrupt, Result};
@@ -141,7 +138,7 @@ impl Binder<'_> {
                 if !operands.contains(expr)
                     && let Err(error) = check_operands(expr, scope.schema()) =>
             {
-                error.into()
+                error
             }
             _ => return bound,
         };
@@ -254,20 +251,6 @@ impl Binder<'_> {
             anchors: &self.anchors,
         }
     }
-}
-
-/// Checks that an operation accepts the types of its operands, after the casts that the analyzer
-/// adds.
-fn check_operands(operation: &Expr, schema: &DFSchema) -> datafusion::common::Result<()> {
-    let mut rewriter = TypeCoercionRewriter::new(schema);
-    let coerced = match operation {
-        // The operands reach the body of a lambda as its parameters.
-        Expr::HigherOrderFunction(_) => operation.clone().transform_up(|part| rewriter.f_up(part)),
-        _ => rewriter.f_up(operation.clone()),
-    };
-    // Asking for the type gives the clearer of the two errors.
-    let coerced = coerced.map_err(|error| operation.get_type(schema).err().unwrap_or(error))?;
-    coerced.data.get_type(schema).map(drop)
 }
 
 /// New types for some operands.

@@ -20,10 +20,11 @@ mod overloads;
 mod quantified;
 mod string_literals;
 mod subquery;
+mod type_errors;
 pub(super) mod unify;
 mod window;
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::expr::SetQuantifier;
@@ -31,10 +32,11 @@ use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult};
 use datafusion::logical_expr::{Case, Expr, cast, lit, try_cast};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::Error;
+use swath_common::notes::Difference;
 use swath_common::traverse::Traverse;
 use swath_functions::cast::common_type::Context;
 use swath_functions::cast::from_string::bytea_call;
-use swath_functions::datetime::units::cast_unusual_constant;
+use swath_functions::datetime::units::{cast_unusual_constant, is_coarse};
 
 pub(super) use self::aggregate::{OuterAggregate, is_count_of_rows};
 pub(super) use self::enums::sortable;
@@ -47,6 +49,7 @@ use crate::types::json_conversion::SqlType;
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
 use crate::types::{implicit_casts, type_names};
+use crate::written_operations::Written;
 
 impl Binder<'_> {
     pub(super) fn bind_expr(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
@@ -54,9 +57,20 @@ impl Binder<'_> {
             syntax,
             ast::Expr::BinaryOp { op: ast::BinaryOperator::And | ast::BinaryOperator::Or, .. }
         );
-        self.bind_operand(scope, |binder| match is_logical {
-            true => binder.bind_operation(syntax, scope),
-            false => binder.resolve_overload(syntax, scope),
+        self.bind_operand(scope, |binder| {
+            let checks_operations = binder.environment.checks_operations;
+            if checks_operations && let Some(written) = Written::parse(syntax) {
+                return binder.bind_written(&written, scope);
+            }
+            let expr = if is_logical {
+                binder.bind_operation(syntax, scope)
+            } else {
+                binder.resolve_overload(syntax, scope)
+            }?;
+            if checks_operations && type_errors::is_checked(&expr) {
+                type_errors::check_operands(&expr, scope.schema())?;
+            }
+            Ok(expr)
         })
     }
 
@@ -221,7 +235,10 @@ impl Binder<'_> {
         let value =
             scope.convert_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;
         let is_try = matches!(kind, Some(ast::CastKind::TryCast | ast::CastKind::SafeCast));
-        let target = with_dimensions(&value, target, scope.schema());
+        let mut target = with_dimensions(&value, target, scope.schema());
+        if is_try && self.environment.has_far_timestamps {
+            self.widen_range(&mut target, &value, scope);
+        }
         if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {
             return Ok(bytea_call(value, &target, is_try)?);
         }
@@ -230,6 +247,16 @@ impl Binder<'_> {
             return Ok(logical.cast(strings, is_try, self.state)?);
         }
         Ok(explicit_cast(value, target, is_try, scope.schema())?)
+    }
+
+    /// Gives a TIMESTAMPTZ microseconds, which reach the year 9999.
+    fn widen_range(&self, target: &mut DataType, value: &Expr, scope: &Scope<'_>) {
+        let DataType::Timestamp(unit @ TimeUnit::Nanosecond, Some(_)) = target else { return };
+        let source = scope.type_of(value).unwrap_or(DataType::Null);
+        if source.is_string() || is_coarse(&source) {
+            *unit = TimeUnit::Microsecond;
+            self.remark_if(source.is_string(), Difference::CoarseTimestamps);
+        }
     }
 
     fn bind_case(

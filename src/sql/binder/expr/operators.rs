@@ -22,6 +22,7 @@ use super::unsupported_syntax;
 use crate::ast::build;
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
+use crate::types::explicit_casts::explicit_cast;
 use crate::types::implicit_casts::{self, string_literal};
 use crate::types::literal_precision::narrow_literal;
 
@@ -60,6 +61,16 @@ impl Binder<'_> {
             left = self.cast_beside(left, &right, reads_arrays, scope)?;
             right = self.cast_beside(right, &left, reads_arrays, scope)?;
         }
+        // The right operand is tested first, because the left one may be a long chain.
+        let is_printed = |operand: &Expr| {
+            scope
+                .type_of(operand)
+                .is_ok_and(|it| it.is_numeric() || it.is_temporal() || it == DataType::Boolean)
+        };
+        if *op == StringConcat && is_printed(&right) && is_printed(&left) {
+            left = explicit_cast(left, DataType::Utf8View, false, scope.schema())?;
+            right = explicit_cast(right, DataType::Utf8View, false, scope.schema())?;
+        }
         let is_list = |operand: &Expr| {
             scope.type_of(operand).is_ok_and(|operand_type| operand_type.is_list())
         };
@@ -84,6 +95,13 @@ impl Binder<'_> {
             }
             PlannerResult::Planned(expr) => Ok(expr),
             PlannerResult::Original(raw) => {
+                if matches!(op, ArrowAt | AtArrow)
+                    && let Ok(given) = scope.type_of(&raw.left)
+                    && !given.is_list()
+                    && !given.is_null()
+                {
+                    return Err(wrong_argument_type(&op.to_string(), "a list", &given).into());
+                }
                 let mut operation = binary_expr(raw.left, plan_operator(&raw.op)?, raw.right);
                 narrow_literal(&mut operation, scope.schema());
                 Ok(operation)

@@ -17,7 +17,7 @@ use swath_functions::cast::from_string::{bytea_call, cast_constant};
 use swath_functions::cast::implicit::{self, Mode, Modes};
 use swath_functions::cast::table::{TypeClass, decoded};
 use swath_functions::datetime::units::{choose_unit, has_nanos, is_far};
-use swath_functions::json::variant;
+use swath_functions::json::{unquote, variant};
 use swath_plan::field_text::{Source, find_constant_time, find_sources};
 
 use super::field_text::string_literals;
@@ -152,6 +152,44 @@ impl Operand {
     }
 }
 
+/// JSON is compared with a scalar as a VARIANT is: by value.
+///
+/// A string meets the content of a JSON string. One that is itself JSON, such as `'"buy"'` or
+/// `'{"a":1}'`, still equals that JSON. A JSON string beside a number or a boolean may spell one.
+fn read_compared_json(operands: &mut [Operand]) {
+    let is_json = |it: &Operand| it.is_json() && it.is_string();
+    if !operands.iter().any(is_json) || operands.iter().any(|it| it.data_type.is_temporal()) {
+        return;
+    }
+    let function = operands.iter().find_map(|other| match decoded(&other.data_type) {
+        DataType::Boolean => Some(variant::BESIDE_BOOLEAN),
+        other => other.is_numeric().then_some(variant::BESIDE_NUMBER),
+    });
+    if let Some(function) = function {
+        for operand in operands.iter_mut().filter(|it| is_json(it)) {
+            operand.value = variant::call(function, std::mem::take(&mut operand.value), &[]);
+            operand.logical_type = Some(LogicalType::Variant);
+        }
+        return;
+    }
+    let is_plain = |it: &Operand| it.is_string() && it.logical_type.is_none();
+    let are_strings = |it: &Operand| is_json(it) || is_plain(it) || it.data_type.is_null();
+    if !operands.iter().any(is_plain) || !operands.iter().all(are_strings) {
+        return;
+    }
+    let asks_for_null = operands.iter().any(|it| string_literal(it.source()) == Some("null"));
+    for operand in operands.iter_mut().filter(|it| it.is_string()) {
+        let may_have_quotes =
+            string_literal(&operand.value).is_none_or(|text| text.starts_with('"'));
+        let value = std::mem::take(&mut operand.value);
+        operand.value = match operand.logical_type.take() {
+            Some(_) if !asks_for_null => unquote::call(value, &[]),
+            _ if may_have_quotes => unquote::call_for_strings(value),
+            _ => value,
+        };
+    }
+}
+
 /// Beside a VARIANT, other values become VARIANTs, and a comparison gets their sort keys. A VARIANT
 /// has times as strings, so it is compared with a time as JSON is.
 fn convert_beside_variant(operands: &mut [Operand], context: Context) -> Result<()> {
@@ -183,7 +221,8 @@ fn convert_beside_variant(operands: &mut [Operand], context: Context) -> Result<
     Ok(())
 }
 
-/// JSON is read as the type of the values that it is compared with, at any depth.
+/// JSON and VARIANT have no times, UUIDs or ENUMs, so they are cast to those for a comparison. So is
+/// the JSON within a nested value.
 fn unquote_compared_json(operands: &mut [Operand]) {
     if !operands.iter().any(|it| it.is_json() || it.contains_json()) {
         return;
@@ -241,6 +280,9 @@ impl Binder<'_> {
         purpose: &str,
         rows: &[&LogicalPlan],
     ) -> Result<()> {
+        if context == Context::Comparison {
+            read_compared_json(operands);
+        }
         convert_beside_variant(operands, context)?;
         self.choose_readings(operands, context, rows);
         choose_alternatives(operands, context);

@@ -66,6 +66,9 @@ impl Binder<'_> {
         params.partition_by = self.bind_exprs(&window.partition_by, scope)?;
         params.partition_by.retain(|key| key.as_literal().is_none());
         params.order_by = self.bind_sort_keys(&window.order_by, scope)?;
+        if params.partition_by.is_empty() && params.order_by.is_empty() {
+            self.numbers_rows.set(true);
+        }
         // A general call gets the whole partition.
         if let Some(frame) = frame {
             params.window_frame = bind_frame(frame.as_ref(), &mut params.order_by, scope)?;

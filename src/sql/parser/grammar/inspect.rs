@@ -102,6 +102,14 @@ pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Sta
         (0..2).for_each(|_| parser.advance_token());
         return Ok(Some(Statement::ShowTables));
     }
+    if parser.is_ahead(0, SHOW) && is_word(parser.ahead(1), "databases") {
+        (0..2).for_each(|_| parser.advance_token());
+        let databases =
+            build::table(build::object_name("duckdb_databases"), Some(Vec::new()), None);
+        return Ok(Some(
+            build::select_columns([build::identifier("database_name")], databases).into(),
+        ));
+    }
     let is_partitions = parser.is_ahead(0, SHOW)
         && is_word(parser.ahead(1), "partitions")
         && matches!(parser.ahead(2), Token::SingleQuotedString(_));

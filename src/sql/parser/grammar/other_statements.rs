@@ -227,18 +227,9 @@ fn convert(statement: ast::Statement) -> Result<Statement> {
 
 /// The error for a statement that has a better hint than DataFusion's.
 fn unsupported_statement(statement: &ast::Statement) -> Option<Error> {
-    use ast::Statement::{Pragma, ShowDatabases};
-    let (feature, hint) = match statement {
-        ShowDatabases { .. } => (
-            "listing databases",
-            "there is one database besides the attached ones; to read a file from any location: FROM 'path'",
-        ),
-        Pragma { .. } => {
-            ("this PRAGMA", "use SET name = value to change a setting, and SHOW ALL to list them")
-        }
-        _ => return None,
-    };
-    Some(Error::unsupported(feature).hint(hint))
+    let hint = "use SET name = value to change a setting, and SHOW ALL to list them";
+    matches!(statement, ast::Statement::Pragma { .. })
+        .then(|| Error::unsupported("this PRAGMA").hint(hint))
 }
 
 fn unsupported_form(statement: &str) -> Error {
