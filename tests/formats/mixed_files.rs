@@ -89,9 +89,10 @@ fn write_table(dir: &Path, seed: u64, with_proof: bool) {
     }
 }
 
-/// The rows of a statement, or `None` if it fails, which a warning makes it do.
-fn rows_unless_warned(session: &Session, sql: &str) -> Option<Vec<Vec<String>>> {
-    session.query(sql).ok().map(|answer| rows(&answer))
+/// The rows of a query, or `None` if they cannot be stored, which a warning prevents.
+fn rows_unless_warned(session: &Session, query: &str) -> Option<Vec<Vec<String>>> {
+    let sql = format!("CREATE OR REPLACE TABLE found AS {query}; FROM found ORDER BY ALL");
+    session.query(&sql).ok().map(|answer| rows(&answer))
 }
 
 #[test]
@@ -107,24 +108,15 @@ fn files_of_mixed_notations_give_the_original_rows_or_warn() {
         let root = with_slashes(dir.path());
         let session = engine.session();
         let select = "SELECT id, name, count + 0 AS count, price + 0 AS price, day + 0 AS day";
-        let expected = rows_unless_warned(
-            &session,
-            &format!("{select} FROM '{root}/original.csv' ORDER BY id"),
-        );
+        let expected =
+            rows_unless_warned(&session, &format!("{select} FROM '{root}/original.csv'"));
         assert!(expected.is_some());
-        let statements = [
-            format!("{select} FROM '{root}/parts' ORDER BY id"),
-            format!(
-                "COPY INTO '{root}/loaded/' FROM '{root}/parts'; {select} FROM '{root}/loaded' ORDER BY id"
-            ),
-        ];
-        for sql in statements {
-            let found = rows_unless_warned(&session, &sql);
-            assert!(
-                found == expected || found.is_none() && !with_proof,
-                "seed {seed}: {sql}: {:?}",
-                session.query(&sql).map(|it| rows(&it))
-            );
+        let is_loaded =
+            session.query(&format!("COPY INTO '{root}/loaded/' FROM '{root}/parts'")).is_ok();
+        assert!(is_loaded || !with_proof, "seed {seed}");
+        for table in ["parts"].into_iter().chain(is_loaded.then_some("loaded")) {
+            let found = rows_unless_warned(&session, &format!("{select} FROM '{root}/{table}'"));
+            assert!(found == expected || found.is_none() && !with_proof, "seed {seed}: {found:?}");
         }
         let diff = format!("FROM diff('{root}/original.csv', '{root}/parts', key => 'id')");
         let found = rows_unless_warned(&session, &diff);

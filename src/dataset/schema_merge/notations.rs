@@ -58,13 +58,19 @@ impl Notations {
     /// A file whose dates fit either order, and the sibling that settles it although it has another
     /// delimiter, and so probably another writer.
     pub(super) fn find_borrowed_order(&self) -> Option<(&str, &str)> {
-        let has_order = |it: &&Group| matches!(it.key.shown, ShownNotation::DateOrder(order, _) if order.first().is_some());
-        let ordered = || self.0.iter().filter(has_order);
-        let open = self.0.iter().find(|open| {
-            open.evidence.has_ambiguous_dates()
-                && ordered().all(|sibling| sibling.key.delimiter != open.key.delimiter)
-        })?;
-        Some((&open.first_file, &ordered().next()?.first_file))
+        let mut open = self.0.iter().filter(|it| it.evidence.has_ambiguous_dates());
+        open.find_map(|open| {
+            let settles = |sibling: &&Group| {
+                let mut both = open.evidence.clone();
+                both.merge(&sibling.evidence);
+                sibling.key.shown.is_proven() && is_typed(&both.decide())
+            };
+            let siblings = Vec::from_iter(self.0.iter().filter(settles));
+            if siblings.iter().any(|sibling| sibling.key.delimiter == open.key.delimiter) {
+                return None;
+            }
+            Some((open.first_file.as_str(), siblings.first()?.first_file.as_str()))
+        })
     }
 
     fn follow_siblings(&self, group: &Group) -> Group {

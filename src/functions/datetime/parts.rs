@@ -114,8 +114,15 @@ fn utc_offsets(times: &ArrayRef) -> Result<ArrayRef> {
             Int64Array::new(vec![0; times.len()].into(), times.logical_nulls())
         }
         other => {
-            let error = wrong_argument_type("timezone", "a time or timestamp", other);
-            return Err(error.hint("add a cast: x::TIMESTAMPTZ").into());
+            let given = swath_common::sql_type::sql_type_name(other);
+            let error = Error::sql(format!(
+                "`timezone`, `timezone_hour` and `timezone_minute` require a time or timestamp, got {given}"
+            ));
+            let error = error.subject("timezone_hour").subject("timezone_minute");
+            return Err(error
+                .with_code(ErrorCode::DatatypeMismatch)
+                .hint("add a cast: x::TIMESTAMPTZ")
+                .into());
         }
     };
     Ok(Arc::new(offsets))

@@ -22,6 +22,9 @@ use crate::binder::{Binder, Interrupt, Result};
 use crate::unsupported::check_types;
 use crate::written_operations::{LAMBDA, Written};
 
+/// The start of the names of the functions that only the binder calls.
+const INTERNAL_PREFIX: &str = "swath_";
+
 impl Binder<'_> {
     /// Binds an operation, and gives its errors the written name and the position.
     pub(super) fn bind_written(
@@ -64,7 +67,7 @@ impl Binder<'_> {
         if is_foreign || is_about_other || lacks_name {
             let types = Vec::from_iter(written.operands.iter().map(|it| self.name_type(it, scope)));
             let mut message = format_mismatch(name, written.is_call, &types);
-            if !is_foreign && !is_about_other && !error.message().starts_with('`') {
+            if !is_foreign && !is_about_other && !error.message().contains(INTERNAL_PREFIX) {
                 message += &format!(": {}", error.message());
             }
             error = error.reworded(message, str::to_string);
