@@ -97,3 +97,72 @@ pub fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
         _ => DataType::List(Arc::new(item)),
     })
 }
+
+/// Whether fields have the placeholder names of an unnamed struct.
+pub fn is_unnamed(fields: &Fields) -> bool {
+    fields.iter().enumerate().all(|(position, field)| *field.name() == format!("c{position}"))
+}
+
+/// The type `stored` with the fields that only `given` has, in structs at any depth. They follow
+/// the others, which stay as they are. `None` if there are none.
+pub fn with_new_fields(stored: &DataType, given: &DataType) -> Option<DataType> {
+    let grow = |stored: &FieldRef, given: &DataType| {
+        let grown = with_new_fields(stored.data_type(), given)?;
+        Some(Arc::new(stored.as_ref().clone().with_data_type(grown)))
+    };
+    match (stored, given) {
+        (DataType::Struct(old), DataType::Struct(new)) => {
+            let is_positional = old.len() == new.len() && (is_unnamed(old) || is_unnamed(new));
+            let fields = match is_positional {
+                true => (old.iter().zip(new))
+                    .map(|(old, new)| grow(old, new.data_type()).unwrap_or_else(|| Arc::clone(old)))
+                    .collect(),
+                false => merge_fields(old, new),
+            };
+            (fields != *old).then_some(DataType::Struct(fields))
+        }
+        (DataType::Map(entry, is_sorted), DataType::Map(..) | DataType::Struct(_)) => {
+            let [key, value] = fields_of(stored) else { return None };
+            // The fields of a struct become the values of the map.
+            let skipped = usize::from(matches!(given, DataType::Map(..)));
+            let grown = fields_of(given)
+                .iter()
+                .skip(skipped)
+                .fold(Arc::clone(value), |value, it| grow(&value, it.data_type()).unwrap_or(value));
+            let fields = DataType::Struct(vec![Arc::clone(key), Arc::clone(&grown)].into());
+            let entry = Arc::new(entry.as_ref().clone().with_data_type(fields));
+            (grown != *value).then_some(DataType::Map(entry, *is_sorted))
+        }
+        (DataType::FixedSizeList(item, len), _) => {
+            Some(DataType::FixedSizeList(grow(item, element_of(given)?)?, *len))
+        }
+        _ => with_items(stored, &with_new_fields(element_of(stored)?, element_of(given)?)?),
+    }
+}
+
+/// The same for the fields of two structs or tables, which are matched by name.
+pub fn merge_fields(stored: &Fields, given: &Fields) -> Fields {
+    let mut merged = stored.to_vec();
+    for field in given {
+        let Some(at) = find_counterpart(stored, field.name(), given) else {
+            merged.push(Arc::new(field.as_ref().clone().with_nullable(true)));
+            continue;
+        };
+        if let Some(grown) = with_new_fields(stored[at].data_type(), field.data_type()) {
+            merged[at] = Arc::new(stored[at].as_ref().clone().with_data_type(grown));
+        }
+    }
+    merged.into()
+}
+
+/// The path, such as `address.town`, of the first field that [`with_new_fields`] has added.
+pub fn find_new_field(stored: &DataType, grown: &DataType) -> Option<String> {
+    if let Some((stored, grown)) = element_of(stored).zip(element_of(grown)) {
+        return find_new_field(stored, grown);
+    }
+    let (old, new) = (fields_of(stored), fields_of(grown));
+    let inner = old.iter().zip(new).find_map(|(old, new)| {
+        Some(format!("{}.{}", old.name(), find_new_field(old.data_type(), new.data_type())?))
+    });
+    inner.or_else(|| Some(new.get(old.len())?.name().clone()))
+}

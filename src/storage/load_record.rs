@@ -18,10 +18,11 @@ use bytes::{Buf, BufMut};
 use swath_common::error::{Error, ErrorCode, Result};
 use twox_hash::XxHash64;
 
-const FILES_PREFIX: &str = "3~";
-const VERSION_2_PREFIX: &str = "2~";
-/// An entry of version 2 is the start of one of version 3.
-const VERSION_2_LEN_BYTES: usize = 60;
+/// The prefix of each version of [`FileEntry`], and its length. Each is the start of the next.
+const VERSION_2: (&str, usize) = ("2~", 60);
+const VERSION_3: (&str, usize) = ("3~", 89);
+/// Only the files of partitions need it, so earlier releases can load into the other tables.
+const VERSION_4: (&str, usize) = ("4~", FileEntry::LEN_BYTES);
 const COLUMNS_PREFIX: &str = "2c~";
 const TRACES_PREFIX: &str = "2t~";
 
@@ -79,6 +80,11 @@ pub struct FileEntry {
     pub inode: u16,
     /// Whether the load stored `filename` in a column.
     pub has_named_rows: bool,
+    /// Its `key=value` directory, relative to the target; 0 if it has none, and before version 4.
+    pub partition: u32,
+    /// How many loaded files were gone from that directory at its load, counted from 1 to 255 and
+    /// then from 1 again. 0 if none were, or if it did not take their place.
+    pub gone_count: u8,
 }
 
 impl FileEntry {
@@ -149,7 +155,7 @@ trait Entry: Sized {
 }
 
 impl Entry for FileEntry {
-    const LEN_BYTES: usize = 89;
+    const LEN_BYTES: usize = 94;
 
     fn write(&self, bytes: &mut Vec<u8>) {
         for word in [self.address, self.relative, self.stamp, self.content, self.origin] {
@@ -168,6 +174,10 @@ impl Entry for FileEntry {
         bytes.put_u16_le(self.inode);
         bytes.put_u32_le(self.generation);
         bytes.put_u8(self.has_named_rows.into());
+        if self.partition != 0 {
+            bytes.put_u32_le(self.partition);
+            bytes.put_u8(self.gone_count);
+        }
     }
 
     fn read(mut bytes: &[u8]) -> Self {
@@ -189,7 +199,7 @@ impl Entry for FileEntry {
         if bytes.is_empty() {
             return FileEntry { lineage: start.new_lineage(), ..start };
         }
-        FileEntry {
+        let start = FileEntry {
             lineage: bytes.get_u64_le(),
             name: bytes.get_u64_le(),
             state: bytes.get_u32_le(),
@@ -198,7 +208,11 @@ impl Entry for FileEntry {
             generation: bytes.get_u32_le(),
             has_named_rows: bytes.get_u8() != 0,
             ..start
+        };
+        if bytes.is_empty() {
+            return start;
         }
+        FileEntry { partition: bytes.get_u32_le(), gone_count: bytes.get_u8(), ..start }
     }
 }
 
@@ -250,12 +264,20 @@ fn retain_new<E: Copy + Eq + Hash>(entries: &mut Vec<E>, known: &[E]) {
 }
 
 fn encode<E: Entry>(prefix: &str, entries: &[E], len_max_bytes: usize) -> Vec<String> {
+    encode_with_len((prefix, E::LEN_BYTES), entries, len_max_bytes)
+}
+
+fn encode_with_len<E: Entry>(
+    (prefix, len_bytes): (&str, usize),
+    entries: &[E],
+    len_max_bytes: usize,
+) -> Vec<String> {
     let part = |entries: &[E]| {
         let mut bytes = Vec::new();
         entries.iter().for_each(|entry| entry.write(&mut bytes));
         format!("{prefix}{}", URL_SAFE_NO_PAD.encode(bytes))
     };
-    entries.chunks(len_max_bytes / E::LEN_BYTES).map(part).collect()
+    entries.chunks(len_max_bytes / len_bytes).map(part).collect()
 }
 
 fn decode<E: Entry>(text: &str, entries: &mut Vec<E>) -> Option<()> {
@@ -283,18 +305,16 @@ impl LoadRecord {
     pub fn decode<'a>(parts: impl IntoIterator<Item = &'a String>) -> Result<Self> {
         let mut record = LoadRecord::default();
         for part in parts {
-            let decoded = match (part.strip_prefix(FILES_PREFIX), part.strip_prefix(COLUMNS_PREFIX))
-            {
-                (Some(text), _) => decode(text, &mut record.files),
-                (_, Some(text)) => decode(text, &mut record.columns),
-                _ if part.starts_with(TRACES_PREFIX) => {
-                    decode(&part[TRACES_PREFIX.len()..], &mut record.traces)
-                }
-                _ if part.starts_with(VERSION_2_PREFIX) => {
-                    let text = &part[VERSION_2_PREFIX.len()..];
-                    decode_with_len(text, VERSION_2_LEN_BYTES, &mut record.files)
-                }
-                _ => decode(part, &mut record.addresses),
+            let mut versions = [VERSION_2, VERSION_3, VERSION_4].into_iter();
+            let files = versions.find_map(|(prefix, len)| Some((part.strip_prefix(prefix)?, len)));
+            let decoded = if let Some((text, len_bytes)) = files {
+                decode_with_len(text, len_bytes, &mut record.files)
+            } else if let Some(text) = part.strip_prefix(COLUMNS_PREFIX) {
+                decode(text, &mut record.columns)
+            } else if let Some(text) = part.strip_prefix(TRACES_PREFIX) {
+                decode(text, &mut record.traces)
+            } else {
+                decode(part, &mut record.addresses)
             };
             decoded.ok_or_else(|| {
                 Error::data(format!("the record of loaded files has an invalid entry: {part:.64}"))
@@ -338,7 +358,10 @@ impl LoadRecord {
 
     /// Parts with at most so many bytes before Base64.
     pub fn encode(&self, len_max_bytes: usize) -> Vec<String> {
-        let mut parts = encode(FILES_PREFIX, &self.files, len_max_bytes);
+        let (others, in_partitions): (Vec<FileEntry>, Vec<FileEntry>) =
+            self.files.iter().partition(|file| file.partition == 0);
+        let mut parts = encode_with_len(VERSION_3, &others, len_max_bytes);
+        parts.extend(encode_with_len(VERSION_4, &in_partitions, len_max_bytes));
         parts.extend(encode("", &self.addresses, len_max_bytes));
         parts.extend(encode(COLUMNS_PREFIX, &self.columns, len_max_bytes));
         parts.extend(encode(TRACES_PREFIX, &self.traces, len_max_bytes));

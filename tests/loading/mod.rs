@@ -2,11 +2,14 @@
 
 mod changed_files;
 mod defaults;
+mod deliveries;
 mod inheritance;
 mod notation;
 mod recognition;
+mod schema_changes;
 mod selection;
 mod source_layouts;
+mod target;
 
 use std::fs;
 use std::path::Path;

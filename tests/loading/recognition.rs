@@ -102,7 +102,7 @@ fn equal_content_in_another_directory_proves_no_move() {
 }
 
 #[test]
-fn equal_files_are_no_duplicates_if_their_names_are_loaded() {
+fn equal_files_are_loaded_with_a_warning_if_their_names_are() {
     let [b, c] = ["raw/b.csv", "raw/c.csv"].map(|name| Write(name, "id,code\n1,x\n"));
     let renamed = Do(|dir| rename(dir, "raw/b.csv", "raw/done/b.csv"));
     for load in some_of([
@@ -111,7 +111,9 @@ fn equal_files_are_no_duplicates_if_their_names_are_loaded() {
         "COPY INTO '@/lake' FROM (SELECT id, code, right(f, 5) AS filename
          FROM (SELECT *, filename AS f FROM '@/raw') GROUP BY ALL) (#)",
     ]) {
-        let steps = [FIRST, b, Gives(load, "2"), c, Notes(load, ""), renamed, Gives(load, "0")];
+        let (warns, count) =
+            (Notes(load, "same content"), Gives("SELECT count(*) FROM '@/lake'", "3"));
+        let steps = [FIRST, b, Gives(load, "2"), c, warns, renamed, Gives(load, "0"), count];
         check_all_kinds(NAMED_COLUMNS, &steps);
     }
     let filtered = "COPY INTO '@/lake' FROM (FROM '@/raw' WHERE filename LIKE '%.csv') (#)";

@@ -490,3 +490,47 @@ fn row_changes_honor_append_only_and_change_feeds() {
         assert_eq!(table.query("DELETE FROM 'T' WHERE k = 'a'").is_ok(), feature != "appendOnly");
     }
 }
+
+#[test]
+fn the_commits_replace_a_missing_or_empty_checkpoint() {
+    for is_missing in [true, false] {
+        let table = Table::new();
+        table.run("COPY (SELECT 1 AS n) TO 'T' (FORMAT delta)");
+        table.run("ALTER TABLE 'T' SET TBLPROPERTIES ('delta.checkpointInterval' = 2)");
+        table.run("INSERT INTO 'T' VALUES (2); INSERT INTO 'T' VALUES (3)");
+        let checkpoint = table.path(&format!("_delta_log/{:020}.checkpoint.parquet", 2));
+        fs::remove_file(&checkpoint).expect("a checkpoint");
+        if !is_missing {
+            fs::write(&checkpoint, "").expect("written");
+        }
+        assert_eq!(table.run("SELECT sum(n) FROM 'T'"), "6");
+        // Without the first commit, the others would give only some of the rows.
+        fs::rename(table.commit_path(0), table.path("first")).expect("moved");
+        table.query("FROM 'T'").expect_err("an incomplete log");
+        fs::rename(table.path("first"), table.commit_path(0)).expect("moved");
+        assert_eq!(table.run("INSERT INTO 'T' VALUES (4); SELECT sum(n) FROM 'T'"), "10");
+    }
+}
+
+#[test]
+fn only_a_timestamp_literal_loses_its_nanoseconds() {
+    let table = Table::new();
+    let copy = |kind: &str| {
+        let value = format!("{kind} '2024-01-01 10:00:00.1234567'");
+        table.query(&format!("COPY (SELECT {value} AS t) TO 'T' (FORMAT delta, APPEND)"))
+    };
+    let answer = copy("TIMESTAMP").expect("written");
+    assert!(answer.notes().iter().any(|note| note.message.contains("only microseconds")));
+    assert!(copy("TIMESTAMP(6)").expect("written").notes().is_empty());
+    let error = copy("TIMESTAMP_NS").expect_err("a changed value");
+    assert!(error.message().contains("without changing it"), "{error}");
+    assert_eq!(table.run("SELECT DISTINCT t::VARCHAR FROM 'T'"), "2024-01-01 10:00:00.123456");
+}
+
+#[test]
+fn a_session_drops_the_index_that_it_has_created() {
+    let table = Table::new();
+    table.run("COPY (SELECT 1 AS n) TO 'T' (FORMAT delta); CREATE UNIQUE INDEX one_n ON 'T' (n)");
+    table.query("INSERT INTO 'T' VALUES (1)").expect_err("a duplicate");
+    assert_eq!(table.run("DROP INDEX one_n; INSERT INTO 'T' VALUES (1); FROM 'T'"), "1 1");
+}

@@ -152,6 +152,8 @@ pub enum Detail {
     UnprovenDialect(u64),
     /// TRY_CAST has met a valid timestamp that does not fit in nanoseconds.
     FarTryCast,
+    /// A timestamp has digits that the microseconds of a Delta table do not hold.
+    TooFineForDelta,
     /// The message is DataFusion's or Arrow's.
     FromDataFusion,
     /// This function or operator of a plan does not accept its operands.

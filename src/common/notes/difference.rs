@@ -8,6 +8,7 @@ use super::{NoteKind, Notes};
 #[derive(Debug, Clone, Copy)]
 pub enum Difference {
     AngleBracketEscape,
+    CoarseLiteral,
     CoarseTimestamps,
     ColumnNumbers,
     DecimalPrecision,
@@ -32,6 +33,10 @@ impl Difference {
             Self::AngleBracketEscape => {
                 "`\\<` and `\\>` match the characters < and >, which need no backslash; for a word \
                  boundary, write \\b"
+            }
+            Self::CoarseLiteral => {
+                "a TIMESTAMP literal keeps only microseconds here, because Delta stores no more; to \
+                 ask for that, write TIMESTAMP(6)"
             }
             Self::CoarseTimestamps => {
                 "TRY_CAST to TIMESTAMPTZ keeps only microseconds here, because a value is outside \

@@ -12,6 +12,8 @@ use swath_formats::source_file::SourceFile;
 use swath_output::commit::origin_key;
 use swath_storage::load_record::{FileEntry, hash, hash_stamp};
 
+use crate::partitions::hive_partitions::keys_in;
+
 /// Builds the entries of the files of one location.
 pub(super) struct EntryBuilder<'a> {
     /// The directory that contains the target, if that has one.
@@ -20,8 +22,8 @@ pub(super) struct EntryBuilder<'a> {
     root: PathBuf,
     /// The fields that all files share.
     shared: FileEntry,
-    /// The directory of the last file, relative to `base` and to `root`.
-    last_directory: Option<(PathBuf, String, String)>,
+    /// The directory of the last file, relative to `base` and to `root`, and its partition.
+    last_directory: Option<(PathBuf, String, String, u32)>,
 }
 
 impl<'a> EntryBuilder<'a> {
@@ -46,10 +48,14 @@ impl<'a> EntryBuilder<'a> {
     pub(super) fn build(&mut self, file: &SourceFile, address: &Path) -> FileEntry {
         let directory = address.parent().unwrap_or(address);
         self.last_directory.take_if(|(last, ..)| last.as_os_str() != directory.as_os_str());
-        let (_, below_base, below_root) = self.last_directory.get_or_insert_with(|| {
+        let (_, below_base, below_root, partition) = self.last_directory.get_or_insert_with(|| {
             let [below_base, below_root] =
                 [self.base, Some(self.root.as_path())].map(|it| relative_to(directory, it));
-            (directory.to_path_buf(), below_base, below_root)
+            // A key above the source does not make a flat inbox a partition.
+            let partition = find_partition(directory).filter(|it| it.starts_with(&self.root));
+            let partition =
+                partition.map_or(0, |it| (hash(relative_to(it, self.base)) as u32).max(1));
+            (directory.to_path_buf(), below_base, below_root, partition)
         });
         let name = address.file_name().unwrap_or_default().to_string_lossy();
         let stamp = find_stamp(file);
@@ -67,9 +73,18 @@ impl<'a> EntryBuilder<'a> {
             state: file.path().map_or(0, |_| (inode ^ hash(changed_ns.to_le_bytes())) as u32),
             time: hash(identity.modified_ns.to_le_bytes()) as u16,
             inode: inode as u16,
+            partition: *partition,
             ..self.shared
         }
     }
+}
+
+/// The deepest `key=value` directory that is or contains a directory.
+pub(super) fn find_partition(directory: &Path) -> Option<&Path> {
+    directory.ancestors().find(|it| {
+        let name = it.file_name().unwrap_or_default().to_string_lossy();
+        !keys_in(&format!("{name}/")).is_empty()
+    })
 }
 
 /// A name without the extensions of its compression and its format, which a conversion changes.

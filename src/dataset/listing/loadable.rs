@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
-use swath_common::platform::paths::{FOLDS_NAMES, canonicalize};
+use swath_common::platform::paths::{FOLDS_NAMES, canonicalize, path_text};
 use swath_formats::excel::SheetChoice;
 use swath_formats::source_file::SourceFile;
-use swath_storage::load_record::FileEntry;
+use swath_storage::load_record::{FileEntry, hash};
 use swath_storage::object_store::is_url;
 use swath_storage::sandbox::resolve_links;
 use swath_storage::table_format::TableFormat;
 
-use super::file_entry::EntryBuilder;
+use super::file_entry::{EntryBuilder, find_partition};
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::options::ReadOptions;
@@ -126,6 +126,17 @@ pub fn list_loadable(
         notes.add(NoteKind::Duplicate, message);
     }
     Ok(files)
+}
+
+/// The [`FileEntry::address`] of each file in the partition of a file. Empty if that cannot be
+/// listed.
+pub fn list_partition_addresses(file: &LoadableFile, storage: &StorageContext) -> HashSet<u64> {
+    let partition = file.address.parent().and_then(find_partition);
+    let listing = partition.and_then(|it| list(&[format!("{}/", path_text(it))], storage).ok());
+    let mut directories = HashMap::new();
+    let files = listing.into_iter().flat_map(|listing| listing.files);
+    let addresses = files.filter_map(|file| find_address(&file, &mut directories).ok());
+    addresses.map(|address| hash(address.as_os_str().as_encoded_bytes())).collect()
 }
 
 /// The address of the directory that contains a target, neither of which need exist.

@@ -55,7 +55,9 @@ use self::braces::expand_braces;
 pub(super) use self::deferral::Deferral;
 use self::deferral::PendingDirectory;
 pub(crate) use self::file_entry::strip_extensions;
-pub use self::loadable::{LoadableFile, canonical_address, list_loadable};
+pub use self::loadable::{
+    LoadableFile, canonical_address, list_loadable, list_partition_addresses,
+};
 pub(super) use self::remote::RemoteAccess;
 use self::remote_walk::Alternative;
 use self::repeatable::Patterns;

@@ -155,7 +155,9 @@ impl TableLog {
         Ok(match self {
             #[cfg(feature = "delta")]
             TableLog::Delta(log) => {
-                Arc::new(crate::delta::DeltaTable::open(log, request, zone, run_untimed)?)
+                let table = crate::delta::DeltaTable::open(log, request, zone, run_untimed)?;
+                log.report_recovery(request.notes);
+                Arc::new(table)
             }
             #[cfg(feature = "iceberg")]
             TableLog::Iceberg(source) => {

@@ -265,16 +265,12 @@ impl SessionCatalog {
         self.check_stored_key(name)
     }
 
-    /// A renamed table or view stays in its schema. For compatibility, a table in memory moves to
-    /// the default schema if the session has no search path.
+    /// A renamed table or view stays in its schema.
     fn resolve_rename(&self, rename: &mut Rename) -> Result<()> {
         let old = table_reference(&rename.old)?;
-        let stays = self.is_stored(&old)
-            || self.is_view(&relation_key(&old))
-            || !self.search_path().is_empty();
         self.resolve_new_name(
             &mut rename.new,
-            old.schema().filter(|it| stays && *it != HIDING_SCHEMA).unwrap_or(DEFAULT_SCHEMA),
+            old.schema().filter(|it| *it != HIDING_SCHEMA).unwrap_or(DEFAULT_SCHEMA),
         )
     }
 

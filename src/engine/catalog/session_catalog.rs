@@ -12,7 +12,7 @@ use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_bytes;
-use swath_sql::ast::{Expr as SqlExpr, Query};
+use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query};
 use swath_sql::locations::relative::BaseDirectory;
 use swath_sql::macros::{Macro, Macros, variable_value};
 use swath_sql::statement::Statement as SqlStatement;
@@ -50,6 +50,9 @@ pub(crate) struct SessionCatalog {
     macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
     prepared: Mutex<HashMap<String, Prepared>>,
+    /// The tables of files on which this session has created unique indexes, by the lower-case
+    /// names of those. Nothing else leads from the name of an index to a location.
+    pub(crate) indexed_files: Mutex<HashMap<String, ObjectName>>,
     pub(super) transaction: Mutex<Option<Transaction>>,
     /// The level of a `BEGIN` that names none.
     pub(crate) default_level: Mutex<IsolationLevel>,
@@ -103,6 +106,7 @@ impl SessionCatalog {
             implicit_views: Mutex::default(),
             macros: Mutex::default(),
             prepared: Mutex::default(),
+            indexed_files: Mutex::default(),
             transaction: Mutex::default(),
             default_level: Mutex::default(),
             functions: Mutex::default(),

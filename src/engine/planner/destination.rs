@@ -3,9 +3,21 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
+use swath_common::error::Error;
 use swath_sql::locations::copy_from::CopiedColumns;
+use swath_sql::locations::sources::Source;
 
-use super::load_source::LoadSource;
+/// What planning needs to know of a COPY INTO.
+pub(crate) trait PlannedLoad: Send + Sync {
+    /// Restricts a source to the new files, if it is the one that is loaded.
+    fn apply(&self, source: &mut Source);
+
+    /// The columns of the target.
+    fn columns(&self) -> &[Field];
+
+    /// The statement that gives a column of the target the type that a value needs.
+    fn suggest_widening(&self, error: &Error) -> Option<String>;
+}
 
 #[derive(Clone, Default)]
 pub(crate) enum Destination {
@@ -20,8 +32,8 @@ pub(crate) enum Destination {
     Merge(Vec<Field>),
     /// The same for a COPY ... FROM, which reads its file by position.
     Copy(Arc<CopiedColumns>),
-    /// The same for a COPY INTO, whose target has these columns.
-    Load(Arc<LoadSource>, Vec<Field>),
+    /// The same for a COPY INTO.
+    Load(Arc<dyn PlannedLoad>),
 }
 
 impl Destination {
@@ -38,14 +50,15 @@ impl Destination {
     /// any assignment is known, if an operation needs that.
     pub(crate) fn expected_columns(&self) -> &[Field] {
         match self {
-            Destination::Merge(columns) | Destination::Load(_, columns) => columns,
+            Destination::Merge(columns) => columns,
+            Destination::Load(load) => load.columns(),
             _ => &[],
         }
     }
 
-    pub(crate) fn as_load(&self) -> Option<&LoadSource> {
+    pub(crate) fn as_load(&self) -> Option<&dyn PlannedLoad> {
         match self {
-            Destination::Load(source, _) => Some(source),
+            Destination::Load(load) => Some(load.as_ref()),
             _ => None,
         }
     }

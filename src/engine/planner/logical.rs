@@ -129,6 +129,7 @@ impl Planner<'_> {
                 schema: &self.catalog.current_schema(),
                 checks_operations: self.checks_operations,
                 has_far_timestamps: self.executor.has_far_timestamps,
+                has_coarse_literals: self.executor.has_coarse_literals,
             };
             let query = match binder::bind(statement, environment)? {
                 Binding::Bound(bound)

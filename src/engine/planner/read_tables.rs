@@ -32,7 +32,7 @@ pub(crate) struct ReadTable {
 
 impl Planner<'_> {
     /// The location whose rows a scan with this name reads.
-    pub(super) fn find_scanned_source(&self, name: &TableReference) -> Option<&Source> {
+    pub(crate) fn find_scanned_source(&self, name: &TableReference) -> Option<&Source> {
         let is_scanned = |it: &&Source| it.purpose == Purpose::Read && it.table == name.table();
         self.inputs.sources.iter().find(is_scanned)
     }

@@ -62,6 +62,8 @@ pub(super) enum Cause {
     LateNanoseconds,
     /// TRY_CAST to TIMESTAMPTZ has met a year that only microseconds reach.
     FarTimestamp,
+    /// A Delta table has refused nanoseconds, which may be those of a `TIMESTAMP` literal.
+    FineLiteral,
 }
 
 impl Cause {
@@ -71,7 +73,7 @@ impl Cause {
             Cause::ProvisionalLayout | Cause::ShortSample => usize::MAX,
             // These happen once for each column, and once for each location.
             Cause::LateNanoseconds | Cause::LateDialect => usize::MAX,
-            Cause::FarTimestamp => 1,
+            Cause::FarTimestamp | Cause::FineLiteral => 1,
             Cause::Conflict => CONFLICTS_MAX,
             Cause::Change => CHANGES_MAX,
             Cause::NarrowType => WIDENINGS_MAX,
@@ -145,6 +147,9 @@ impl Attempts {
         }
         if error.has_detail(&Detail::FarTryCast) {
             return self.count(Cause::FarTimestamp);
+        }
+        if error.has_detail(&Detail::TooFineForDelta) {
+            return self.count(Cause::FineLiteral);
         }
         if session.opener.record_unproven_dialect(error, sources) {
             return self.count(Cause::LateDialect);
@@ -230,6 +235,7 @@ impl Runner {
             files: attempts.files.clone(),
             nanosecond_columns: attempts.nanosecond_columns.clone(),
             has_far_timestamps: attempts.counts.contains_key(&Cause::FarTimestamp),
+            has_coarse_literals: attempts.counts.contains_key(&Cause::FineLiteral),
             ..Executor::new(runtime)
         };
         let options = &runtime.engine().options;

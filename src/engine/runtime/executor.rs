@@ -62,6 +62,8 @@ pub(crate) struct Executor {
     pub(crate) nanosecond_columns: Vec<String>,
     /// Whether an earlier attempt has met a year that a TIMESTAMPTZ in nanoseconds does not reach.
     pub(crate) has_far_timestamps: bool,
+    /// Whether a Delta table has refused the nanoseconds of an earlier attempt.
+    pub(crate) has_coarse_literals: bool,
     /// Keeps the data files of the catalog that the statement reads.
     pub(crate) catalog_lease: Option<Arc<dyn CatalogLease>>,
 }
@@ -91,6 +93,7 @@ impl Executor {
             has_emitted_rows: Arc::default(),
             nanosecond_columns: Vec::new(),
             has_far_timestamps: false,
+            has_coarse_literals: false,
             catalog_lease: None,
         }
     }

@@ -21,7 +21,7 @@ use swath_sql::statement::declarations::find_column;
 use swath_sql::statement::table_names::{as_location, other_schema};
 use swath_sql::types::assignment::TargetColumn;
 
-use super::find_table::find_table;
+use super::find_table::{find_table, names_files};
 use super::view::{rename_view, undefined_view};
 use crate::catalog::ddl::redeclare_stored;
 use crate::catalog::memory_tables::all_declarations;
@@ -175,7 +175,14 @@ pub(super) async fn create_index(planner: &Planner<'_>, index: &CreateIndex) -> 
         let (name, columns) = (index.name.clone(), index.columns.clone());
         let operation =
             AlterOperation::AddUnique { name, columns, if_not_exists: index.if_not_exists };
-        return alter(planner, &index.table, &[operation]).await;
+        let planned = alter(planner, &index.table, &[operation]).await?;
+        if let Some(name) = &index.name
+            && names_files(planner, &index.table)
+        {
+            let mut indexed = planner.catalog.indexed_files.lock();
+            indexed.insert(name.value.to_lowercase(), index.table.clone());
+        }
+        return Ok(planned);
     }
     let schema = find_table(planner, &exact_name(planner.catalog, &index.table))
         .await?
@@ -224,8 +231,17 @@ pub(super) async fn drop_index(planner: &mut Planner<'_>, names: &[ObjectName]) 
             .await;
         }
     }
+    let key = index.value.to_lowercase();
+    let indexed = planner.catalog.indexed_files.lock().get(&key).cloned();
+    if let Some(table) = indexed
+        && parts.is_empty()
+    {
+        let operation = AlterOperation::DropConstraint { name: index, if_exists: true };
+        return alter(planner, &table, &[operation]).await;
+    }
     let message = "DROP INDEX has no effect: no table in memory or in the catalog has such a unique \
-                   index; for one on files, use ALTER TABLE 'location' DROP CONSTRAINT name";
+                   index; for one that another session has created on files, use ALTER TABLE \
+                   'location' DROP CONSTRAINT name";
     Ok(without_effect(planner, message))
 }
 

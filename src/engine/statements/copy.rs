@@ -11,11 +11,13 @@ use swath_sql::ast::inspect::passes_columns_on;
 use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::copy::CopyTo;
 use swath_sql::statement::table_names::location_name;
+use swath_sql::types::assignment::TargetColumn;
 
 use super::find_table::has_rows;
 use super::inherited_record::Inheritance;
 use crate::planner::destination::Destination;
-use crate::planner::{Planned, Planner, Request};
+use crate::planner::rebind::Planning;
+use crate::planner::{Bound, Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
@@ -55,19 +57,23 @@ pub(super) struct PlannedWrite {
 }
 
 impl PlannedWrite {
+    /// `plan_rows` gets the target, and the columns of a table with declarations.
     pub(super) async fn new(
         planner: &mut Planner<'_>,
-        query: &Query,
-        target: Target,
-        destination: Destination,
-        request: Request<'_>,
+        (query, request): (&Query, Request<'_>),
+        (target, destination): (Target, Destination),
+        plan_rows: impl AsyncFn(
+            &Planner<'_>,
+            &Bound<'_>,
+            (&Target, &[TargetColumn]),
+        ) -> Planning<(Arc<dyn ExecutionPlan>, SchemaRef)>,
     ) -> Result<Self> {
         let existing = open_existing(planner, &target).await?;
         let columns = existing.as_ref().map_or(&[][..], |table| &table.columns);
         planner.inherited.read_set = Some(ReadSet::default());
         let (plan, schema) = planner
             .plan_for(destination, &query.clone().into(), request, async |planner, bound| {
-                target.plan_rows(planner, bound, columns).await
+                plan_rows(planner, bound, (&target, columns)).await
             })
             .await?;
         Ok(PlannedWrite { target, schema, plan, existing })
@@ -86,7 +92,16 @@ impl PlannedWrite {
         }
         let inherits = target.can_inherit_record() && keeps_record != Some(false);
         let plan = async |planner: &mut Planner<'_>| {
-            PlannedWrite::new(planner, query, target, Destination::Result, request).await
+            let target = (target, Destination::Result);
+            PlannedWrite::new(
+                planner,
+                (query, request),
+                target,
+                async |planner, bound, (target, defaults)| {
+                    target.plan_rows(planner, bound, defaults).await
+                },
+            )
+            .await
         };
         let (mut write, inputs) = if inherits {
             Inheritance::find(planner, plan).await?

@@ -29,7 +29,7 @@ use swath_storage::object_store::{is_url, shown};
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::read_tables::{ReadTable, ReadTables};
-use crate::write::load::{path_of, read_record_at};
+use crate::write::load_record::{path_of, read_record_at};
 
 /// The inputs of one write.
 #[derive(Default)]

@@ -44,6 +44,12 @@ pub(crate) trait ChangeWriter: Send {
         Ok(())
     }
 
+    /// Gives a table of files the columns and fields that `table` has besides its own, in the same
+    /// commit. New rows then have those too. It precedes all changes.
+    fn add_columns(&mut self, _table: &Definition) -> Result<()> {
+        Err(Error::internal("only a table of files gets columns with its rows"))
+    }
+
     /// The parts of the record of the files that COPY INTO has loaded.
     fn load_record(&self) -> Result<HashSet<String>>;
 

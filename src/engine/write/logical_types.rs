@@ -15,22 +15,24 @@ use super::Target;
 use super::append_check::open_stored;
 use crate::planner::Planner;
 
-type Stored = Option<(LogicalTypes, SchemaRef)>;
+pub(crate) type Stored = Option<(LogicalTypes, SchemaRef)>;
 
-/// The types of the table that the rows join, if its format keeps logical types.
-pub(super) async fn find_stored_types(planner: &Planner<'_>, target: &Target) -> Result<Stored> {
-    let mut stored = None;
-    #[cfg(feature = "delta")]
-    if let Some(write) = target.as_delta().filter(|_| target.if_exists().keeps_existing_files()) {
-        stored = write.table.layout()?.map(|layout| (layout.logical_types(), layout.logical));
+impl Target {
+    /// The types of the table that the rows join, if its format keeps logical types.
+    pub(crate) async fn find_stored_types(&self, planner: &Planner<'_>) -> Result<Stored> {
+        let mut stored = None;
+        #[cfg(feature = "delta")]
+        if let Some(write) = self.as_delta().filter(|_| self.if_exists().keeps_existing_files()) {
+            stored = write.table.layout()?.map(|layout| (layout.logical_types(), layout.logical));
+        }
+        let joined = self.joined().filter(|_| self.format.keeps_logical_types());
+        if let Some(first) = joined.and_then(|it| it.first.as_ref()) {
+            stored = open_stored(planner, first)
+                .await
+                .map(|it| (it.logical_types(), Arc::clone(&it.schema)));
+        }
+        Ok(stored)
     }
-    let joined = target.joined().filter(|_| target.format.keeps_logical_types());
-    if let Some(first) = joined.and_then(|it| it.first.as_ref()) {
-        stored = open_stored(planner, first)
-            .await
-            .map(|it| (it.logical_types(), Arc::clone(&it.schema)));
-    }
-    Ok(stored)
 }
 
 /// The converted rows. `types` become those with which they are written.

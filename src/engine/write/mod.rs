@@ -9,7 +9,7 @@ mod delegated;
 mod delta;
 mod existing_files;
 pub(super) mod immediate;
-pub(super) mod load;
+pub(super) mod load_record;
 mod logical_types;
 mod null_partitions;
 pub(super) mod options;
@@ -85,7 +85,7 @@ pub(super) struct Target {
     /// Whether they were checked against its rows, so that any other commit is a conflict.
     depends_on_rows: bool,
     /// Set for COPY INTO.
-    pub(super) load: Option<load::LoadedColumns>,
+    pub(super) load: Option<load_record::LoadTurn>,
     /// Where the rows come from, if that is one plan. Executors may then write them.
     pub(super) query: Option<WrittenQuery>,
 }

@@ -22,6 +22,7 @@ use tokio::sync::mpsc;
 #[cfg(feature = "cluster")]
 use super::delegated::DelegatedWrite;
 use super::immediate::{check_immediate_write, report_immediate_write};
+use super::load_record::LoadTurn;
 use super::null_partitions::find_null_word_keys;
 use super::padded_keys::find_padded_keys;
 use super::read_back::ReadBack;
@@ -112,7 +113,7 @@ impl Target {
             executor.has_emitted_rows.store(true, Ordering::Relaxed);
         }
         // Types that were inferred from no rows must not become those of a new target.
-        let needs_rows = self.load.as_ref().is_some_and(|load| load.stored.is_empty());
+        let needs_rows = self.load == Some(LoadTurn::First);
         while first.is_none() && needs_rows && delegated.is_none() {
             let Some(batch) = batches.try_next().await? else { return Ok(staged) };
             first = (batch.num_rows() > 0).then_some(batch);

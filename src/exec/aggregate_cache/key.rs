@@ -27,6 +27,7 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::union::UnionExec;
 use swath_common::values::canonical_nan;
 use swath_formats::FileLayout;
 use swath_formats::file_source::{FilePlan, RowSource};
@@ -35,7 +36,7 @@ use super::digest::{digest, digest_expr, digest_exprs};
 use super::is_exchange;
 use super::join::{as_file_scan, hash_memory_scan, is_row_by_row, memory_row_count, reads_files};
 use super::obstacle::{
-    GROUPING_SETS, NOT_EQUI_JOIN, OTHER_OPERATOR, check_function, join_obstacle,
+    GROUPING_SETS, NOT_EQUI_JOIN, OTHER_OPERATOR, SEVERAL_INPUTS, check_function, join_obstacle,
 };
 use crate::expr::adaptive_filter::strip_adaptive_filters;
 use crate::expr::conjunction::written;
@@ -163,6 +164,8 @@ impl Description {
                 self.add_join(join)?
             } else if is_exchange(node) {
                 node.children()[0]
+            } else if node.is::<UnionExec>() {
+                return Err(SEVERAL_INPUTS.into());
             } else if node.name().contains("Join") {
                 return Err(NOT_EQUI_JOIN.into());
             } else {

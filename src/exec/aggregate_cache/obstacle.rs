@@ -18,6 +18,7 @@ use super::key::CacheKey;
 const NOT_AGGREGATED: &str = "it returns rows that are not aggregated";
 pub(super) const GROUPING_SETS: &str = "it has grouping sets";
 pub(super) const NOT_EQUI_JOIN: &str = "it has a join that is not on equal keys alone";
+pub(super) const SEVERAL_INPUTS: &str = "it aggregates a union, or files of several formats";
 pub(super) const OTHER_OPERATOR: &str =
     "only filters and joins with small tables may come before its aggregate";
 

@@ -12,8 +12,8 @@ use datafusion::logical_expr::binary::binary_numeric_coercion;
 use swath_common::nested_types::find_counterpart;
 use swath_common::nested_types::list_item;
 
-use super::nested::is_unnamed;
 use super::table::{CastLevel, TypeClass, decoded};
+use swath_common::nested_types::is_unnamed;
 
 /// Why values need one type. It matters only where a string meets another type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -15,12 +15,12 @@ use datafusion::arrow::array::{
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, filter, interleave, is_not_null, is_null, nullif, take};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Fields, Float32Type, Float64Type,
-    Int64Type, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DataType, FieldRef, Fields, Float32Type, Float64Type, Int64Type,
+    TimeUnit,
 };
 use datafusion::common::{DataFusionError, Result};
 use swath_common::error::{Detail, Error, ErrorCode};
-use swath_common::nested_types::{find_counterpart, list_item};
+use swath_common::nested_types::{find_counterpart, is_unnamed, list_item};
 use swath_common::nested_values::build_maps;
 use swath_common::sql_type::sql_type_name;
 use swath_common::values::nested::entry_types;
@@ -279,13 +279,6 @@ pub(crate) fn match_fields(from: &Fields, to: &Fields) -> Option<Vec<Option<usiz
     }
     let is_positional = from.len() == to.len() && (is_unnamed(from) || is_unnamed(to));
     is_positional.then(|| (0..to.len()).map(Some).collect())
-}
-
-/// Whether fields have the placeholder names of an unnamed struct.
-pub(super) fn is_unnamed(fields: &Fields) -> bool {
-    let is_default =
-        |(position, field): (usize, &Arc<Field>)| *field.name() == format!("c{position}");
-    fields.iter().enumerate().all(is_default)
 }
 
 fn mismatch(source: &DataType, target: &DataType) -> DataFusionError {

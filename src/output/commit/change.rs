@@ -64,10 +64,11 @@ impl DirectoryChange {
             PartitionedWriteOptions { sandbox, commit_point, transaction, ..Default::default() };
         let mut commit = Commit::begin_append(target, options)?;
         // A new file may have the rows of any old one.
-        commit.permissions = read.iter().map(|(_, it)| it.permissions()).reduce(common_permissions);
+        commit.options.permissions =
+            read.iter().map(|(_, it)| it.permissions()).reduce(common_permissions);
         read.extend(row_lock.map(|row_lock| row_lock.file.clone()));
-        commit.moves_rows = true;
-        (commit.read, commit.declarations) = (read, new.options.declarations.clone());
+        commit.options.moves_rows = true;
+        (commit.read, commit.options.declarations) = (read, new.options.declarations.clone());
         Ok(DirectoryChange { commit: Arc::new(Mutex::new(commit)), new })
     }
 
@@ -114,7 +115,7 @@ impl DirectoryChange {
 
     /// Adds to the load record in the same commit.
     pub fn set_load(&self, load: Load) {
-        self.commit.lock().load = Some(Arc::new(load));
+        self.commit.lock().options.load = Some(Arc::new(load));
     }
 
     /// Adds a file without rows, which records the columns.
@@ -133,7 +134,7 @@ impl DirectoryChange {
     /// With a `read_version`, even an append since that version is a conflict.
     pub fn publish(&self, read_version: Option<DirectoryVersion>) -> Result<()> {
         let mut commit = self.commit.lock();
-        commit.read_version = read_version;
+        commit.options.read_version = read_version;
         let published = match &commit.transaction {
             Some((writes, earlier)) => commit.defer(&writes.directories, earlier),
             None => commit.publish_change(),
@@ -156,7 +157,8 @@ impl Commit {
     fn publish_change(&self) -> io::Result<()> {
         let mut locks = LockSet::default();
         locks.add_change(self);
-        let journals = locks.acquire(&self.disk, &self.commit_point).map_err(io::Error::other)?;
+        let journals =
+            locks.acquire(&self.disk, &self.options.commit_point).map_err(io::Error::other)?;
         self.check_change(&journals)?;
         self.publish_locked(journals.get(&self.target))?;
         self.complete_change(&journals);

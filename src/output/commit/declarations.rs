@@ -113,7 +113,7 @@ fn marker_path(name: &str) -> PathBuf {
 impl Commit {
     /// Fails if the declarations have changed since the write read them. The caller holds the lock.
     pub(super) fn check_declarations(&self) -> io::Result<()> {
-        match &self.declarations {
+        match &self.options.declarations {
             Some(change) if change.before != decode(&list_markers(&self.target, DECLARED)?)? => {
                 let message = "another writer changed the constraints of the directory";
                 Err(io::Error::new(io::ErrorKind::ResourceBusy, message))
@@ -124,7 +124,8 @@ impl Commit {
 
     /// The files that hold the declarations after this commit.
     pub(super) fn declaration_markers(&self) -> Vec<PathBuf> {
-        self.declarations
+        self.options
+            .declarations
             .iter()
             .flat_map(|change| &change.after)
             .flat_map(|text| encode(text))
@@ -133,7 +134,7 @@ impl Commit {
 
     /// The markers to add and to remove in a commit through the journal. The caller holds the lock.
     pub(super) fn changed_declaration_markers(&self) -> io::Result<[Vec<PathBuf>; 2]> {
-        if self.declarations.as_ref().is_none_or(|change| change.before == change.after) {
+        if self.options.declarations.as_ref().is_none_or(|change| change.before == change.after) {
             return Ok(Default::default());
         }
         let old = list_markers(&self.target, DECLARED)?;

@@ -11,7 +11,7 @@ use super::markers::{list_markers, read_markers};
 use super::{Commit, JOURNAL};
 
 /// The number of bytes that fit in a file name after Base64 encoding.
-pub(super) const PART_LEN_MAX_BYTES: usize = 180;
+pub(super) const PART_LEN_MAX_BYTES: usize = 188;
 const LOADED: &str = "loaded";
 
 /// The committed parts of the record. It takes no lock.
@@ -35,7 +35,7 @@ impl Commit {
     /// The markers that add this load to a record with the parts `latest`. The caller holds the
     /// lock, or creates the directory.
     pub(super) fn load_markers(&self, latest: &HashSet<String>) -> io::Result<Vec<PathBuf>> {
-        let Some(load) = &self.load else { return Ok(Vec::new()) };
+        let Some(load) = &self.options.load else { return Ok(Vec::new()) };
         let parts = load.new_parts(latest, PART_LEN_MAX_BYTES);
         Ok(parts.map_err(io::Error::other)?.into_iter().map(load_part_path).collect())
     }

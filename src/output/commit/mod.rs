@@ -43,19 +43,16 @@ pub(super) mod stage;
 mod staging_area;
 pub(super) mod store_directory;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 use std::{fs, io};
 
-use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::paths::canonicalize;
 use swath_common::platform::rename::REPLACES_DIRECTORIES;
 use swath_storage::catalog::check_no_catalog_below;
-use swath_storage::load_record::Load;
 
 use self::atomic_file::OutputFile;
 pub use self::case_folding::check_partition_spelling;
@@ -75,7 +72,6 @@ pub(crate) use self::locks::{Journals, LockSet};
 pub use self::origins::{Origin, OriginFinder, origin_key};
 use self::overwrite_guard::check_safe_to_overwrite;
 pub use self::overwrite_guard::find_foreign_directory;
-use self::own_files::OwnFiles;
 pub use self::pending::DirectoryChanges;
 use self::pending::PendingChanges;
 pub(crate) use self::pending::PendingDirectories;
@@ -85,7 +81,7 @@ pub use self::row_change_lock::RowChangeLock;
 pub use self::stage::STAGED_SUFFIX;
 use self::stage::Stage;
 pub use self::staging_area::{StagingAddress, StagingArea, TaskFiles};
-use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
+use super::partition::writer::PartitionedWriteOptions;
 use super::transaction::PendingWrites;
 
 /// The longest BATCH name whose hexadecimal encoding fits in a file name.
@@ -119,18 +115,9 @@ impl IfExists {
 #[derive(Debug)]
 pub(crate) struct Commit {
     disk: Disk,
-    commit_point: CommitPoint,
     target: PathBuf,
-    if_exists: IfExists,
-    own_files: Option<OwnFiles>,
-    file_pattern: Option<FilePattern>,
-    null_word_keys: BTreeSet<String>,
-    batch: Option<String>,
-    load: Option<Arc<Load>>,
-    declarations: Option<DeclarationsChange>,
-    read_version: Option<DirectoryVersion>,
-    read_schema: Option<Arc<DirectorySchema>>,
-    observer: Option<Arc<dyn RemovalObserver>>,
+    /// Without the transaction, which must outlive the stage.
+    options: PartitionedWriteOptions,
     id: String,
     stage: Stage,
     /// The directory, relative to the target, and the name of each staged file.
@@ -141,10 +128,6 @@ pub(crate) struct Commit {
     read: Vec<(PathBuf, fs::Metadata)>,
     /// The markers that name the origins of compacted files.
     origin_markers: Vec<PathBuf>,
-    /// Whether new files may have rows of files that the commit removes.
-    moves_rows: bool,
-    /// The permissions of files with new rows, if not the default ones.
-    permissions: Option<fs::Permissions>,
     /// The markers of the batches of a transaction.
     batch_markers: Vec<PathBuf>,
     /// Whether the markers of earlier batches and loads are removed.
@@ -228,29 +211,16 @@ impl Commit {
         {
             stage.set_permissions(old).map_err(fail)?;
         }
-        let batch = batch.map(str::to_string);
         Ok(Some(Commit {
             disk,
-            commit_point: options.commit_point.clone(),
             target,
-            if_exists,
-            own_files: OwnFiles::from_options(options),
-            file_pattern: options.file_pattern.clone(),
-            null_word_keys: options.null_word_keys.clone(),
-            batch,
-            load: options.load.clone(),
-            declarations: options.declarations.clone(),
-            read_version: options.read_version.clone(),
-            read_schema: options.read_schema.clone(),
-            observer: options.observer.clone(),
+            options: PartitionedWriteOptions { transaction: None, ..options.clone() },
             id,
             stage,
             files: Vec::new(),
             replaced: Vec::new(),
             read: Vec::new(),
             origin_markers: Vec::new(),
-            permissions: options.permissions.clone(),
-            moves_rows: options.moves_rows,
             batch_markers: Vec::new(),
             // Under a pattern, the files of earlier batches and loads may be kept.
             resets_markers: if_exists == IfExists::Overwrite
@@ -267,9 +237,9 @@ impl Commit {
     /// When it cannot be created.
     pub(crate) fn create(&mut self, directory: &str, extension: &str) -> Result<OutputFile> {
         let (number, directory) = (self.files.len(), self.resolve_partition(directory));
-        let marker = if self.moves_rows { origins::MOVED_ROWS } else { "" };
+        let marker = if self.options.moves_rows { origins::MOVED_ROWS } else { "" };
         let is_new_directory = self.is_staged_outside();
-        let name = match &mut self.file_pattern {
+        let name = match &mut self.options.file_pattern {
             Some(pattern) => {
                 pattern.next_name(&directory, &format!("{marker}.{extension}"), |name| {
                     let path = Path::new(&directory).join(name);
@@ -286,7 +256,7 @@ impl Commit {
             None => format!("part-{}-{number:05}{marker}.{extension}", self.id),
         };
         let file = self.stage_file(directory, name)?;
-        if let Some(permissions) = self.permissions.clone() {
+        if let Some(permissions) = self.options.permissions.clone() {
             fs::set_permissions(file.target(), permissions).map_err(|it| self.to_error(&it))?;
         }
         Ok(file)
@@ -298,7 +268,7 @@ impl Commit {
     }
 
     fn stage_file(&mut self, directory: String, name: String) -> Result<OutputFile> {
-        self.commit_point.check()?;
+        self.options.commit_point.check()?;
         self.stage.create_dir_all(Path::new(&directory)).map_err(|error| self.to_error(&error))?;
         let file = OutputFile::staged(&self.staged_path(&directory, &name), &name, &self.disk.0)?;
         self.files.push((directory, name));

@@ -94,7 +94,7 @@ impl OwnFiles {
 impl Commit {
     /// Those of the files in the replaced directories that the commit removes.
     pub(super) fn select_removed(&self, files: Vec<PathBuf>) -> io::Result<Vec<PathBuf>> {
-        let Some(own_files) = &self.own_files else { return Ok(files) };
+        let Some(own_files) = OwnFiles::from_options(&self.options) else { return Ok(files) };
         let Some((directory, name)) = self.files.first() else { return Ok(Vec::new()) };
         own_files.select(files, &Path::new(directory).join(name)).map_err(io::Error::other)
     }

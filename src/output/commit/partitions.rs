@@ -16,7 +16,9 @@ impl Commit {
     /// The directory for a partition. Its legacy name is used if only that exists and the commit
     /// keeps it.
     pub(super) fn resolve_partition(&self, directory: &str) -> String {
-        if directory.is_ascii() || self.is_staged_outside() || self.if_exists == IfExists::Overwrite
+        if directory.is_ascii()
+            || self.is_staged_outside()
+            || self.options.if_exists == IfExists::Overwrite
         {
             return directory.to_string();
         }
@@ -38,14 +40,17 @@ impl Commit {
         let depth = directories.first().map_or(0, |directory| directory.split('/').count());
         let (mut string_keys, mut found) = (BTreeSet::new(), Vec::new());
         for root in roots.iter().chain([&&self.stage.path]) {
-            collect_string_keys(root, depth, &self.null_word_keys, &mut string_keys)?;
+            collect_string_keys(root, depth, &self.options.null_word_keys, &mut string_keys)?;
         }
         for (root, directory) in
             roots.iter().flat_map(|root| directories.iter().map(move |it| (root, it)))
         {
-            for same in
-                find_equivalent_partitions(root, directory, &string_keys, &self.null_word_keys)?
-            {
+            for same in find_equivalent_partitions(
+                root,
+                directory,
+                &string_keys,
+                &self.options.null_word_keys,
+            )? {
                 check_no_catalog_below(&self.target, &self.target.join(&same), &self.disk.0)
                     .map_err(io::Error::other)?;
                 found.push(same);

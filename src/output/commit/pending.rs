@@ -288,8 +288,8 @@ impl Commit {
         before: &PendingChanges,
     ) -> io::Result<()> {
         self.check_staged()?;
-        let read_version = match &self.read_version {
-            None if self.if_exists != IfExists::Append => {
+        let read_version = match &self.options.read_version {
+            None if self.options.if_exists != IfExists::Append => {
                 Some(DirectoryVersion::read(&self.target)?)
             }
             version => version.clone(),
@@ -332,12 +332,12 @@ impl Commit {
             (changes.resets_markers, changes.load, changes.batches) = (true, None, BTreeSet::new());
         }
         changes.read_version = changes.read_version.or(read_version);
-        changes.batches.extend(self.batch.clone());
-        self.load.iter().for_each(|load| changes.add_load(load));
-        if let Some(change) = &self.declarations {
+        changes.batches.extend(self.options.batch.clone());
+        self.options.load.iter().for_each(|load| changes.add_load(load));
+        if let Some(change) = &self.options.declarations {
             changes.declarations.get_or_insert_with(|| change.clone()).after = change.after.clone();
         }
-        self.commit_point.pass().map_err(io::Error::other)?;
+        self.options.commit_point.pass().map_err(io::Error::other)?;
         all.0.insert(self.target.clone(), Arc::new(changes));
         Ok(())
     }
@@ -345,7 +345,7 @@ impl Commit {
     /// The committed and the staged files that the write removes.
     fn find_removed(&self, changes: &PendingChanges) -> io::Result<BTreeMap<PathBuf, Metadata>> {
         let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
-        let directories = match self.if_exists {
+        let directories = match self.options.if_exists {
             IfExists::Overwrite => vec![PathBuf::new()],
             IfExists::ReplacePartitions => {
                 self.find_replaced_partitions(&[&self.target, &changes.workspace.stage.path])?

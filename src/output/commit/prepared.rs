@@ -68,7 +68,7 @@ impl PreparedDirectory {
 
     /// Checks for conflicts. The later steps cannot be canceled.
     pub(crate) fn check(&mut self, journals: &Journals) -> Result<()> {
-        self.commit.commit_point = CommitPoint::default();
+        self.commit.options.commit_point = CommitPoint::default();
         self.commit
             .check_conflicts(&self.changes, journals)
             .map_err(|error| self.commit.to_error(&error))
@@ -130,8 +130,9 @@ impl Commit {
         self.read = changes.read.clone().into_iter().flatten().collect();
         let marker = |batch: &String| Path::new(JOURNAL).join(batch_marker_name(batch));
         self.batch_markers = changes.batches.iter().map(marker).collect();
-        (self.load, self.declarations) = (changes.load.clone(), changes.declarations.clone());
-        (self.read_version, self.resets_markers) =
+        (self.options.load, self.options.declarations) =
+            (changes.load.clone(), changes.declarations.clone());
+        (self.options.read_version, self.resets_markers) =
             (changes.read_version.clone(), changes.resets_markers);
         Ok(())
     }
@@ -142,7 +143,7 @@ impl Commit {
         self.load_markers(&list_load_parts(&self.target)?)?;
         self.new_batch_markers()?;
         let is_conflict = match &changes.read {
-            _ if self.read_version.is_some() => false,
+            _ if self.options.read_version.is_some() => false,
             // A MERGE that only inserts replaces no file.
             Some(read) if changes.search_count > 0 => {
                 let mut files = Vec::new();

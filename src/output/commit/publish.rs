@@ -36,10 +36,10 @@ impl Commit {
     /// When an I/O operation fails or another writer conflicts. The directory is then unchanged.
     pub(crate) fn publish(mut self) -> Result<bool> {
         if self.files.is_empty()
-            && self.batch.is_none()
-            && self.load.is_none()
+            && self.options.batch.is_none()
+            && self.options.load.is_none()
             && !self.is_staged_outside()
-            && self.if_exists != IfExists::Overwrite
+            && self.options.if_exists != IfExists::Overwrite
         {
             return Ok(true);
         }
@@ -63,7 +63,8 @@ impl Commit {
     pub(super) fn lock_parent_datasets(&self) -> io::Result<Vec<Journal>> {
         let mut locks = LockSet::default();
         locks.add_parents(&self.target);
-        let journals = locks.acquire(&self.disk, &self.commit_point).map_err(io::Error::other)?.0;
+        let journals =
+            locks.acquire(&self.disk, &self.options.commit_point).map_err(io::Error::other)?.0;
         journals.iter().try_for_each(Journal::recover)?;
         Ok(journals)
     }
@@ -75,7 +76,7 @@ impl Commit {
             self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors());
         let directories: BTreeSet<&Path> = ancestors.chain([Path::new("")]).collect();
         sync_each(directories.into_iter().rev().collect(), |directory| {
-            self.commit_point.check().map_err(io::Error::other)?;
+            self.options.commit_point.check().map_err(io::Error::other)?;
             self.disk.sync_directory(&root.join(directory))
         })
     }
@@ -83,9 +84,10 @@ impl Commit {
     /// Locks the journal, recovers interrupted commits, and checks for conflicts. Returns `None` if
     /// the batch is already committed.
     pub(super) fn lock_journal(&self) -> io::Result<Option<Journal>> {
-        let journal = Journal::lock(&self.target, &self.disk, &self.commit_point)?;
+        let journal = Journal::lock(&self.target, &self.disk, &self.options.commit_point)?;
         self.recover_and_check(&journal)?;
         let is_committed = self
+            .options
             .batch
             .as_deref()
             .is_some_and(|batch| journal.file_path(&batch_marker_name(batch)).exists());
@@ -93,7 +95,7 @@ impl Commit {
     }
 
     pub(super) fn recover_and_check(&self, journal: &Journal) -> io::Result<()> {
-        if let Some(read) = &self.read_version
+        if let Some(read) = &self.options.read_version
             && *read != DirectoryVersion::read(&self.target)?
         {
             let message = "another writer modified the directory after it was read";
@@ -108,21 +110,24 @@ impl Commit {
         self.check_not_folded(&self.stage.path)?;
         let mut markers =
             [self.load_markers(&HashSet::new())?, self.declaration_markers()].concat();
-        markers.extend(self.moves_rows.then(origins::overwrite_marker));
+        markers.extend(self.options.moves_rows.then(origins::overwrite_marker));
         markers.extend(
-            self.batch.iter().map(|batch| Path::new(JOURNAL).join(batch_marker_name(batch))),
+            self.options
+                .batch
+                .iter()
+                .map(|batch| Path::new(JOURNAL).join(batch_marker_name(batch))),
         );
         self.write_markers(&self.stage.path, &markers)?;
         self.sync_directories(&self.stage.path)?;
         if REPLACES_DIRECTORIES
-            && self.if_exists == IfExists::Overwrite
-            && self.own_files.is_none()
+            && self.options.if_exists == IfExists::Overwrite
+            && !self.options.keeps_other_files
             && self.target.is_dir()
         {
             // A concurrent append either commits first, or finds that the directory was replaced.
             let Some(journal) = self.lock_journal()? else { return Ok(false) };
             // A rewrite of the directory from itself keeps its record of batches and loads.
-            if self.read_version.is_some() {
+            if self.options.read_version.is_some() {
                 self.write_markers(&self.stage.path, &journal.list_batch_and_load_markers()?)?;
             }
             self.write_markers(&self.stage.path, &journal.list_decision_markers()?)?;
@@ -143,7 +148,7 @@ impl Commit {
     }
 
     pub(super) fn notify_removal(&self, removed: &[PathBuf]) {
-        if let Some(observer) = &self.observer {
+        if let Some(observer) = &self.options.observer {
             observer
                 .observe(&removed.iter().map(|path| self.target.join(path)).collect::<Vec<_>>());
         }
@@ -151,7 +156,7 @@ impl Commit {
 
     /// Rejects a rewrite of a directory from itself while a replaced file is open for writing.
     fn check_not_open_for_writing(&self, replaced: &[PathBuf]) -> io::Result<()> {
-        if self.read_version.is_none() {
+        if self.options.read_version.is_none() {
             return Ok(());
         }
         let open = OpenFiles::scan();
@@ -172,7 +177,7 @@ impl Commit {
     fn seal_stage(&mut self) -> io::Result<()> {
         self.check_staged()?;
         self.stage.remove_lock_file()?;
-        self.commit_point.pass().map_err(io::Error::other)
+        self.options.commit_point.pass().map_err(io::Error::other)
     }
 
     /// Moves the staged files to their final paths under a journal entry.
@@ -184,7 +189,7 @@ impl Commit {
     /// Like [`Commit::publish_through_journal`], for a caller that holds the lock.
     pub(super) fn publish_locked(&self, journal: &Journal) -> io::Result<()> {
         let entry = self.begin_entry(journal, &self.id)?;
-        let passed = self.commit_point.pass().map_err(io::Error::other);
+        let passed = self.options.commit_point.pass().map_err(io::Error::other);
         if let Err(error) = passed.and_then(|()| self.disk.rename(&entry.begin, &entry.committed)) {
             let _ = journal.roll_back(&entry.begin, &entry.change);
             return Err(error);
@@ -199,11 +204,11 @@ impl Commit {
         self.check_replaced()?;
         let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
         add.clone().try_for_each(|path| check_name_free(&self.target.join(path)))?;
-        if let Some(read) = &self.read_schema {
+        if let Some(read) = &self.options.read_schema {
             read.check_append(&self.target, &self.disk.0, &add.clone().collect())?;
         }
         if !REPLACES_DIRECTORIES
-            && self.if_exists == IfExists::Error
+            && self.options.if_exists == IfExists::Error
             && contains_files(&self.target)?
         {
             return Err(io::ErrorKind::DirectoryNotEmpty.into());
@@ -217,12 +222,12 @@ impl Commit {
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
         let mut existing = Vec::new();
-        if self.if_exists == IfExists::ReplacePartitions {
+        if self.options.if_exists == IfExists::ReplacePartitions {
             for partition in self.find_replaced_partitions(&[&self.target])? {
                 collect_files(&self.target, &partition, &mut existing)?;
             }
         }
-        if self.if_exists == IfExists::Overwrite {
+        if self.options.if_exists == IfExists::Overwrite {
             collect_files(&self.target, Path::new(""), &mut existing)?;
         }
         remove.extend(self.select_removed(existing)?);
@@ -241,7 +246,7 @@ impl Commit {
         let [add, remove] =
             [add, remove].map(|paths| paths.into_iter().map(portable_path).collect::<Vec<_>>());
         let stamps = read_stamps(&self.target, &remove);
-        let change = Change { add, remove, batch: self.batch.clone(), stamps };
+        let change = Change { add, remove, batch: self.options.batch.clone(), stamps };
         let begin = journal.file_path(&format!("{BEGIN}{id}"));
         let committed = journal.file_path(&format!("{COMMIT}{id}"));
         let begun = (|| {
@@ -272,7 +277,7 @@ impl Commit {
         let moved = self.move_replaced_to_stage();
         change.remove.retain(|path| !moved.contains_key(path));
         let _ = journal.finish(&committed, &change);
-        if !REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite {
+        if !REPLACES_DIRECTORIES && self.options.if_exists == IfExists::Overwrite {
             self.remove_empty_directories(&self.parent_directories(change.remove.iter()));
         }
         self.keep_late_writes(&moved)

@@ -7,7 +7,7 @@
 //! Invariant: old files are deleted only after all new ones are complete, and `_SUCCESS` does not
 //! exist while this write is partly visible.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,6 @@ use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{Field, SchemaRef};
 use parking_lot::Mutex;
-use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_storage::object_store::{self, Objects};
 use swath_storage::sandbox::Sandbox;
@@ -32,7 +31,7 @@ use crate::partition::existing::ExistingPartitions;
 use crate::partition::names::partition_id;
 use crate::partition::tasks::TaskFile;
 use crate::partition::writer::{
-    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile, try_map_parallel,
+    PartitionedWriteOptions, PartitionedWriter, WrittenFile, try_map_parallel,
 };
 
 /// The object that marks a directory as complete, as in Hadoop.
@@ -97,13 +96,8 @@ impl StoreDirectory {
         let stage = tempfile::Builder::new().prefix("swath-upload-").tempdir_in(&parent);
         let upload = Upload {
             directory: self.clone(),
-            if_exists: options.if_exists,
-            own_files: OwnFiles::from_options(&options),
+            options: options.clone(),
             file_pattern: options.file_pattern.clone().map(Mutex::new),
-            null_word_keys: options.null_word_keys.clone(),
-            moves_rows: options.moves_rows,
-            commit_point: options.commit_point.clone(),
-            observer: options.observer.clone(),
             keys: keys.iter().map(|key| schema.field(*key).clone()).collect(),
             id: uuid::Uuid::now_v7().simple().to_string(),
             stage: stage.map_err(|error| Error::cannot_write(&parent, &error))?,
@@ -151,13 +145,9 @@ impl StoreDirectory {
 /// The files of one write, which wait in a temporary directory.
 struct Upload {
     directory: StoreDirectory,
-    if_exists: IfExists,
-    own_files: Option<OwnFiles>,
+    options: PartitionedWriteOptions,
+    /// The pattern of the options, with the numbers that are taken.
     file_pattern: Option<Mutex<FilePattern>>,
-    null_word_keys: BTreeSet<String>,
-    moves_rows: bool,
-    commit_point: CommitPoint,
-    observer: Option<Arc<dyn RemovalObserver>>,
     keys: Vec<Field>,
     id: String,
     stage: TempDir,
@@ -189,12 +179,12 @@ impl Destination for Upload {
             file.path.clone_from(url);
         }
         let replaced = self.find_replaced(files)?;
-        if let Some(observer) = &self.observer {
+        if let Some(observer) = &self.options.observer {
             observer.observe(&replaced.iter().map(PathBuf::from).collect::<Vec<_>>());
         }
         let (objects, success) = (&self.directory.objects, join(&self.directory.url, SUCCESS));
         // A process that is canceled may exit before it has deleted what it uploaded.
-        self.commit_point.pass()?;
+        self.options.commit_point.pass()?;
         if self.directory.has_success {
             objects.delete_all(std::slice::from_ref(&success))?;
         }
@@ -236,7 +226,7 @@ impl Upload {
     /// Returns the number and the name of a new file.
     fn add_file(&self, partition: &str, extension: &str) -> (usize, String) {
         let mut urls = self.urls.lock();
-        let marker = if self.moves_rows { super::origins::MOVED_ROWS } else { "" };
+        let marker = if self.options.moves_rows { super::origins::MOVED_ROWS } else { "" };
         let end = format!("{marker}.{extension}");
         let name = match &self.file_pattern {
             Some(pattern) => pattern.lock().next_name(partition, &end, |name| {
@@ -254,10 +244,10 @@ impl Upload {
 
     /// The URLs of the objects that the new files replace.
     fn find_replaced(&self, files: &[WrittenFile]) -> Result<Vec<String>> {
-        let id_of = |path: &str| partition_id(path, &self.keys, &self.null_word_keys);
+        let id_of = |path: &str| partition_id(path, &self.keys, &self.options.null_word_keys);
         let partitions: HashSet<_> =
             files.iter().filter_map(|file| id_of(&file.partition)).collect();
-        let is_replaced = |name: &&String| match self.if_exists {
+        let is_replaced = |name: &&String| match self.options.if_exists {
             IfExists::Error | IfExists::Append => false,
             IfExists::Overwrite => true,
             IfExists::ReplacePartitions => {
@@ -265,7 +255,7 @@ impl Upload {
             }
         };
         let mut names: Vec<&String> = self.directory.names.iter().filter(is_replaced).collect();
-        if let Some(own_files) = &self.own_files {
+        if let Some(own_files) = OwnFiles::from_options(&self.options) {
             let Some(new) = files.first() else { return Ok(Vec::new()) };
             let name = new.path.rsplit('/').next().unwrap_or_default();
             names = own_files.select(names, &Path::new(&new.partition).join(name))?;
@@ -287,7 +277,9 @@ impl Upload {
                 Some(staged) => objects.copy_object(&staged, url, may_replace),
                 None => File::open(self.staged_path(number))
                     .map_err(|error| Error::cannot_write(Path::new(url), &error))
-                    .and_then(|file| objects.upload(url, file, may_replace, &self.commit_point)),
+                    .and_then(|file| {
+                        objects.upload(url, file, may_replace, &self.options.commit_point)
+                    }),
             }
             .map(|()| uploaded.lock().push(url.clone()))
             .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
@@ -299,7 +291,7 @@ impl Upload {
     fn write_success(&self, url: &str) -> Result<()> {
         let empty = tempfile::tempfile_in(self.stage.path())
             .map_err(|error| Error::cannot_write(Path::new(url), &error));
-        self.directory.objects.upload(url, empty?, true, &self.commit_point)
+        self.directory.objects.upload(url, empty?, true, &self.options.commit_point)
     }
 
     /// An error after which the directory has changed, so the statement must not restart.

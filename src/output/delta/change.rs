@@ -50,6 +50,15 @@ impl DeltaChange {
         Ok(DeltaChange { destination, name, file, options, replacements: HashMap::new() })
     }
 
+    /// Gives the table the columns and fields of `schema` that it lacks, before any file is written.
+    pub fn add_columns(&mut self, schema: &Schema, objects: &Objects) -> Result<()> {
+        let mut table = self.destination.table.clone();
+        super::add_columns(&mut table, schema)?;
+        let (options, notes) = ((self.file.clone(), self.options.clone()), &self.destination.notes);
+        *self = DeltaChange::new(table, self.name, schema, options, objects, notes)?;
+        Ok(())
+    }
+
     /// Adds to the load record in the same commit.
     pub fn set_load(&mut self, load: Load) {
         self.options.load = Some(Arc::new(load));

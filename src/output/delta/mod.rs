@@ -20,6 +20,7 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use parking_lot::Mutex;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::nested_types::with_new_fields;
 use swath_common::notes::{NoteKind, Notes};
 use swath_storage::delta::write::{
     DeltaTable, Layout, NewFile, Operation, Outcome, PartitionValues, Transaction,
@@ -124,6 +125,22 @@ impl DeltaWrite {
         };
         Ok(Some((destination, file, options)))
     }
+}
+
+/// Makes the next write give an existing table the columns and fields of `schema` that it lacks.
+///
+/// # Errors
+/// When Delta has no type for one of them, or the table uses column mapping.
+pub fn add_columns(table: &mut DeltaTable, schema: &Schema) -> Result<()> {
+    let Some(layout) = table.layout()? else { return Ok(()) };
+    let adds = |field: &&Arc<Field>| match find_column(&layout.logical, field.name()) {
+        Some(at) => {
+            with_new_fields(layout.logical.field(at).data_type(), field.data_type()).is_some()
+        }
+        None => true,
+    };
+    let added = Vec::from_iter(schema.fields().iter().filter(adds).cloned());
+    table.add_columns_on_write(&storable_schema(&Schema::new(added))?)
 }
 
 /// The layout of the table, or that of the query if the table is new or OVERWRITE changes it.

@@ -73,6 +73,19 @@ impl Definition {
         }
     }
 
+    /// Adds a column with this logical type, or gives the column of that name more fields.
+    pub fn extend(&mut self, field: &Field, logical_type: Option<LogicalType>) {
+        match self.find_column(field.name()) {
+            Ok(idx) => self.columns[idx].field = field.clone(),
+            Err(_) => self.columns.push(TargetColumn::declared(field, logical_type)),
+        }
+        if !self.declared.columns.is_empty() {
+            self.declared.columns.resize_with(self.columns.len(), Default::default);
+        }
+        let fields = Vec::from_iter(self.columns.iter().map(|column| column.field.clone()));
+        self.schema = Arc::new(Schema::new_with_metadata(fields, self.schema.metadata().clone()));
+    }
+
     pub fn logical_types(&self) -> LogicalTypes {
         self.columns.iter().map(|column| column.logical_type.clone()).collect()
     }

@@ -8,12 +8,14 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use delta_kernel::{
     FileMeta, FileSlice, KernelError, KernelResult, KernelResultIteratorStatic, StorageHandler,
 };
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use swath_common::error::{Error, ErrorCode, Place};
 use swath_common::platform::files::{default_permissions, sync_file};
@@ -21,6 +23,7 @@ use swath_common::platform::rename::persist;
 use url::{Position, Url};
 
 use super::commit_version;
+use super::lock::Recovery;
 use super::pending::PendingLog;
 use crate::file_location::FileLocation;
 use crate::object_store::{Object, Objects};
@@ -51,6 +54,9 @@ pub(super) struct Storage {
     pub pending: Option<Arc<PendingLog>>,
     /// Whether the caller does the locking and the recovery itself.
     pub is_committing: bool,
+    pub recovery: Arc<Mutex<Recovery>>,
+    /// Whether `_last_checkpoint` and the checkpoints are hidden, because one of them is damaged.
+    pub skips_checkpoints: Arc<AtomicBool>,
 }
 
 /// Wraps one of our errors, so that it comes back unchanged through the kernel.
@@ -76,12 +82,21 @@ impl Storage {
         Ok(location)
     }
 
+    fn hides(&self, url: &Url) -> bool {
+        let name = url.path().rsplit('/').next().unwrap_or_default();
+        self.skips_checkpoints.load(Ordering::Relaxed)
+            && (name == "_last_checkpoint" || name.contains(".checkpoint."))
+    }
+
     pub(super) fn read(&self, url: &Url, range: Option<Range<u64>>) -> KernelResult<Bytes> {
         if let Some(found) = self.pending.as_ref().and_then(|log| log.read(url)) {
             let (bytes, _) = found?;
             let clamp = |offset: u64| offset.min(bytes.len() as u64) as usize;
             return Ok(range
                 .map_or_else(|| bytes.clone(), |it| bytes.slice(clamp(it.start)..clamp(it.end))));
+        }
+        if self.hides(url) {
+            return Err(KernelError::FileNotFound(url.to_string()));
         }
         let location = FileLocation::from_url(url).map_err(to_kernel)?;
         let bytes = location.read(range, &self.objects, &self.sandbox).map_err(to_kernel)?;
@@ -204,6 +219,7 @@ impl StorageHandler for Storage {
         if let Some(log) = &self.pending {
             log.amend_listing(start, &mut files)?;
         }
+        files.retain(|file| !self.hides(&file.location));
         files.sort();
         Ok(Box::new(files.into_iter().map(Ok)))
     }

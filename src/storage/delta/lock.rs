@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use delta_kernel::FileMeta;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
+use swath_common::notes::{NoteKind, Notes};
 use swath_common::platform::locks::OPENS_DIRECTORIES;
 use url::Url;
 
@@ -19,7 +20,7 @@ use super::{DeltaLog, LogEngine};
 use crate::catalog::unless_missing;
 use crate::file_location::FileLocation;
 use crate::table_format::TableFormat;
-use crate::two_phase::{Access, Kind, Location, id_of_record};
+use crate::two_phase::{Access, Kind, Location, StoreRecovery, id_of_record};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The age at which an undecided record in a store is deleted.
@@ -58,7 +59,22 @@ pub(super) fn root_path(url: &Url) -> Result<PathBuf> {
     })
 }
 
+/// What the listings of a log in a store have found in its records.
+#[derive(Debug, Default)]
+pub(super) struct Recovery {
+    /// Its record is gone, so it is kept for a caller that tries again.
+    refusal: Option<Error>,
+    warning: Option<String>,
+}
+
 impl DeltaLog {
+    /// Warns if the versions that were read may lack a committed transaction.
+    pub fn report_recovery(&self, notes: &Notes) {
+        if let Some(warning) = &self.engine.storage.recovery.lock().warning {
+            notes.add(NoteKind::Skipped, warning);
+        }
+    }
+
     /// The log for a caller that does the locking and the recovery itself.
     pub(super) fn for_commit(&self) -> DeltaLog {
         let storage = Storage { is_committing: true, ..Storage::clone(&self.engine.storage) };
@@ -92,16 +108,18 @@ impl Storage {
     /// Recovers a table in a store from the listing of its log. Returns whether that may be outdated.
     pub(super) fn recover_in_store(&self, root: &Url, files: &[FileMeta]) -> Result<bool> {
         let Some(access) = &self.recovery_access() else { return Ok(false) };
-        let (path, mut has_records) = (&root_path(root)?, false);
+        let (path, mut is_outdated) = (&root_path(root)?, false);
         for file in files {
-            if let Some(id) = file.location.path().rsplit('/').next().and_then(id_of_record) {
-                let is_expired = now_ms().saturating_sub(file.last_modified) > RECORD_AGE_MAX_MS;
-                // Readers on other machines may have no access to the other locations.
-                let _ =
-                    Location { kind: Kind::Delta, path, access }.recover_in_store(id, is_expired);
-                has_records = true;
+            let name = file.location.path().rsplit('/').next().unwrap_or_default();
+            let Some(id) = id_of_record(name) else { continue };
+            let is_expired = now_ms().saturating_sub(file.last_modified) > RECORD_AGE_MAX_MS;
+            match (Location { kind: Kind::Delta, path, access }).recover_in_store(id, is_expired) {
+                Ok(StoreRecovery::Unchanged) => {}
+                Ok(StoreRecovery::Resolved) => is_outdated = true,
+                Ok(StoreRecovery::Behind(warning)) => self.recovery.lock().warning = Some(warning),
+                Err(refusal) => self.recovery.lock().refusal = Some(refusal),
             }
         }
-        Ok(has_records)
+        self.recovery.lock().refusal.clone().map_or(Ok(is_outdated), Err)
     }
 }

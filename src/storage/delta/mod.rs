@@ -26,6 +26,7 @@ pub mod write;
 use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use delta_kernel::history_manager::error::LogHistoryError;
 use delta_kernel::history_manager::{HistoryCommitType, latest_version_as_of};
@@ -80,8 +81,14 @@ impl DeltaLog {
             Url::from_directory_path(path).map_err(|()| invalid())?
         };
         let (objects, sandbox) = (objects.clone(), sandbox.clone());
-        let engine =
-            LogEngine::new(Storage { objects, sandbox, pending: None, is_committing: false });
+        let engine = LogEngine::new(Storage {
+            objects,
+            sandbox,
+            pending: None,
+            is_committing: false,
+            recovery: Arc::default(),
+            skips_checkpoints: Arc::default(),
+        });
         Ok(DeltaLog { name, url, engine })
     }
 
@@ -113,14 +120,46 @@ impl DeltaLog {
 
     /// The kernel's snapshot of a version, or of the latest one.
     pub(crate) fn snapshot(&self, version: Option<u64>) -> Result<SnapshotRef> {
+        let built = self
+            .build_snapshot(version)
+            .or_else(|error| self.build_without_checkpoints(version, &error).ok_or(error));
+        built.map_err(|error| match version {
+            Some(version) => self.explain_missing(version).unwrap_or_else(|| self.error(error)),
+            None => self.error(error),
+        })
+    }
+
+    /// The same, but it fails if the checkpoint of that version is damaged.
+    pub(crate) fn build_snapshot(&self, version: Option<u64>) -> Result<SnapshotRef, KernelError> {
         let mut builder = Snapshot::builder_for(self.url.as_str());
         if let Some(version) = version {
             builder = builder.at_version(version);
         }
-        builder.build(self.engine()).map_err(|error| match version {
-            Some(version) => self.explain_missing(version).unwrap_or_else(|| self.error(error)),
-            None => self.error(error),
-        })
+        builder.build(self.engine())
+    }
+
+    /// Builds a snapshot from the commits alone, after an `error` that a missing or damaged
+    /// checkpoint may have caused. That succeeds only if the log has all of them.
+    fn build_without_checkpoints(
+        &self,
+        version: Option<u64>,
+        error: &KernelError,
+    ) -> Option<SnapshotRef> {
+        let skips_checkpoints = &self.engine.storage.skips_checkpoints;
+        let is_of_access = match error.without_backtrace() {
+            KernelError::GenericError { source } => source.is::<Error>(),
+            other => matches!(other, KernelError::EmptyLog | KernelError::Unsupported(_)),
+        };
+        if is_of_access || skips_checkpoints.swap(true, Ordering::Relaxed) {
+            return None;
+        }
+        let starts_at_zero = |it: &SnapshotRef| {
+            let commits = &it.log_segment().listed.ascending_commit_files;
+            commits.first().is_some_and(|commit| commit.version == 0)
+        };
+        let snapshot = self.build_snapshot(version).ok().filter(starts_at_zero);
+        skips_checkpoints.store(snapshot.is_some(), Ordering::Relaxed);
+        snapshot
     }
 
     /// The error for a version that the log does not contain; `None` if it does.

@@ -9,6 +9,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 use swath_common::commit_point::CommitPoint;
@@ -93,12 +94,22 @@ impl Upload {
         self.commit_point.pass()?;
         if !self.may_replace {
             match self.store.put_opts(&self.path, payload.clone(), PutMode::Create.into()).await {
-                Err(object_store::Error::AlreadyExists { .. }) => return Err(self.exists()),
+                Ok(_) => return Ok(()),
                 Err(error) if is_unsupported(&error) => absent?,
-                created => return created.map(drop).map_err(|error| self.failed(&error)),
+                // A request whose response was lost has created it, and its retry then finds it.
+                Err(_) if absent.is_ok() && self.is_stored(payload.clone()).await => return Ok(()),
+                Err(object_store::Error::AlreadyExists { .. }) => return Err(self.exists()),
+                Err(error) => return Err(self.failed(&error)),
             }
         }
         self.store.put(&self.path, payload).await.map(drop).map_err(|error| self.failed(&error))
+    }
+
+    /// Whether the object is known to have these bytes.
+    async fn is_stored(&self, payload: PutPayload) -> bool {
+        let Ok(found) = self.store.get(&self.path).await else { return false };
+        found.meta.size == self.len
+            && found.bytes().await.is_ok_and(|it| it == Bytes::from(payload))
     }
 
     async fn put_multipart(&self) -> Result<()> {

@@ -20,13 +20,15 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::notes::Notes;
+use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_common::platform::paths::path_text;
 
 pub(crate) use self::record::id_of_record;
-use self::record::{ABORTED, COMMITTED};
+use self::record::{ABORTED, COMMITTED, PREPARED};
 pub use self::record::{BEGIN, COMMIT, JOURNAL, is_decision_marker};
 pub use self::recovery::Location;
+#[cfg(feature = "delta")]
+pub(crate) use self::recovery::StoreRecovery;
 use crate::object_store::{self, Objects};
 use crate::sandbox::Sandbox;
 
@@ -157,9 +159,17 @@ impl<'a> TwoPhaseCommit<'a> {
         }
         // Only now, so that a reader of one location finds the others that are not yet published.
         for (idx, outcome) in outcomes.iter().enumerate() {
-            if !matches!(outcome, Outcome::Pending(_)) {
-                // A record that stays leads to the same outcome again.
-                let _ = self.remove_record(idx);
+            // A record that stays leads to the same outcome again.
+            if !matches!(outcome, Outcome::Pending(_))
+                && let Err(error) = self.remove_record(idx)
+            {
+                let record = self.location(idx).file(&self.id, PREPARED);
+                let message = format!(
+                    "the commit could not delete its record {}, which slows each read of the table until it is deleted: {}",
+                    path_text(&record),
+                    error.message()
+                );
+                notes.add_tagged(NoteKind::NotWritten, NoteTag::Routine, message);
             }
         }
         self.remove_unused_marker(COMMITTED);

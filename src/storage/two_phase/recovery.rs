@@ -15,6 +15,17 @@ use swath_common::notes::Notes;
 use super::record::{ABORTED, COMMITTED, POLL_INTERVAL, PREPARED, Record};
 use super::{Access, Kind, Outcome, TwoPhaseCommit};
 
+/// What has become of a record in a store.
+#[cfg(feature = "delta")]
+pub(crate) enum StoreRecovery {
+    /// The log needs nothing from it.
+    Unchanged,
+    /// The log may have a new version.
+    Resolved,
+    /// The log may lack a version that this process cannot add. It has the warning.
+    Behind(String),
+}
+
 /// A location that may have records.
 #[derive(Clone, Copy)]
 pub struct Location<'a> {
@@ -69,18 +80,41 @@ impl Location<'_> {
         }
     }
 
-    /// Finishes a decided commit that has a record in a store. An undecided one may have a live
-    /// writer, so its record stays until it `is_expired`.
+    /// Recovers a commit that has a record in a store. An undecided one may have a live writer, so
+    /// its record stays until it `is_expired`. Readers on other machines may have no access to the
+    /// other locations, or none to write, so they get a warning where a local reader fails.
     #[cfg(feature = "delta")]
-    pub(crate) fn recover_in_store(&self, id: &str, is_expired: bool) -> Result<()> {
-        let Some(record) = self.read_record(id)? else { return Ok(()) };
-        let commit = TwoPhaseCommit::new(id.to_string(), record.participants, self.access);
-        if commit.is_committed(false)? {
-            commit.finish(&Notes::default());
-        } else if is_expired {
-            self.remove(id, PREPARED)?;
+    pub(crate) fn recover_in_store(&self, id: &str, is_expired: bool) -> Result<StoreRecovery> {
+        let Ok(Some(Record { participants, position, .. })) = self.read_record(id) else {
+            return Ok(StoreRecovery::Resolved);
+        };
+        let commit = TwoPhaseCommit::new(id.to_string(), participants, self.access);
+        if commit.participants[position].has_next_version(id, self.access) {
+            // The other participants find the outcome in the log.
+            let _ = self.remove(id, PREPARED);
+            return Ok(StoreRecovery::Unchanged);
         }
-        Ok(())
+        let cause = match commit.is_committed(false) {
+            Ok(true) => match commit.finish_for(position) {
+                Ok(None) => return Ok(StoreRecovery::Resolved),
+                // Whoever deletes the record is the last to learn of the refusal.
+                Ok(Some(refusal)) if matches!(self.read_record(id), Ok(None)) => {
+                    return Err(refusal);
+                }
+                Ok(Some(cause)) | Err(cause) => cause,
+            },
+            Ok(false) if is_expired => {
+                let _ = self.remove(id, PREPARED);
+                return Ok(StoreRecovery::Unchanged);
+            }
+            Err(cause) if is_expired => cause,
+            Ok(false) | Err(_) => return Ok(StoreRecovery::Unchanged),
+        };
+        Ok(StoreRecovery::Behind(format!(
+            "{} may lack the changes of a committed transaction: {}; to settle it, query the table once with write access to all locations of that transaction",
+            commit.participants[position].name,
+            cause.message()
+        )))
     }
 
     fn in_doubt(&self, commit: &TwoPhaseCommit<'_>, cause: Error) -> Error {
@@ -121,7 +155,12 @@ impl TwoPhaseCommit<'_> {
             }
             return Ok(None);
         }
-        let outcomes = self.finish(&notes);
+        self.finish_for(position)
+    }
+
+    /// The same after the decision to commit.
+    fn finish_for(&self, position: usize) -> Result<Option<Error>> {
+        let outcomes = self.finish(&Notes::default());
         if let Outcome::Pending(cause) = &outcomes[position] {
             return Err(cause.clone());
         }

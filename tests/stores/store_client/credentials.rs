@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{CSV, Reply, Request, Server, object, reply};
+use super::{CSV, Reply, Request, Server, object, reply, value};
 use crate::support::isolated_swath;
 
 const KEYS: &str = "[default]\naws_access_key_id = DEFAULT\naws_secret_access_key = s\n";
@@ -339,5 +339,22 @@ fn no_message_shows_a_secret() {
         let printed = [output.stdout, plain.stdout, plain.stderr].concat();
         let text = shown + &String::from_utf8_lossy(&printed);
         assert!(!text.contains("hush"), "{sql}: {text}");
+    }
+}
+
+#[test]
+fn google_is_asked_for_objects_as_they_are_stored() {
+    let server = Server::start(|request, _| object(request, CSV));
+    let options = [("google_base_url", server.url.as_str()), ("google_skip_signature", "true")];
+    let builder = options.into_iter().fold(swath::Engine::builder(), |builder, (name, value)| {
+        builder.object_store_option(name, value)
+    });
+    assert_eq!(
+        value(&builder.build().expect("an engine"), "FROM 'gs://b/x.csv'").expect("read"),
+        "4711"
+    );
+    for request in server.requests() {
+        let is_listing = request.line.contains('?');
+        assert_eq!(request.header("accept-encoding") == "gzip", !is_listing, "{request:?}");
     }
 }

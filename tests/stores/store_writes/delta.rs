@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures::FutureExt;
+use object_store::ObjectStoreExt;
 use swath::{Engine, ErrorCode};
 
 use super::{Bucket, Fault};
@@ -157,4 +159,36 @@ fn a_transaction_makes_one_version_and_leaves_no_other_files() {
     assert_eq!(bucket.keys(), [""; 0]);
     assert_eq!(bucket.run(&format!("{changes}; COMMIT; FROM 's3://b/t'")), "2");
     assert_eq!(bucket.keys().len(), 2, "{:?}", bucket.keys());
+}
+
+/// A transaction that is committed in `t`, and whose version of `u` the store has denied. Then
+/// another program gives `u` a version with this action.
+fn interrupted_commit(action: &str) -> Bucket {
+    let bucket = table();
+    bucket.run("CREATE TABLE 's3://b/u' (n BIGINT PRIMARY KEY) USING delta");
+    let engine = bucket.engine(|key| key.starts_with("u/_delta_log/0").then_some(Fault::Denied));
+    let sql = format!("BEGIN; {INSERT}; INSERT INTO 's3://b/u' VALUES (7); COMMIT");
+    let error = engine.query(&sql).expect_err("denied");
+    assert!(error.message().contains("committed, but not yet published"), "{error}");
+    let answer = engine.query("FROM 's3://b/u'").expect("the old version");
+    assert!(answer.notes().iter().any(|it| it.message.contains("may lack the changes")));
+    let commit = format!("{{\"commitInfo\":{{\"operation\":\"OTHER\"}}}}\n{action}");
+    let key = format!("u/_delta_log/{:020}.json", 1).into();
+    bucket.0.put(&key, commit.into()).now_or_never().expect("in memory").expect("stored");
+    bucket
+}
+
+#[test]
+fn a_pending_version_follows_one_without_data() {
+    assert_eq!(interrupted_commit("").run("FROM 's3://b/u'"), "7");
+}
+
+#[test]
+fn the_next_reader_learns_of_a_refused_version() {
+    for sql in ["FROM 's3://b/u'", "INSERT INTO 's3://b/u' VALUES (8)"] {
+        let bucket = interrupted_commit(r#"{"remove":{"path":"a.parquet","dataChange":true}}"#);
+        let error = bucket.engine(|_| None).query(sql).expect_err(sql);
+        assert!(error.message().contains("only the changes to s3://b/t"), "{error}");
+        bucket.run(sql);
+    }
 }

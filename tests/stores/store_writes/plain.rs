@@ -174,3 +174,13 @@ fn an_object_of_a_pattern_takes_a_free_name() {
     let files = "SELECT parse_filename(filename), n FROM 's3://b/d' ORDER BY n";
     assert_eq!(bucket.run(files), "s_0.csv 1 s_1.csv 2");
 }
+
+#[test]
+fn an_append_with_a_pattern_survives_a_lost_response() {
+    for fault in [Fault::ResponseLost, Fault::Retried] {
+        let bucket = Bucket::default();
+        let engine = bucket.engine(move |key| key.contains("/s_").then_some(fault));
+        engine.query(&copy("('a', 1)", "FILENAME_PATTERN 's_{uuid}', APPEND")).expect("written");
+        assert_eq!(bucket.run("SELECT n FROM 's3://b/d'"), "1", "{fault:?}");
+    }
+}

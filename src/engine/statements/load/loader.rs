@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{Field, Schema};
+use datafusion::arrow::datatypes::Schema;
 use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
@@ -16,19 +16,19 @@ use swath_sql::binder::identifiers::table_reference;
 use swath_sql::locations::sources::Source;
 use swath_storage::load_record::{FileEntry, Load, LoadRecord, Trace, concurrent_load};
 
+use super::columns::TargetColumns;
 use super::new_files::NewFiles;
 use super::options::{LoadOptions, OnUnrecorded};
+use super::query::{LoadQuery, Selection};
 use super::rejects::{remove_stale_rejects, save_rejects};
+use super::rewritten_partitions::RewrittenPartitions;
 use super::source::{is_target, report_choice};
 use super::unrecorded::UnrecordedRows;
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
-use crate::planner::destination::Destination;
-use crate::planner::load_columns::Widening;
-use crate::planner::load_source::{LoadSource, Selection};
 use crate::runtime::shared::blocking;
 use crate::statements::find_table::{find_table, has_rows, names_files};
-use crate::write::load::{path_of, read_record_at};
+use crate::write::load_record::{path_of, read_record_at};
 
 /// The most files that a message names.
 const NAMED_FILES_MAX: usize = 3;
@@ -56,6 +56,8 @@ pub(super) struct Loader {
     rejects: PathBuf,
     pub(super) files: NewFiles,
     pub(super) selection: Selection,
+    /// The partitions of the source that have lost loaded files.
+    partitions: RewrittenPartitions,
     /// The location of a directory or Delta table.
     location: Option<PathBuf>,
     unrecorded: UnrecordedRows,
@@ -91,11 +93,13 @@ impl Loader {
         let record = LoadRecord::decode(&parts)?;
         let (all_options, executor) =
             ((options.clone(), source.options.format.clone()), planner.executor.clone());
+        let locations = source.locations.clone();
         let compare = move || {
             let files = NewFiles::compare(listed, &record, all_options, !has_conditions, executor)?;
-            Ok((files, record))
+            let partitions = RewrittenPartitions::find(&files, &locations);
+            Ok((files, partitions, record))
         };
-        let (files, record) = blocking(compare).await?;
+        let (files, partitions, record) = blocking(compare).await?;
         let (table, options, selection) = (table.clone(), options.clone(), Selection::default());
         let location = directory.filter(|_| names_files(planner, &table)).map(Path::to_path_buf);
         let (unrecorded, only_recorded) = Default::default();
@@ -109,6 +113,7 @@ impl Loader {
             rejects,
             files,
             selection,
+            partitions,
             location,
             unrecorded,
             only_recorded,
@@ -138,12 +143,23 @@ impl Loader {
             return Ok(UnrecordedRows::default());
         }
         // The rows may be those of another load.
-        match &self.location {
-            Some(path) if read_record_at(path, &planner.executor.storage)? != self.parts => {
-                Err(concurrent_load())
-            }
-            _ => Ok(rows),
+        if self.is_overtaken(planner)? { Err(concurrent_load()) } else { Ok(rows) }
+    }
+
+    /// Whether another writer has changed the record of a location since this load read it.
+    fn is_overtaken(&self, planner: &Planner<'_>) -> Result<bool> {
+        let Some(path) = &self.location else { return Ok(false) };
+        Ok(read_record_at(path, &planner.executor.storage)? != self.parts)
+    }
+
+    /// The error of the load for one that its rows have caused. A key that the target seems to
+    /// have already may come from another load of the same file.
+    pub(super) fn explain(&self, planner: &Planner<'_>, error: Error) -> Error {
+        if error.code() == ErrorCode::UniqueViolation && self.is_overtaken(planner).unwrap_or(false)
+        {
+            return concurrent_load();
         }
+        self.name_files(error)
     }
 
     /// Plans the query over the new files, for a target with these columns. It is planned again if
@@ -151,10 +167,11 @@ impl Loader {
     pub(super) async fn plan<'a, T>(
         mut self,
         planner: &mut Planner<'a>,
-        (columns, widening): (Vec<Field>, Widening),
-        make_plan: impl AsyncFn(&mut Planner<'a>, Destination) -> Result<T>,
+        columns: TargetColumns,
+        make_plan: impl AsyncFn(&mut Planner<'a>, Arc<LoadQuery>) -> Result<T>,
     ) -> Result<(Self, Option<T>)> {
-        if !columns.is_empty() {
+        let columns = Arc::new(columns);
+        if !columns.stored.is_empty() {
             self.unrecorded = self.find_unrecorded(planner).await?;
         }
         let (location, storage) = (self.location.as_deref(), &planner.executor.storage);
@@ -164,20 +181,18 @@ impl Loader {
         let checkpoint = planner.executor.notes.checkpoint();
         let earlier = Arc::new(EarlierLoads::new(&self.record.columns, &self.source.options));
         while self.has_candidates() {
-            let selection = Arc::default();
-            let source = Arc::new(LoadSource {
+            let query = Arc::new(LoadQuery {
                 locations: self.source.locations.clone(),
                 files: self.candidates().map(|it| Arc::clone(&it.file)).collect(),
                 earlier: Arc::clone(&earlier),
                 on_error: self.options.on_error,
-                target: self.shown.clone(),
+                target: Arc::clone(&columns),
                 target_key: table_reference(&self.table).ok().as_ref().map(relation_key),
                 target_locations: target_locations.clone(),
-                widening: widening.clone(),
-                selection: Arc::clone(&selection),
+                selection: Default::default(),
             });
-            let plan = make_plan(planner, Destination::Load(source, columns.clone())).await;
-            self.selection = selection.lock().clone();
+            let plan = make_plan(planner, Arc::clone(&query)).await;
+            self.selection = query.selection.lock().clone();
             let plan = plan.map_err(|error| self.name_files(error))?;
             let are_new;
             (self, are_new) = self.read_selected().await?;
@@ -237,8 +252,23 @@ impl Loader {
         })
     }
 
+    fn describe_rewritten(&self) -> Option<String> {
+        if self.options.is_forced || self.options.on_unrecorded == OnUnrecorded::Load {
+            return None;
+        }
+        let is_new = |it: &&LoadableFile| !self.files.history.contains(it.entry.lineage);
+        let files = self.loaded().filter(is_new).filter(|it| self.partitions.contains(&it.entry));
+        let files = Vec::from_iter(files);
+        (!files.is_empty()).then(|| {
+            let (target, files) = (&self.shown, list_names(&files));
+            format!(
+                "a loaded file is gone from the partition of {files}, so its rows are doubled if that partition was written again; to replace the earlier rows, DELETE the partition from {target} and load its directory alone with the option FORCE; to keep them, add the option ON_UNRECORDED 'load'"
+            )
+        })
+    }
+
     /// Adds the new files to an error that does not say which of them it is about.
-    pub(super) fn name_files(&self, error: Error) -> Error {
+    fn name_files(&self, error: Error) -> Error {
         if !matches!(error.kind(), ErrorKind::Data | ErrorKind::Sql)
             || matches!(error.place(), Some(Place::File { .. }))
             || error.is_transient()
@@ -259,7 +289,10 @@ impl Loader {
     /// What the commit of the planned rows adds to the record.
     pub(super) fn to_load(&self) -> Load {
         let mut files = self.files.recognized_entries();
-        files.extend(self.loaded().map(|it| it.entry));
+        for entry in files.iter_mut().filter(|it| self.files.replaces_others(it)) {
+            *entry = self.partitions.settle(*entry);
+        }
+        files.extend(self.loaded().map(|it| self.partitions.settle(it.entry)));
         let recorded =
             self.files.candidates().filter(|it| self.only_recorded.contains(&it.file.name));
         files.extend(recorded.map(|it| FileEntry { has_named_rows: false, ..it.entry }));
@@ -284,6 +317,8 @@ impl Loader {
         self.files.report_skipped(notes);
         self.files.report_repeated(|name| self.takes(name), notes);
         if let Some(message) = self.describe_doubtful() {
+            notes.add(NoteKind::Duplicate, message);
+        } else if let Some(message) = self.describe_rewritten() {
             notes.add(NoteKind::Duplicate, message);
         } else if self.record.has_files() && self.options.on_unrecorded == OnUnrecorded::Warn {
             self.files.report_unknown_source(&self.shown, notes);

@@ -1,23 +1,38 @@
 //! COPY INTO: appends the files of a source that the load record of the target does not have.
 //!
+//! ```text
+//! source     which location of the query is loaded
+//! new_files  which of its files are new, by the `history` of the record; `report` has the notes
+//! query      the query over those files; `selection` and `paths` find the files that it selects
+//! columns    whether the target takes its columns
+//! rows       the plan of the rows; `outputs` follows its columns back to the files
+//! loader     these steps in order, and what the commit adds to the record
+//! replace    the rows of changed files
+//! ```
+//!
 //! The source is listed once, and the query sees only the new files, in the versions of that
 //! listing. Invariant: a file is first recorded in the commit that adds its rows.
 
+mod columns;
 mod history;
 mod loader;
 mod new_files;
 mod options;
+mod outputs;
+mod paths;
+mod query;
 mod rejects;
 mod replace;
 mod report;
+mod rewritten_partitions;
+mod rows;
+mod selection;
 mod source;
 mod unrecorded;
 
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
-use datafusion::logical_expr::LogicalPlan;
-use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::provider::FILENAME;
 use swath_sql::ast::{ObjectName, Query};
@@ -28,24 +43,24 @@ use swath_sql::locations::view_location::only_table;
 use swath_sql::statement::copy::{CopyInto, WrittenOptions};
 use swath_sql::statement::table_names::as_location;
 
+use self::columns::{TargetColumns, TargetKind};
 use self::loader::{LoadTarget, Loader};
 use self::options::{LoadOptions, OnChanged};
+use self::query::LoadQuery;
 use self::replace::{reads_target_error, replace_rows};
+use self::rows::AssignedRows;
 use self::source::find_source;
 use super::change::insert::append;
 use super::copy::PlannedWrite;
 use super::outcome::shown_table;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
-use crate::planner::assignment::Conversion;
-use crate::planner::load_columns::Widening;
-use crate::planner::load_outputs::fill_defaults;
-use crate::planner::load_source::Selection;
+use crate::planner::destination::Destination;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::shared::blocking;
 use crate::statements::find_table::{find_table, names_files};
 use crate::write::Target;
-use crate::write::load::LoadedColumns;
+use crate::write::load_record::LoadTurn;
 use crate::write::writer::counted;
 
 pub(super) async fn run_load(
@@ -114,24 +129,45 @@ async fn load_files(
     if !loader.has_candidates() {
         return finish_empty(planner, &loader).await;
     }
+    let kind = match target.is_parquet() {
+        _ if target.is_delta() => TargetKind::Delta,
+        true => TargetKind::ParquetDirectory,
+        false => TargetKind::OtherDirectory,
+    };
     if loader.files.has_replaced() {
-        let planned = Box::pin(replace_rows(planner, loader, copy, target.widening(), request));
+        let planned = Box::pin(replace_rows(planner, loader, copy, kind, request));
         return Ok(Planned { is_written: true, ..planned.await? });
     }
-    let fields = target.stored_fields(planner, &stored).await?;
+    let existing = target.stored_fields(planner, &stored).await?;
+    target.load = Some(if existing.is_empty() { LoadTurn::First } else { LoadTurn::Later });
     // A view may declare the types of a directory that is still empty.
     let declared = stored.options.types.iter().map(|(name, it)| Field::new(name, it.clone(), true));
-    let columns = (fields.iter().cloned().chain(declared).collect(), target.widening());
-    target.load = Some(LoadedColumns { stored: fields, allows_new: options.allows_new_columns });
-    let make_plan = async |planner: &mut Planner<'_>, destination| {
-        PlannedWrite::new(planner, &copy.query, target.clone(), destination, request).await
+    let columns = TargetColumns {
+        shown: shown_table(&copy.table),
+        kind,
+        existing_count: existing.len(),
+        stored: existing.into_iter().chain(declared).collect(),
+        partition_keys: target.partition_keys().to_vec(),
+        allows_new: options.allows_new_columns,
+    };
+    let make_plan = async |planner: &mut Planner<'_>, load: Arc<LoadQuery>| {
+        let target = (target.clone(), Destination::Load(Arc::clone(&load) as _));
+        PlannedWrite::new(
+            planner,
+            (&copy.query, request),
+            target,
+            async |planner, bound, target| load.plan_written(planner, bound, target).await,
+        )
+        .await
     };
     let (loader, write) = loader.plan(planner, columns, make_plan).await?;
     let Some(mut write) = write else { return finish_empty(planner, &loader).await };
-    write.target.add_new_columns(&write.schema)?;
+    if options.allows_new_columns {
+        write.target.add_columns(&write.schema)?;
+    }
     loader.report_empty_columns(planner, &write.schema);
     write.target.set_load(loader.to_load());
-    let staged = write.stage(planner).await.map_err(|error| loader.name_files(error))?;
+    let staged = write.stage(planner).await.map_err(|error| loader.explain(planner, error))?;
     loader.prepare_commit(planner).await?;
     loader.report_outcome(planner, staged.row_count());
     let result = blocking(move || staged.commit()).await?;
@@ -168,79 +204,46 @@ async fn load_table(
         directory: catalog.as_deref(),
     };
     let loader = Loader::begin(planner, (source, has_conditions), options, described).await?;
-    let widening = Widening::Alter { fixed_keys: Vec::new() };
+    let kind = TargetKind::Declared;
     if loader.files.has_replaced() {
-        return Box::pin(replace_rows(planner, loader, copy, widening, request)).await;
+        return Box::pin(replace_rows(planner, loader, copy, kind, request)).await;
     }
     let (loader, plan) =
-        plan_assigned(planner, loader, copy, (&target.definition, widening), request).await?;
-    let Some((plan, _)) = plan else { return finish_empty(planner, &loader).await };
+        plan_assigned(planner, loader, copy, (&target.definition, kind), request).await?;
+    let Some(AssignedRows { plan, .. }) = plan else { return finish_empty(planner, &loader).await };
     let staged = append(planner, (table.as_ref(), target), plan, Some(loader.to_load()), None);
-    let (staged, count) = staged.await.map_err(|error| loader.name_files(error))?;
+    let (staged, count) = staged.await.map_err(|error| loader.explain(planner, error))?;
     loader.prepare_commit(planner).await?;
     loader.report_outcome(planner, count);
     staged.commit().await?;
     counted(count as i64).map(Planned::from_batch)
 }
 
-/// The new rows with all columns of a table, and the positions of those that the query assigns.
-type AssignedRows = (Arc<dyn ExecutionPlan>, Vec<usize>);
-
 async fn plan_assigned(
     planner: &mut Planner<'_>,
     loader: Loader,
     copy: &CopyInto,
-    (definition, widening): (&Definition, Widening),
+    (table, kind): (&Definition, TargetKind),
     request: Request<'_>,
 ) -> Result<(Loader, Option<AssignedRows>)> {
     let query = Query::clone(&copy.query).into();
-    let stored: Vec<String> = definition.columns.iter().map(|it| it.field.name().clone()).collect();
-    let columns = definition.columns.iter().map(|it| it.field.clone()).collect();
-    let make_plan = async |planner: &mut Planner<'_>, destination| {
+    let keys = table.partition_columns.iter().map(|idx| table.schema.field(*idx).name().clone());
+    let columns = TargetColumns {
+        shown: shown_table(&copy.table),
+        kind,
+        stored: table.columns.iter().map(|it| it.field.clone()).collect(),
+        existing_count: table.columns.len(),
+        partition_keys: keys.collect(),
+        allows_new: loader.files.options.allows_new_columns,
+    };
+    let make_plan = async |planner: &mut Planner<'_>, load: Arc<LoadQuery>| {
+        let destination = Destination::Load(Arc::clone(&load) as _);
         let planned = planner.plan_for(destination, &query, request, async |planner, bound| {
-            let source =
-                planner.destination.as_load().ok_or_else(|| Error::internal("expected a load"))?;
-            let query = planner.bind_plan(&bound.statement).await?;
-            source.select_files(planner, &query.plan).await?;
-            let (names, selection) =
-                (bound.column_names(&query.plan), source.selection.lock().clone());
-            let assigned = match_columns(planner, &selection, &names, definition)?;
-            let rows = planner.assign(query, definition, &assigned, Conversion::Parse)?;
-            let rows = match source.restrict_scans(rows)? {
-                LogicalPlan::Projection(rows) => {
-                    fill_defaults(planner, rows, &stored, &definition.columns)?
-                }
-                rows => rows,
-            };
-            Ok((planner.runnable(&rows, planner.keeps_new_order(definition.kind)).await?, assigned))
+            load.plan_assigned(planner, bound, table).await
         });
         planned.await
     };
-    loader.plan(planner, (columns, widening), make_plan).await
-}
-
-/// The positions in a table of the columns of the query.
-fn match_columns(
-    planner: &Planner<'_>,
-    selection: &Selection,
-    names: &[String],
-    table: &Definition,
-) -> Result<Vec<usize>> {
-    selection.check_headers(names, planner.destination.expected_columns())?;
-    let assigned = table.find_assigned(names).map_err(|error| {
-        let error = error
-            .hint(format!("to add a column: ALTER TABLE {} ADD COLUMN ...", table.name))
-            .hint("to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)");
-        match names.iter().find(|name| table.find_column(name).is_err()) {
-            Some(name) => selection.locate_column(name, error),
-            None => error,
-        }
-    })?;
-    let missing = table.assignable_columns().into_iter().filter(|idx| !assigned.contains(idx));
-    for column in missing.map(|idx| &table.columns[idx]).filter(|it| it.default.is_none()) {
-        selection.report_missing(column.field.name(), &planner.executor.notes);
-    }
-    Ok(assigned)
+    loader.plan(planner, columns, make_plan).await
 }
 
 /// How a location or a view of one is read.

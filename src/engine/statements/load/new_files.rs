@@ -4,7 +4,7 @@
 //! same path, stamp and state                loaded; the file is not read
 //! same path, the content of its last load   loaded: it was touched or compressed
 //! same content and time, the original gone  loaded: it was renamed, or its source was moved
-//! same content otherwise                    a duplicate, if the query does not select `filename`
+//! same content otherwise                    a duplicate, with a warning
 //! same path, other content                  changed
 //! written by swath in place of other files  loaded if all of those are, changed if some may be
 //! ```
@@ -25,8 +25,8 @@ use swath_storage::load_record::{FileEntry, LoadRecord};
 
 use super::history::{History, is_moved};
 use super::options::{LoadOptions, OnChanged, OnDuplicate};
+use super::query::Selection;
 use super::replace::no_filename_error;
-use crate::planner::load_source::Selection;
 use crate::runtime::executor::Executor;
 
 /// A file that gets a new time before every load would otherwise grow the record without end.
@@ -87,7 +87,9 @@ pub(super) struct NewFiles {
     /// The lineage and content of each loaded file that is listed.
     present: HashSet<(u64, u64)>,
     format: FormatOptions,
-    executor: Executor,
+    /// The addresses of the files that swath wrote in place of loaded ones.
+    replacements: HashSet<u64>,
+    pub(super) executor: Executor,
 }
 
 impl NewFiles {
@@ -114,6 +116,7 @@ impl NewFiles {
             holders: HashMap::new(),
             present: HashSet::new(),
             format,
+            replacements: HashSet::new(),
             executor,
         };
         if !new.options.is_forced {
@@ -221,6 +224,9 @@ impl NewFiles {
                 Some(change) => Status::Changed(change),
                 None => self.match_by_origin(idx, origin, &moved_sources, &gone),
             };
+            if self.statuses[idx] == Status::Recognized {
+                self.replacements.insert(self.files[idx].entry.address);
+            }
             match self.find_original(idx, &copied_sources, &gone) {
                 Some(original) if !self.statuses[idx].is_loaded() => {
                     if original == Original::OtherRange {
@@ -391,6 +397,11 @@ impl NewFiles {
             _ => true,
         };
         is_skipped.then_some(original)
+    }
+
+    /// Whether swath wrote a file in place of loaded ones, so that it counts as loaded.
+    pub(super) fn replaces_others(&self, file: &FileEntry) -> bool {
+        self.replacements.contains(&file.address)
     }
 
     fn is_replaced(&self, idx: usize) -> bool {

@@ -117,13 +117,14 @@ mod tests {
         ),
         (
             "ON_DUPLICATE 'action'",
-            "For a file with the content of another: `warn` (default) to skip it with a warning, \
-             `skip` to record it as loaded, or `load`",
+            "For a file with the content of another: `warn` (default), `skip` to record it as loaded, \
+             or `load`. `warn` skips the file, unless the query selects `filename`",
         ),
         (
             "ON_UNRECORDED 'action'",
             "For a new file whose rows another statement may have added: `warn` (default) to load \
-             it with a warning, `load`, or `record` to record it without its rows",
+             it with a warning, `load`, or `record` to record it without its rows. `load` also accepts \
+             a new file in a partition that has lost a loaded one",
         ),
         (
             "RECORD_FILTERED",
@@ -139,7 +140,7 @@ mod tests {
             "REJECTS 'directory'",
             "Where rejected rows go. Default: the location or name of the target, plus `_rejects`",
         ),
-        ("ALLOW_NEW_COLUMNS", "Add the columns that a directory or a Delta table lacks"),
+        ("ALLOW_NEW_COLUMNS", "Add the columns and fields that a directory or a Delta table lacks"),
         ("FORCE", "Load all files, including those that were loaded before"),
     ];
 

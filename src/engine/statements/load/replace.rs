@@ -14,7 +14,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
 use futures::TryStreamExt;
-use swath_common::error::{Error, Place, Result};
+use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag};
 use swath_common::row_edits::{ROW_ID, RowEdits, split_row_id};
 use swath_common::units::format_counted;
@@ -22,10 +22,11 @@ use swath_sql::statement::change::Verb;
 use swath_sql::statement::copy::CopyInto;
 use swath_storage::load_record::hash;
 
+use super::columns::TargetKind;
 use super::loader::Loader;
 use super::new_files::{Change, NewFiles, Status};
+use super::rows::AssignedRows;
 use super::{finish_empty, plan_assigned};
-use crate::planner::load_columns::Widening;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::batches::Batches;
 use crate::runtime::read_set::ReadSet;
@@ -52,7 +53,7 @@ pub(super) async fn replace_rows(
     planner: &mut Planner<'_>,
     loader: Loader,
     copy: &CopyInto,
-    widening: Widening,
+    kind: TargetKind,
     request: Request<'_>,
 ) -> Result<Planned> {
     // Row IDs exist only in this process.
@@ -61,11 +62,22 @@ pub(super) async fn replace_rows(
     planner.inherited.read_set = Some(ReadSet::default());
     let table = find_table(planner, &copy.table).await?;
     let ChangeTarget { definition, rows, mut writer } = table.change(planner, Verb::Merge).await?;
-    let (loader, plan) =
-        plan_assigned(planner, loader, copy, (&definition, widening), request).await?;
-    let Some((plan, assigned)) = plan else { return finish_empty(planner, &loader).await };
+    let (loader, plan) = plan_assigned(planner, loader, copy, (&definition, kind), request).await?;
+    let Some(AssignedRows { plan, table: definition, has_additions, positions }) = plan else {
+        return finish_empty(planner, &loader).await;
+    };
+    if has_additions {
+        writer.add_columns(&definition)?;
+    }
     let position = loader.selection.file_names.column.ok_or_else(no_filename_error)?;
-    let name = cast(ident(definition.columns[assigned[position]].field.name()), DataType::Utf8View);
+    let column = definition.columns[positions[position]].field.name();
+    if rows.schema().column_with_name(column).is_none() {
+        let reason = format!("the table has no column `{column}` with the names of their files");
+        return Err(Error::sql(format!("cannot replace earlier rows: {reason}"))
+            .with_code(ErrorCode::UndefinedColumn)
+            .hint(RELOAD_HINT));
+    }
+    let name = cast(ident(column), DataType::Utf8View);
     let files = list_replaced(&loader.files, |name| loader.takes(name))?;
     writer.set_load(loader.to_load())?;
 
@@ -82,7 +94,7 @@ pub(super) async fn replace_rows(
             writer = blocking(move || delete_rows(writer, &ids)).await?;
         }
     }
-    let named = |error| loader.name_files(error);
+    let named = |error| loader.explain(planner, error);
     let mut batches = planner.executor.execute_lazily(Arc::clone(&plan), plan.schema());
     while let Some(batch) = batches.try_next().await.map_err(named)? {
         let batch = validator.validate(batch).map_err(named)?;

@@ -50,6 +50,20 @@ impl NewFiles {
 .hint("to replace their earlier rows, if the table keeps `filename`: ON_CHANGED 'replace'"))
     }
 
+    /// Says of a duplicate what it equals.
+    fn describe(&self, original: Original) -> String {
+        let reason = match original {
+            Original::Listed(idx) => {
+                return format!("has the same content as {}", self.files[idx].file.name);
+            }
+            Original::Recorded => "has the same content as a file that was loaded",
+            Original::Source => "has the same content as a file of a loaded directory",
+            Original::OtherRange => "was loaded with another range of cells",
+            Original::SameStamp => "has the size and time of a file that was loaded",
+        };
+        reason.to_string()
+    }
+
     /// Reports the files that are skipped although they were not loaded as they are.
     pub(super) fn report_skipped(&self, notes: &Notes) {
         let changed =
@@ -58,20 +72,7 @@ impl NewFiles {
             notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, format!("{message}; skipped"));
         }
         let duplicates = self.describe_first(|name, idx| {
-            let reason = match self.skipped_original(idx)? {
-                Original::Listed(idx) => {
-                    format!("has the same content as {}", self.files[idx].file.name)
-                }
-                Original::Recorded => "has the same content as a file that was loaded".to_string(),
-                Original::Source => {
-                    "has the same content as a file of a loaded directory".to_string()
-                }
-                Original::OtherRange => "was loaded with another range of cells".to_string(),
-                Original::SameStamp => {
-                    "has the size and time of a file that was loaded".to_string()
-                }
-            };
-            Some(format!("skipped {name}, which {reason}"))
+            Some(format!("skipped {name}, which {}", self.describe(self.skipped_original(idx)?)))
         });
         match (duplicates, self.options.on_duplicate) {
             (Some((_, message)), OnDuplicate::Warn) => {
@@ -102,12 +103,13 @@ impl NewFiles {
             notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, format!("{message}; {effect}"));
         }
         let equal = self.describe_first(|name, idx| {
-            let is_equal = self.originals.get(&idx) == Some(&Original::Recorded);
-            (is_equal && self.is_candidate(idx) && is_selected(name))
-                .then(|| format!("loaded {name}, which has the same content as an earlier file"))
+            let original = *self.originals.get(&idx)?;
+            (self.is_candidate(idx) && is_selected(name))
+                .then(|| format!("loaded {name}, which {}", self.describe(original)))
         });
         if let (Some((_, message)), OnDuplicate::Warn) = (equal, self.options.on_duplicate) {
-            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
+            let choice = "add the option ON_DUPLICATE 'skip' to record such files without their rows, or 'load' if they are no copies";
+            notes.add(NoteKind::Duplicate, format!("{message}; {choice}"));
         }
     }
 

@@ -7,15 +7,15 @@
 use std::path::Path;
 
 use swath_common::error::Result;
-use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::notes::NoteKind;
 use swath_dataset::listing::{StorageContext, canonical_address};
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_storage::object_store::{is_url, shown};
 use swath_storage::table_format::TableFormat;
 
+use super::query::ambiguous_source;
 use crate::planner::Planner;
-use crate::planner::load_source::ambiguous_source;
-use crate::write::load::path_of;
+use crate::write::load_record::path_of;
 
 /// The location that is loaded, and whether the query also reads the target.
 pub(super) fn find_source(
@@ -38,7 +38,7 @@ pub(super) fn find_source(
     Ok((Source::clone(source), !of_target.is_empty()))
 }
 
-/// Says which file was taken for the source, if nothing but their order has decided that.
+/// Warns that nothing is loaded from a file that only its place in FROM has made the source.
 pub(super) fn report_choice(planner: &Planner<'_>, source: &Source) {
     let storage = &planner.executor.storage;
     let is_other_file = |it: &Source| {
@@ -46,8 +46,10 @@ pub(super) fn report_choice(planner: &Planner<'_>, source: &Source) {
     };
     if planner.inputs.sources.iter().any(is_other_file) && is_file(source, storage) {
         let name = shown(&source.locations[0]);
-        let message = format!("{name} is not new, and COPY INTO loads only the first file in FROM");
-        planner.executor.notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, message);
+        let message = format!(
+            "{name} is not new, and COPY INTO loads only the first file in FROM; name the file to load first, and its lookups after it"
+        );
+        planner.executor.notes.add(NoteKind::Skipped, message);
     }
 }
 

@@ -26,6 +26,7 @@ use swath_sql::statement::change::Verb;
 use swath_sql::statement::spark_conditions::parse_checks;
 use swath_storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
 use swath_storage::load_record::Load;
+use swath_storage::object_store::Objects;
 
 use super::writer::{FileTable, FileWriter, Removed};
 use super::{
@@ -152,12 +153,14 @@ pub(super) fn open_writer(
         &executor.storage.objects,
         &executor.notes,
     )?;
-    Ok(Box::new(FileWriter::new(ChangedTable { reader, change, is_reopened }, executor)))
+    let objects = executor.storage.objects.clone();
+    Ok(Box::new(FileWriter::new(ChangedTable { reader, change, objects, is_reopened }, executor)))
 }
 
 struct ChangedTable {
     reader: TableReader,
     change: DeltaChange,
+    objects: Objects,
     is_reopened: IsReopened,
 }
 
@@ -202,6 +205,10 @@ impl FileTable for ChangedTable {
 
     fn row_writer(&mut self) -> Result<PartitionedWriter> {
         self.change.row_writer()
+    }
+
+    fn add_columns(&mut self, schema: &Schema) -> Result<()> {
+        self.change.add_columns(schema, &self.objects)
     }
 
     fn load_record(&self) -> Result<HashSet<String>> {

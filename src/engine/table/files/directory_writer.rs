@@ -31,7 +31,8 @@ use swath_output::commit::{
 };
 use swath_output::partition::names;
 use swath_output::{
-    ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds, mark_logical_types,
+    FileOptions, ParquetTemplate, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
+    has_nanoseconds, mark_logical_types,
 };
 use swath_sql::binder::definition::Definition;
 use swath_sql::locations::sources::Source;
@@ -120,7 +121,7 @@ impl ChangedDirectory {
         definition.key_text = KeyText::find(&dataset, &definition.schema);
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
-        let mut new = plan_new_files(context, &dataset, path, fields);
+        let mut new = plan_new_files(write_options(context), &dataset, path, fields);
         new.options.declarations = Some(DeclarationsChange::unchanged(text));
         let is_reopened = watch_reads(context, path.clone(), &definition);
         let (path, shown) = (path.clone(), shown.clone());
@@ -149,7 +150,7 @@ impl ChangedDirectory {
         declarations: Option<String>,
     ) {
         let before = self.new.options.declarations.take().and_then(|change| change.before);
-        self.new = plan_new_files(context, &self.dataset, &self.path, fields);
+        self.new = plan_new_files(write_options(context), &self.dataset, &self.path, fields);
         self.new.options.declarations = Some(DeclarationsChange { before, after: declarations });
         self.is_reopened = Box::new(|| true);
     }
@@ -173,12 +174,11 @@ async fn open_checked(
 
 /// New files have the columns `fields`, and the partition keys that are not in `path` itself.
 fn plan_new_files(
-    context: &dyn Context,
+    (mut file, mut options): (FileOptions, PartitionedWriteOptions),
     dataset: &Dataset,
     path: &Path,
     mut fields: Vec<FieldRef>,
 ) -> NewFiles {
-    let (mut file, mut options) = write_options(context);
     let exact = stored_fields(dataset).filter(|field| has_nanoseconds(field.data_type()));
     let exact: HashSet<String> = exact.map(|field| field.name().to_lowercase()).collect();
     let columns = dataset.columns.iter().filter(|it| exact.contains(&it.name.to_lowercase()));
@@ -371,6 +371,16 @@ impl FileTable for ChangedDirectory {
             return Err(cannot_modify(&self.shown, &reason));
         }
         self.change()?.row_writer()
+    }
+
+    fn add_columns(&mut self, schema: &Schema) -> Result<()> {
+        let keys = &self.dataset.partitions.fields;
+        let fields =
+            schema.fields().iter().filter(|it| keys.iter().all(|key| key.name() != it.name()));
+        let fields = fields.map(|it| Arc::new(it.as_ref().clone().with_nullable(true))).collect();
+        let options = (self.new.file.clone(), self.new.options.clone());
+        self.new = plan_new_files(options, &self.dataset, &self.path, fields);
+        Ok(())
     }
 
     fn load_record(&self) -> Result<HashSet<String>> {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
-use datafusion::arrow::datatypes::FieldRef;
+use datafusion::arrow::datatypes::{FieldRef, Schema};
 use parquet::file::metadata::ParquetMetaData;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
@@ -17,7 +17,8 @@ use swath_common::row_edits::{ColumnEdits, RowEdits};
 use swath_dataset::DatasetFile;
 use swath_output::commit::CreateFile;
 use swath_output::patch::{OpenOutput, PatchOptions, Patcher};
-use swath_output::{OutputFile, OutputFormat, PartitionedWriter, WrittenFile};
+use swath_output::{OutputFile, OutputFormat, PartitionedWriter, WrittenFile, mark_logical_types};
+use swath_sql::binder::definition::Definition;
 use swath_storage::load_record::Load;
 
 use crate::runtime::executor::Executor;
@@ -61,6 +62,9 @@ pub(super) trait FileTable: Send {
     }
 
     fn row_writer(&mut self) -> Result<PartitionedWriter>;
+
+    /// See [`ChangeWriter::add_columns`]. The fields have the marks of their logical types.
+    fn add_columns(&mut self, schema: &Schema) -> Result<()>;
 
     fn load_record(&self) -> Result<HashSet<String>>;
 
@@ -162,6 +166,10 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
 
     fn check_delete_without_where(&self, count: u64) -> Result<()> {
         self.table.check_delete_without_where(count)
+    }
+
+    fn add_columns(&mut self, table: &Definition) -> Result<()> {
+        self.table.add_columns(&mark_logical_types(&table.schema, &table.logical_types()))
     }
 
     fn load_record(&self) -> Result<HashSet<String>> {

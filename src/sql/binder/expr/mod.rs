@@ -229,7 +229,12 @@ impl Binder<'_> {
         let value = self.quote_json_leaves(value, sql_type, scope)?;
         let is_literal = kind.is_none() && matches!(sql_type, ast::DataType::Timestamp(None, _));
         if let Some(constant) = cast_unusual_constant(&value, &target, is_literal) {
-            return Ok(constant);
+            let is_cut = self.environment.has_coarse_literals
+                && matches!(target, DataType::Timestamp(_, None));
+            if !is_cut {
+                return Ok(constant);
+            }
+            self.remark_if(is_cut, Difference::CoarseLiteral);
         }
         let logical = LogicalType::from_sql(sql_type);
         let value =

@@ -112,7 +112,7 @@ impl CombinedCommit {
     }
 
     /// The commit as a step after the decision, when reads and keys can no longer be validated. In a
-    /// store, any commit that could break them is therefore a conflict. A local table has a lock.
+    /// store, any commit of data is therefore a conflict. A local table has a lock.
     pub fn to_record(&self, is_serializable: bool) -> Value {
         let may_add_keys =
             self.effect != Effect::Removes && self.base.property(DECLARATIONS).is_some();

@@ -122,7 +122,8 @@ impl DeltaTable {
         Ok(())
     }
 
-    /// Fails if a change that was prepared for this version cannot follow `latest`.
+    /// Fails if a change that was prepared for this version cannot follow `latest`. A version that
+    /// changes no data leaves what the change has read as it was.
     pub(super) fn check_conflict(&self, latest: &DeltaTable, reads_table: bool) -> Result<()> {
         let Some(new) = &latest.snapshot else { return Ok(()) };
         let Some(old) = &self.snapshot else {
@@ -133,7 +134,7 @@ impl DeltaTable {
         if old.metadata() != new.metadata() || old.protocol() != new.protocol() {
             return Err(self.conflict("another writer changed its schema, properties or protocol"));
         }
-        if is_newer && reads_table {
+        if is_newer && reads_table && !latest.is_only_maintained_after(self.version())? {
             // Writers that keep conflicting must not restart at the same moment. One that holds
             // locks would delay all others.
             if !self.log.engine.storage.is_committing {

@@ -56,7 +56,11 @@ impl DeltaTable {
     pub(crate) fn is_maintained_version_of(&self, read: &DeltaTable) -> Result<bool> {
         Ok(read.version() < self.version()
             && read.check_conflict(self, false).is_ok()
-            && self.all_commits_after(read.version(), is_maintenance)?)
+            && self.is_only_maintained_after(read.version())?)
+    }
+
+    pub(super) fn is_only_maintained_after(&self, version: Option<u64>) -> Result<bool> {
+        self.all_commits_after(version, is_maintenance)
     }
 
     /// Whether each commit after the version `checked`, up to this one, exists and passes a test.

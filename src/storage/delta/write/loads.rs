@@ -14,6 +14,7 @@ use delta_kernel::schema::{DataType, StructField, StructType};
 use delta_kernel::{KernelError, KernelResult, Snapshot};
 use serde_json::{Value, json};
 use swath_common::error::Result;
+use swath_common::nested_types::merge_fields;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Operation, Transaction};
@@ -74,7 +75,8 @@ impl DeltaTable {
             .collect())
     }
 
-    /// Makes the next write add columns to the table, in the same commit as its rows.
+    /// Makes the next write add columns to the table, in the same commit as its rows. A column that
+    /// it has gets the fields that it lacks.
     ///
     /// # Errors
     /// When the table uses column mapping, or Delta does not allow the columns.
@@ -85,8 +87,10 @@ impl DeltaTable {
                 .invalid("a load cannot add columns to a table with column mapping")
                 .hint("add them first: ALTER TABLE 'table' ADD COLUMN name type"));
         }
-        let schema = Schema::new([old.logical.fields().to_vec(), new.fields().to_vec()].concat());
-        self.pending_layout = Some(Arc::new(self.new_layout(&schema, old.keys, |_| true)?));
+        let schema = Schema::new(merge_fields(old.logical.fields(), new.fields()));
+        let keeps =
+            |name: &str| !new.fields().iter().any(|it| it.name().eq_ignore_ascii_case(name));
+        self.pending_layout = Some(Arc::new(self.new_layout(&schema, old.keys, keeps)?));
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use swath_common::notes::Notes;
 use super::maintain::Change;
 use super::{CombinedCommit, DeltaTable};
 use crate::delta::DeltaLog;
+use crate::table_format::TableFormat;
 use crate::two_phase::{Access, Effect, Outcome, Participant};
 
 /// The operation of an empty version that keeps a delayed request from committing.
@@ -42,14 +43,21 @@ impl Participant {
             let commit = commit.map_err(|error| latest.log.error(error))?.ok_or_else(|| {
                 Error::data(format!("version {version} was removed from the log of {}", self.name))
             })?;
-            let first = serde_json::Deserializer::from_slice(&commit).into_iter::<Value>().next();
-            if let Some(Ok(action)) = first
-                && action["commitInfo"]["txnId"] == id
-            {
-                return Ok(Some(action["commitInfo"]["operation"] != ROLLBACK));
+            if let Some(decision) = read_decision(&commit, id) {
+                return Ok(Some(decision));
             }
         }
         Ok(None)
+    }
+
+    /// Whether the version after the validated one is that of the transaction, as it is unless
+    /// another writer came between. It takes one request.
+    pub(crate) fn has_next_version(&self, id: &str, access: &Access) -> bool {
+        let version = self.base.as_ref().map_or(0, |(_, version)| version.saturating_add(1));
+        let log = TableFormat::Delta.log_directory();
+        let url = format!("{}/{log}/{version:020}.json", self.path.display());
+        let commit = access.require_objects().and_then(|objects| objects.get_bytes(&url, None));
+        matches!(commit, Ok(Some(commit)) if read_decision(&commit, id) == Some(true))
     }
 
     /// Whether the table has the version of a transaction. The last request of one that
@@ -120,6 +128,13 @@ impl Participant {
             committed => Ok(committed?.map_or(Outcome::Committed, Outcome::Pending)),
         }
     }
+}
+
+/// Whether a version commits a transaction or rolls it back; `None` if it belongs to another.
+fn read_decision(commit: &[u8], id: &str) -> Option<bool> {
+    let action = serde_json::Deserializer::from_slice(commit).into_iter::<Value>().next()?.ok()?;
+    let info = &action["commitInfo"];
+    (info["txnId"] == id).then(|| info["operation"] != ROLLBACK)
 }
 
 fn describe_kept_files(names: &[String]) -> Option<String> {

@@ -24,7 +24,8 @@ const BEARER_TOKEN: &str = "google_bearer_token";
 
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
     let settings = Settings::new(registry, "google_", is_credential);
-    let transport = Transport::new(registry)?;
+    let mut transport = Transport::new(registry)?;
+    transport.accepts_gzip = true;
     let endpoint = settings.get("google_base_url").map(endpoint_url).transpose()?;
     let mut builder = GoogleCloudStorageBuilder::new()
         .with_url(root)

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use futures::future::{Either, select};
-use http::header::RETRY_AFTER;
+use http::header::{ACCEPT_ENCODING, RETRY_AFTER};
 use http::{HeaderValue, Method};
 use http_body_util::{BodyExt, StreamBody};
 use object_store::client::{
@@ -67,6 +67,9 @@ pub(super) struct Transport {
     pub(super) sandbox: Sandbox,
     /// Further trusted certificates, in PEM format.
     pub(super) ca_bundle: Vec<u8>,
+    /// Whether objects are requested as they are stored. Google otherwise decompresses one with
+    /// `Content-Encoding: gzip`, and then neither its listed size nor ranges apply.
+    pub(super) accepts_gzip: bool,
 }
 
 impl Transport {
@@ -85,6 +88,7 @@ impl Transport {
             trace: registry.trace.get().copied(),
             sandbox: registry.sandbox.clone(),
             ca_bundle: Vec::new(),
+            accepts_gzip: false,
         })
     }
 
@@ -136,8 +140,11 @@ impl Setback {
 
 #[async_trait::async_trait]
 impl HttpService for Retrying {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let limit = self.transport.timeout;
+        if self.transport.accepts_gzip && reads_object(&request) {
+            request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+        }
         // The parts of an upload cost money until it is aborted, so that is always tried.
         let query = request.uri().query().unwrap_or_default();
         if request.method() == Method::DELETE && query.contains("uploadId=") {
@@ -150,6 +157,13 @@ impl HttpService for Retrying {
             Either::Right((result, _)) => result,
         }
     }
+}
+
+/// Whether a request to Google is for an object, and not for a listing or a token.
+fn reads_object(request: &HttpRequest) -> bool {
+    request.method().is_safe()
+        && request.uri().query().is_none()
+        && !request.headers().contains_key("metadata-flavor")
 }
 
 impl Retrying {

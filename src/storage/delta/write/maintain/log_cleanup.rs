@@ -59,7 +59,8 @@ impl DeltaTable {
         });
         let expired = Vec::from_iter(expired.map(to_stored_file));
         if !expired.is_empty() {
-            let snapshot = self.log.snapshot(Some(first_kept))?;
+            let snapshot =
+                self.log.build_snapshot(Some(first_kept)).map_err(|error| self.log.error(error))?;
             // The kernel ignores a checkpoint that lacks a part.
             if snapshot.log_segment().checkpoint_version != Some(first_kept) {
                 return Ok(Vec::new());

@@ -17,16 +17,16 @@ use swath_plan::cte_marker::Marker;
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::types::assignment::TargetColumn;
 
-use super::Planner;
-use super::load_selection::loaded_dataset;
+use super::selection::loaded_dataset;
+use crate::planner::Planner;
 
 /// What the rows of a query keep of the names of their files.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct FileNames {
+pub(super) struct FileNames {
     /// Whether a column is computed from them, so that equal files give different rows.
-    pub(crate) are_used: bool,
+    pub(super) are_used: bool,
     /// The first column that has them unchanged.
-    pub(crate) column: Option<usize>,
+    pub(super) column: Option<usize>,
 }
 
 impl FileNames {
@@ -99,7 +99,7 @@ fn uses_name(node: &LogicalPlan, idx: usize) -> bool {
 
 /// Gives the rows of a file that lacks a column its default, as a load of that file alone would.
 /// `rows` converts the columns of the query, to those of the table that are called `names`.
-pub(crate) fn fill_defaults(
+pub(super) fn fill_defaults(
     planner: &Planner<'_>,
     mut rows: Projection,
     names: &[String],

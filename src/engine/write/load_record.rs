@@ -5,10 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::ScalarValue;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::notes::Notes;
 use swath_common::platform::paths::path_text;
 use swath_dataset::listing::{self, StorageContext};
 use swath_dataset::partitions::hive_partitions;
@@ -16,7 +13,6 @@ use swath_formats::InputFormat;
 use swath_output::OutputFormat;
 use swath_output::commit::{DirectoryChanges, DirectoryVersion};
 use swath_output::partition::names::is_varchar_key;
-use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::locations::sources::Source;
 use swath_sql::statement::copy::{CopyValue, WrittenOptions};
 use swath_storage::load_record::Load;
@@ -26,85 +22,12 @@ use swath_storage::table_format::TableFormat;
 use super::append_check::first_data_file;
 use super::{Directory, DirectoryKind, Target};
 use crate::planner::Planner;
-use crate::planner::load_columns::Widening;
-use crate::planner::load_source::Selection;
 
-/// The columns that the rows of a load may have.
-#[derive(Debug, Clone)]
-pub(crate) struct LoadedColumns {
-    /// Empty if the target is new.
-    pub(crate) stored: Vec<Field>,
-    pub(crate) allows_new: bool,
-}
-
-impl LoadedColumns {
-    fn has(&self, name: &str) -> bool {
-        self.stored.iter().any(|field| is_same_name(field.name(), name))
-    }
-
-    /// Compares the columns of the query with those of the target, and adds the missing ones as
-    /// NULL.
-    pub(super) fn complete(
-        &self,
-        (query, names): (LogicalPlan, &mut Vec<String>),
-        keys: &[String],
-        selection: &Selection,
-        notes: &Notes,
-    ) -> Result<LogicalPlan> {
-        if !self.stored.is_empty() {
-            selection.check_headers(names, &self.stored)?;
-        }
-        let is_closed = !self.stored.is_empty() && !self.allows_new;
-        if let Some(name) = names.iter().find(|name| is_closed && !self.has(name)) {
-            let error = Error::sql(format!("the target has no column `{name}`"))
-                .with_code(ErrorCode::DatatypeMismatch)
-                .hint("to add new columns to it, add the option ALLOW_NEW_COLUMNS")
-                .hint("to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)");
-            return Err(selection.locate_column(name, error));
-        }
-        let is_missing = |name: &String| !names.iter().any(|it| is_same_name(it, name));
-        if let Some(key) = keys.iter().find(|key| is_missing(key)) {
-            return Err(Error::sql(format!(
-                "{}, which is a partition key",
-                selection.describe_missing(key)
-            ))
-            .with_code(ErrorCode::UndefinedColumn)
-            .hint(format!("available columns: {}", names.join(", "))));
-        }
-        let missing: Vec<&Field> = self.stored.iter().filter(|it| is_missing(it.name())).collect();
-        if missing.is_empty() {
-            return Ok(query);
-        }
-        let mut values: Vec<Expr> =
-            query.schema().columns().into_iter().map(Expr::Column).collect();
-        for field in missing {
-            selection.report_missing(field.name(), notes);
-            let null = lit(ScalarValue::try_from(field.data_type())?);
-            values.push(null.alias(format!("__swath_missing_{}", names.len())));
-            names.push(field.name().clone());
-        }
-        Ok(LogicalPlanBuilder::from(query).project(values)?.build()?)
-    }
-
-    /// Orders the columns of a query as in the target. A directory takes its order from whichever
-    /// file sorts first.
-    pub(crate) fn put_in_order(
-        &self,
-        query: LogicalPlan,
-        names: &mut Vec<String>,
-    ) -> Result<LogicalPlan> {
-        let mut order: Vec<usize> = (0..names.len()).collect();
-        order.sort_by_cached_key(|at| {
-            let stored =
-                self.stored.iter().position(|it| it.name().eq_ignore_ascii_case(&names[*at]));
-            stored.unwrap_or(usize::MAX)
-        });
-        if order.is_sorted() {
-            return Ok(query);
-        }
-        *names = order.iter().map(|at| names[*at].clone()).collect();
-        Ok(LogicalPlanBuilder::from(query).select(order)?.build()?)
-    }
+/// Whether a load creates its target.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum LoadTurn {
+    First,
+    Later,
 }
 
 /// The path or URL that a location means.
@@ -218,12 +141,8 @@ impl Target {
         Ok(fields.collect())
     }
 
-    pub(crate) fn widening(&self) -> Widening {
-        let keys = if self.is_delta() { &[] } else { self.partition_keys() };
-        match self.format {
-            OutputFormat::Parquet => Widening::Alter { fixed_keys: keys.to_vec() },
-            _ => Widening::Append,
-        }
+    pub(crate) fn is_parquet(&self) -> bool {
+        self.format == OutputFormat::Parquet
     }
 
     pub(crate) fn is_delta(&self) -> bool {
@@ -267,17 +186,12 @@ impl Target {
         self.existing.as_ref().is_none_or(|existing| existing.first.is_none())
     }
 
-    /// Adds the columns of the query that an existing Delta table lacks. A directory gets them with
-    /// its new files.
+    /// Adds columns and fields to an existing Delta table. A directory gets them with its new files.
     #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
-    pub(crate) fn add_new_columns(&mut self, given: &Schema) -> Result<()> {
+    pub(crate) fn add_columns(&mut self, written: &Schema) -> Result<()> {
         #[cfg(feature = "delta")]
-        if let Some(load) = self.load.as_ref().filter(|it| !it.stored.is_empty())
-            && let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.directory
-        {
-            let new = given.fields().iter().filter(|field| !load.has(field.name())).cloned();
-            let new = swath_output::delta::storable_schema(&Schema::new(Vec::from_iter(new)))?;
-            return write.table.add_columns_on_write(&new);
+        if let Some(write) = self.as_delta_mut() {
+            return swath_output::delta::add_columns(&mut write.table, written);
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ use swath_plan::inspect::any_node;
 use swath_plan::outer_refs::{outer_columns, subquery_of};
 use swath_plan::repeatable::is_volatile;
 
-use super::load_paths::PathColumns;
+use super::paths::PathColumns;
 
 /// The column of a reduced plan that has the name of the file.
 const FILE: &str = "__swath_file";

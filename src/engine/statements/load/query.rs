@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::AsArray;
+use datafusion::arrow::datatypes::Field;
 use datafusion::common::tree_node::Transformed;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, Volatility};
@@ -19,59 +20,57 @@ use swath_formats::csv::reject::OnError;
 use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::locations::sources::{Purpose, Source};
 
-use super::Planner;
-use super::load_columns::Widening;
-use super::load_outputs::FileNames;
-use super::load_selection::{loaded_dataset, plan_selection, reads_source};
-use super::rebind::{Planning, Unplanned};
+use super::columns::TargetColumns;
+use super::outputs::FileNames;
+use super::selection::{loaded_dataset, plan_selection, reads_source};
 use crate::catalog::names::relation_key;
+use crate::planner::Planner;
+use crate::planner::destination::PlannedLoad;
+use crate::planner::rebind::{Planning, Unplanned};
 use crate::runtime::remote::Remote;
 
-#[derive(Clone)]
-pub(crate) struct LoadSource {
-    pub(crate) locations: Vec<String>,
-    pub(crate) files: Arc<FileSubset>,
-    pub(crate) earlier: Arc<EarlierLoads>,
-    pub(crate) on_error: Option<OnError>,
-    /// The name of the target in hints.
-    pub(crate) target: String,
-    /// Its key, if it is a table in memory or in the catalog.
-    pub(crate) target_key: Option<String>,
+pub(super) struct LoadQuery {
+    pub(super) locations: Vec<String>,
+    pub(super) files: Arc<FileSubset>,
+    pub(super) earlier: Arc<EarlierLoads>,
+    pub(super) on_error: Option<OnError>,
+    pub(super) target: Arc<TargetColumns>,
+    /// The key of the target, if it is a table in memory or in the catalog.
+    pub(super) target_key: Option<String>,
     /// The locations by which the query reads it.
-    pub(crate) target_locations: Vec<Vec<String>>,
-    pub(crate) widening: Widening,
+    pub(super) target_locations: Vec<Vec<String>>,
     /// That of the last plan.
-    pub(crate) selection: Arc<Mutex<Selection>>,
+    pub(super) selection: Mutex<Selection>,
 }
 
 /// What a planned query reads of the source.
 #[derive(Clone, Default)]
-pub(crate) struct Selection {
+pub(super) struct Selection {
     /// The new files as the query has opened them. `None` if it does not read them.
-    pub(crate) dataset: Option<Arc<Dataset>>,
+    pub(super) dataset: Option<Arc<Dataset>>,
     /// `None` if it has no condition on paths.
     names: Option<HashSet<String>>,
     /// Whether a condition on paths may drop rows of those files, too.
-    pub(crate) is_undecided: bool,
+    pub(super) is_undecided: bool,
     /// The queries that found `names`, if they depend on the current time.
     timed_queries: Vec<LogicalPlan>,
     /// The old and new name of each column that the query renames, outermost first.
     pub(super) renamed: Vec<(String, String)>,
-    pub(crate) file_names: FileNames,
+    pub(super) file_names: FileNames,
 }
 
 impl Selection {
-    pub(crate) fn contains(&self, name: &str) -> bool {
+    pub(super) fn contains(&self, name: &str) -> bool {
         self.dataset.is_some() && self.names.as_ref().is_none_or(|names| names.contains(name))
     }
 
-    pub(crate) fn files(&self) -> impl Iterator<Item = &DatasetFile> {
+    pub(super) fn files(&self) -> impl Iterator<Item = &DatasetFile> {
         let files = self.dataset.iter().flat_map(|dataset| &dataset.files);
         files.filter(|file| self.contains(&file.source.name))
     }
 
     /// Fails if the query, which was planned after the files were selected, may select others.
-    pub(crate) async fn check_current(&self, planner: &Planner<'_>) -> Result<()> {
+    pub(super) async fn check_current(&self, planner: &Planner<'_>) -> Result<()> {
         if self.timed_queries.is_empty() {
             return Ok(());
         }
@@ -86,8 +85,8 @@ impl Selection {
     }
 }
 
-impl LoadSource {
-    pub(crate) fn apply(&self, source: &mut Source) {
+impl PlannedLoad for LoadQuery {
+    fn apply(&self, source: &mut Source) {
         if source.purpose != Purpose::Read || source.locations != self.locations {
             return;
         }
@@ -97,8 +96,18 @@ impl LoadSource {
         csv.on_error = self.on_error.unwrap_or(csv.on_error);
     }
 
+    fn columns(&self) -> &[Field] {
+        &self.target.stored
+    }
+
+    fn suggest_widening(&self, error: &Error) -> Option<String> {
+        self.target.suggest_widening(error, &self.selection.lock())
+    }
+}
+
+impl LoadQuery {
     /// Finds the selection of a plan.
-    pub(crate) async fn select_files(
+    pub(super) async fn select_files(
         &self,
         planner: &Planner<'_>,
         plan: &LogicalPlan,
@@ -167,7 +176,7 @@ impl LoadSource {
 
     /// Makes a plan read only the selected files, so that no other can contribute rows or errors.
     /// Subqueries still see all new files.
-    pub(crate) fn restrict_scans(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
+    pub(super) fn restrict_scans(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let Some(names) = &self.selection.lock().names else { return Ok(plan) };
         let restricted = plan.transform_up(|node| match (loaded_dataset(&node), node) {
             (Some(dataset), LogicalPlan::TableScan(scan)) => {
@@ -181,7 +190,7 @@ impl LoadSource {
     }
 }
 
-pub(crate) fn ambiguous_source() -> Error {
+pub(super) fn ambiguous_source() -> Error {
     Error::sql("COPY INTO loads exactly one location, which must be the first in FROM")
         .hint("it can be joined with single files and with tables; to make a directory a table: CREATE TEMP TABLE t AS FROM 'directory'")
         .hint("to add the rows of any query: COPY (SELECT ...) TO 'target' (APPEND)")
