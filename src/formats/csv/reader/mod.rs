@@ -118,6 +118,8 @@ pub struct CsvReader {
     lines_before_buffer: u64,
     /// A position in the buffer and the number of newlines before it, to avoid recounting.
     newline_checkpoint: (usize, u64),
+    /// How many records had line breaks that separate no rows.
+    quoted_text_count: usize,
     /// The end of the blank lines that lookahead has found, so that each is examined only once.
     blank_end: u64,
     row_number: i64,
@@ -180,6 +182,7 @@ impl CsvReader {
             buffer_start: input.start,
             lines_before_buffer: 0,
             newline_checkpoint: (0, 0),
+            quoted_text_count: 0,
             blank_end: 0,
             row_number: 0,
             rejected_rows: Vec::new(),

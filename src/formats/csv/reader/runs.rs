@@ -94,6 +94,9 @@ impl CsvReader {
         self.position = self.scanned.record_start(records.end);
         if self.scanned.structure.has_quoted_newlines {
             for record in records {
+                if !self.may_swallow_rows() {
+                    break;
+                }
                 self.report_swallowed_rows(
                     self.scanned.record_start(record)..self.scanned.record_start(record + 1),
                 );

@@ -11,7 +11,15 @@ use super::CsvReader;
 /// Text with line breaks has commas too, so it takes this many of them in the right places.
 const COMMAS_MIN: usize = 6;
 
+/// So many records with line breaks in ordinary text show that a file quotes its fields.
+const QUOTED_TEXTS_MAX: usize = 100;
+
 impl CsvReader {
+    /// Whether the records that the scanner accepts still need the check, which is a second pass.
+    pub(super) fn may_swallow_rows(&self) -> bool {
+        self.quoted_text_count < QUOTED_TEXTS_MAX
+    }
+
     /// Warns if each line of the record at this range of the buffer would be a row.
     pub(super) fn report_swallowed_rows(&mut self, record: Range<usize>) {
         let dialect = &self.input.dialect;
@@ -25,6 +33,7 @@ impl CsvReader {
         let is_row =
             |line: &[u8]| memchr::memchr_iter(delimiter, line).count() + 1 == self.input.width;
         if self.input.width < 2 || !lines.all(is_row) {
+            self.quoted_text_count += 1;
             return;
         }
         let count = memchr::memchr_iter(dialect.newline, text).count();
