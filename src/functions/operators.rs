@@ -440,7 +440,8 @@ pub fn microseconds_of_minute() -> ScalarUDF {
 const MICROSECONDS: &str = "swath_microseconds_of_minute";
 
 /// The name of the function that multiplies an interval.
-pub(crate) const INTERVAL_TIMES: &str = "interval_times";
+/// The name of the function that multiplies an interval.
+pub const INTERVAL_TIMES: &str = "interval_times";
 
 /// Multiplies an interval. Fractions of a month carry into days (30 each), and those of a day into
 /// the time.

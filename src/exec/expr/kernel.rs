@@ -13,14 +13,16 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::logical_expr::sort_properties::ExprProperties;
-use datafusion::physical_expr::expressions::{BinaryExpr, CaseExpr, CastExpr, Column, lit};
+use datafusion::physical_expr::expressions::{
+    BinaryExpr, CaseExpr, CastExpr, Column, LikeExpr, lit,
+};
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use swath_common::cpu::with_best_instructions;
 use swath_common::traverse::Traverse;
 
 use super::memoize::MemoizedExpr;
-use super::{case, decimal, greatest_least, subscript, temporal};
+use super::{case, decimal, greatest_least, strings, subscript, temporal};
 use crate::Expr;
 
 /// Computes an expression from the values of its children, or declines.
@@ -98,6 +100,7 @@ impl KernelExpr {
         if !(expr.is::<BinaryExpr>()
             || expr.is::<CaseExpr>()
             || expr.is::<CastExpr>()
+            || expr.is::<LikeExpr>()
             || expr.is::<ScalarFunctionExpr>())
         {
             return None;
@@ -106,6 +109,7 @@ impl KernelExpr {
         let kernel = case::find_kernel(expr, &data_type, schema)
             .or_else(|| decimal::find_kernel(expr, &data_type, schema))
             .or_else(|| greatest_least::find_kernel(expr, &data_type))
+            .or_else(|| strings::find_kernel(expr, &data_type, schema))
             .or_else(|| subscript::find_kernel(expr, schema))
             .or_else(|| temporal::find_kernel(expr, &data_type, schema))?;
         (!is_volatile(expr)).then(|| KernelExpr { original: Arc::clone(expr), kernel, data_type })
@@ -193,6 +197,7 @@ mod tests {
     use datafusion::logical_expr::{self as logical, col};
     use datafusion::prelude::SessionContext;
     use swath_functions::datetime::{add_zoned_interval, date_part, date_trunc};
+    use swath_functions::operators::INTERVAL_TIMES;
 
     use super::*;
 
@@ -333,6 +338,68 @@ mod tests {
             assert_eq!(compare(&element, &lists), index != 1 << 40);
             let value = get_field().call(vec![col("x"), logical::lit(index.to_string())]);
             assert!(compare(&value, &maps));
+        }
+    }
+
+    #[test]
+    fn string_kernels_run_and_agree_with_the_original() {
+        use datafusion::arrow::array::StringViewArray;
+        use datafusion::functions::string::lower;
+
+        let numbers: Int64Array =
+            (-99..99).map(|n| (n % 9 != 0).then_some(n * n * n / 2)).collect();
+        let days = cast(&numbers, &DataType::Int32).expect("days");
+        let to_text = logical::cast(col("x"), DataType::Utf8View);
+        for data_type in [DataType::Boolean, DataType::Date32, DataType::Decimal128(20, 3)] {
+            assert!(compare(&to_text, &cast(&days, &data_type).expect("values")));
+        }
+        let far: ArrayRef =
+            Arc::new(datafusion::arrow::array::Date32Array::from(vec![0, 3_000_000]));
+        assert!(!compare(&to_text, &far));
+
+        let words =
+            [Some("%É%"), Some("a_c"), None, Some("Straße and more text"), Some("\\%"), Some("")];
+        let words: ArrayRef = Arc::new(StringViewArray::from_iter(words.repeat(40)));
+        let constant = logical::lit(ScalarValue::Utf8View(Some("café".into())));
+        let lowered = logical::cast(lower().call(vec![col("x")]), DataType::Utf8View);
+        for strings in [lowered, constant] {
+            for test in [logical::Expr::like, logical::Expr::ilike, logical::Expr::not_ilike] {
+                assert!(compare(&test(strings.clone(), col("x")), &words));
+                assert!(!compare(&test(strings.clone(), col("x")), &words.slice(0, 6)));
+            }
+        }
+    }
+
+    #[test]
+    fn the_kernel_of_interval_products_runs_and_agrees_with_the_original() {
+        use datafusion::arrow::array::Float64Array;
+
+        let times = swath_functions::internal_function(INTERVAL_TIMES).expect("a function");
+        for (months, days, nanos) in [(1, 0, 0), (0, -7, 0), (3, 2, 3_600_000_001_000)] {
+            let interval = logical::lit(ScalarValue::new_interval_mdn(months, days, nanos));
+            let product = times.call(vec![interval, col("x")]);
+            for (last, runs) in
+                [(-0.0, true), (2_000.0, true), (0.5, false), (3e9, false), (f64::NAN, false)]
+            {
+                let factors = Float64Array::from(vec![None, None, Some(-12.0), Some(last)]);
+                assert_eq!(compare(&product, &(Arc::new(factors) as ArrayRef)), runs);
+            }
+        }
+    }
+
+    #[test]
+    fn the_kernel_of_array_position_runs_and_agrees_with_the_original() {
+        use datafusion::arrow::array::ListArray;
+        use datafusion::arrow::datatypes::Int64Type;
+        use datafusion::functions_nested::expr_fn::array_element;
+        use datafusion::functions_nested::position::array_position_udf;
+
+        let list = |len: i64| Some(Vec::from_iter((0..len).map(|n| (n != 3).then_some(n % 70))));
+        let lists = (0..150).map(list).chain([None, list(0)]);
+        let lists: ArrayRef = Arc::new(ListArray::from_iter_primitive::<Int64Type, _, _>(lists));
+        for index in [1_i64, 4, 66, 100, -1] {
+            let item = array_element(col("x"), logical::lit(index));
+            assert!(compare(&array_position_udf().call(vec![col("x"), item]), &lists));
         }
     }
 

@@ -131,7 +131,7 @@ fn is_worth_hashing(expr: &Arc<dyn PhysicalExpr>) -> bool {
     seen.is_ok() && is_slow && is_deterministic
 }
 
-/// Whether an expression calls functions, and may run on dictionary values that no row has.
+/// Whether an expression calls functions or LIKE, and may run on dictionary values that no row has.
 fn suits_dictionaries(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
     let mut has_call = false;
     let has_obstacle = expr.exists(|part| {
@@ -143,6 +143,7 @@ fn suits_dictionaries(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
         } else if part.children().is_empty() {
             part.is::<Column>() || part.is::<Literal>()
         } else {
+            has_call |= part.is::<LikeExpr>();
             !super::is_wrapper(part) && !part.is_volatile_node() && part.snapshot()?.is_none()
         };
         Ok(!is_suitable || part.data_type(schema)?.is_nested())
@@ -263,7 +264,7 @@ impl HitRate {
 
 /// Returns rows that include each distinct string at least once, and for each row of the column the
 /// index of its string among them.
-fn deduplicate(strings: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
+pub(super) fn deduplicate(strings: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
     let nulls = strings.nulls().filter(|nulls| nulls.null_count() > 0);
     let hasher = RandomState::default();
     let slot_count = (strings.len() * 2).next_power_of_two();
@@ -431,10 +432,11 @@ mod tests {
             };
             assert_eq!(&values(&memoized), &values(&long));
         }
-        // A substring or equality test is faster than a hash lookup.
+        // A substring test is faster than a hash lookup, so it uses only dictionary codes.
         let contained = lit(ScalarValue::Utf8View(Some("%b1%".into())));
         let short = like(false, false, text(), contained, &schema).expect("typed");
-        assert!(!memoize_expensive_parts(&short, &schema).expect("known").is::<MemoizedExpr>());
+        let short = memoize_expensive_parts(&short, &schema).expect("known");
+        assert!(short.downcast_ref::<MemoizedExpr>().is_some_and(|it| !it.is_expensive));
         // Two columns have too many combinations, so only the part over one column is memoized.
         let row = binary(col("row", &schema).expect("there"), Operator::Gt, lit(7_i64), &schema);
         let both = binary(row.expect("typed"), Operator::And, long, &schema).expect("typed");

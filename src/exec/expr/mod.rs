@@ -10,6 +10,7 @@ pub mod field_usage;
 mod greatest_least;
 mod kernel;
 pub(crate) mod memoize;
+mod strings;
 mod subscript;
 mod substring_search;
 mod temporal;

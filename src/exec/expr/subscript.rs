@@ -1,4 +1,5 @@
-//! Kernels for `list[index]` and `map[key]`: they find the positions of all rows, then gather once.
+//! Kernels for `list[index]`, `map[key]` and `array_position`: they find the positions of all rows at
+//! once.
 //!
 //! DataFusion copies one row at a time, which also loses the dictionary codes of strings. For
 //! `cardinality`, it slices each row where the offsets are enough.
@@ -9,11 +10,12 @@ use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, StructArray, UInt32Array, UInt64Array, new_null_array,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
-use datafusion::arrow::compute::kernels::cmp::eq;
+use datafusion::arrow::compute::kernels::cmp::{eq, not_distinct};
 use datafusion::arrow::compute::{is_not_null, take};
 use datafusion::arrow::datatypes::{DataType, Int64Type, Schema};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::ScalarFunctionExpr;
+use swath_common::nested_types::trim_elements;
 use swath_common::values::dictionary_codes::take_utf8_with_codes;
 
 use super::kernel::{Kernel, try_map_values, unary_kernel};
@@ -30,6 +32,9 @@ pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {
     match call.name() {
         "array_element" if matches!(data_type()?, DataType::List(_)) => {
             Some(Box::new(list_element))
+        }
+        "array_position" if matches!(data_type()?, DataType::List(_)) => {
+            Some(Box::new(list_position))
         }
         "get_field" if matches!(data_type()?, DataType::Map(..)) => Some(Box::new(map_value)),
         _ => None,
@@ -61,6 +66,28 @@ fn list_element(operands: &[ColumnarValue]) -> Option<ArrayRef> {
         index.wrapping_add(if index < 0 { *end } else { start.wrapping_sub(1) })
     });
     gather(lists.values(), &to_indices(positions.collect(), offsets, nulls.as_ref()))
+}
+
+/// The position of a value from a column in the list of its row. NULL is found as any other value.
+fn list_position(operands: &[ColumnarValue]) -> Option<ArrayRef> {
+    let [ColumnarValue::Array(lists), ColumnarValue::Array(wanted)] = operands else { return None };
+    let lists = lists.as_list_opt::<i32>()?;
+    // DataFusion has its own rules for nested values and for the zeros of floats.
+    if wanted.data_type().is_nested() || wanted.data_type().is_floating() {
+        return None;
+    }
+    let (offsets, items) = trim_elements(lists.offsets(), lists.values());
+    let rows =
+        (0_u32..).zip(offsets.lengths()).flat_map(|(row, len)| std::iter::repeat_n(row, len));
+    let wanted = take(wanted, &UInt32Array::from_iter_values(rows), None).ok()?;
+    let is_wanted = not_distinct(&items, &wanted).ok()?;
+    let words: Vec<u64> = is_wanted.values().bit_chunks().iter_padded().chain([0]).collect();
+    let positions = offsets.windows(2).enumerate().map(|(row, ends)| {
+        let (start, end) = (ends[0] as usize, ends[1] as usize);
+        let found = find_set_bit(&words, start, end);
+        (found < end && lists.is_valid(row)).then_some((found - start + 1) as u64)
+    });
+    Some(Arc::new(UInt64Array::from_iter(positions)))
 }
 
 fn map_value(operands: &[ColumnarValue]) -> Option<ArrayRef> {

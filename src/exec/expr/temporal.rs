@@ -1,5 +1,5 @@
 //! Kernels for dates and timestamps: `date_part`, `date_trunc`, `date_bin`, casts to DATE, and
-//! adding intervals.
+//! adding and multiplying intervals.
 //!
 //! Arrow and DataFusion build a chrono value from each row. These kernels make a few passes of
 //! integer arithmetic instead: to seconds, to local time, to days, and through the calendar.
@@ -7,13 +7,15 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array, IntervalMonthDayNanoArray,
+};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::TimeUnit::{Microsecond, Millisecond, Nanosecond, Second};
 use datafusion::arrow::datatypes::{
-    DataType, Date32Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
-    Schema,
+    DataType, Date32Type, Float64Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType,
+    IntervalUnit, Schema,
 };
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, Operator};
@@ -26,6 +28,7 @@ use swath_common::time_zone::{is_utc, ticks_per_second};
 use swath_common::zone_offsets::ZoneOffsets;
 use swath_functions::cast::from_string::CAST;
 use swath_functions::datetime::ADD_ZONED_INTERVAL;
+use swath_functions::operators::INTERVAL_TIMES;
 
 use super::kernel::{Kernel, map_values, try_map_values, unary_kernel};
 use crate::Expr;
@@ -36,9 +39,36 @@ const SECONDS: Range<i64> = -30_000_000_000..260_000_000_000;
 const MONTHS_MAX: u32 = 6_000;
 const DAYS_MAX: u32 = 150_000;
 
+/// Multiplies a constant interval by whole numbers, as `to_days` and its kin do.
+fn multiply_interval(operands: &[ColumnarValue]) -> Option<ArrayRef> {
+    /// The function computes in DOUBLE, which is exact up to here.
+    const NANOS_MAX: u64 = 1 << 53;
+    let [ColumnarValue::Scalar(interval), ColumnarValue::Array(factors)] = operands else {
+        return None;
+    };
+    let ScalarValue::IntervalMonthDayNano(Some(interval)) = *interval else { return None };
+    // The function rounds to microseconds.
+    if interval.nanoseconds % 1_000 != 0 {
+        return None;
+    }
+    let factors = factors.as_primitive_opt::<Float64Type>()?;
+    let products = try_map_values(factors.values(), |factor| {
+        let whole = Some(factor as i32).filter(|it| f64::from(*it) == factor)?;
+        let (months, days) =
+            (interval.months.checked_mul(whole)?, interval.days.checked_mul(whole)?);
+        let nanos = interval.nanoseconds.checked_mul(whole.into())?;
+        let is_in_range = nanos.unsigned_abs() <= NANOS_MAX && months.min(days) > i32::MIN;
+        is_in_range.then_some(IntervalMonthDayNano::new(months, days, nanos))
+    })?;
+    Some(Arc::new(IntervalMonthDayNanoArray::new(products.into(), factors.nulls().cloned())))
+}
+
 /// The kernel for an expression of the type `result`, if there is one.
 pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Kernel> {
     use DataType::{Date32, Int32, Interval, Timestamp};
+    if expr.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.name() == INTERVAL_TIMES) {
+        return Some(Box::new(multiply_interval));
+    }
     if !matches!(result, Date32 | Int32 | Timestamp(..)) {
         return None;
     }

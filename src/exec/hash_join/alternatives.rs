@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::JoinSide;
+use datafusion::common::{JoinSide, NullEquality};
 use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::expressions::{BinaryExpr, IsNullExpr};
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, IsNullExpr};
 use datafusion::physical_expr::{HigherOrderFunctionExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::utils::JoinFilter;
@@ -131,9 +131,44 @@ fn product(conjuncts: impl Iterator<Item = Vec<Alternative>>) -> Vec<Alternative
     all
 }
 
+/// The equalities that every pair must meet, each with its build key, its probe key and its rule for
+/// NULL. A join of DataFusion has one rule, and leaves the equalities with the other in its filter.
+pub(super) fn find_further_keys(filter: &JoinFilter) -> Vec<(Expr, Expr, NullEquality)> {
+    let rules = [
+        (Operator::Eq, NullEquality::NullEqualsNothing),
+        (Operator::IsNotDistinctFrom, NullEquality::NullEqualsNull),
+    ];
+    let parse = |conjunct: &Expr| {
+        let ((build, probe), nulls) = rules.into_iter().find_map(|(operator, nulls)| {
+            Some((parse_comparison(conjunct, operator, filter)?, nulls))
+        })?;
+        // A key is computed for all rows, and the filter only for the pairs that reach it.
+        let is_safe = conjunct.children().into_iter().all(|key| cannot_fail(key, filter));
+        is_safe.then_some((build, probe, nulls))
+    };
+    split_conjunction(filter.expression()).into_iter().filter_map(parse).collect()
+}
+
+/// Whether a key is a column, perhaps with a cast to a wider type.
+fn cannot_fail(key: &Expr, filter: &JoinFilter) -> bool {
+    let Some(cast) = key.downcast_ref::<CastExpr>() else { return key.is::<Column>() };
+    let source = cast.expr().data_type(filter.schema());
+    let is_wider = |source: DataType| match (&source, cast.cast_type()) {
+        (from, to) if from.is_signed_integer() && to.is_signed_integer() => {
+            from.primitive_width() <= to.primitive_width()
+        }
+        (from, to) => from.is_string() && *to == DataType::Utf8View,
+    };
+    cast.expr().is::<Column>() && source.is_ok_and(is_wider)
+}
+
 /// The build key and the probe key of an equality whose equal values have equal hashes.
 fn parse_equality(expr: &Expr, filter: &JoinFilter) -> Option<(Expr, Expr)> {
-    let binary = expr.downcast_ref::<BinaryExpr>().filter(|it| *it.op() == Operator::Eq)?;
+    parse_comparison(expr, Operator::Eq, filter)
+}
+
+fn parse_comparison(expr: &Expr, operator: Operator, filter: &JoinFilter) -> Option<(Expr, Expr)> {
+    let binary = expr.downcast_ref::<BinaryExpr>().filter(|it| *it.op() == operator)?;
     let data_type = binary.left().data_type(filter.schema()).ok()?;
     let is_flat = !data_type.is_nested()
         && !matches!(

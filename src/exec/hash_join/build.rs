@@ -135,6 +135,8 @@ pub(super) async fn build(join: JoinContext, partition: usize) -> Result<Build> 
 /// Completes the filter of the probe side. Without `keys`, it keeps all rows.
 fn update_dynamic_filter(spec: &Spec, keys: &[ArrayRef]) -> Result<()> {
     let join = &spec.join;
+    let own_count = join.on().len();
+    let keys = &keys[..keys.len().min(own_count)];
     let can_filter = join.null_equality() == NullEquality::NullEqualsNothing
         && !join.null_aware
         && !spec.is_partitioned()
@@ -142,7 +144,7 @@ fn update_dynamic_filter(spec: &Spec, keys: &[ArrayRef]) -> Result<()> {
     for filter in join.dynamic_expressions_produced() {
         let Some(filter) = filter.downcast_ref::<DynamicFilterPhysicalExpr>() else { continue };
         filter.update(match can_filter {
-            true => build_filter(&spec.probe_keys, &join.right().schema(), keys)?,
+            true => build_filter(&spec.probe_keys[..own_count], &join.right().schema(), keys)?,
             false => lit(true),
         })?;
         filter.mark_complete();
@@ -201,7 +203,7 @@ impl BuildSide {
             update_dynamic_filter(spec, &keys)?;
         }
         let key_nulls = keys[0].logical_nulls().filter(|_| join.null_aware);
-        let encoder = KeyEncoder::new(&keys, join.null_equality());
+        let encoder = KeyEncoder::new(&keys, &spec.nulls);
         let codes = encoder.encode_all(&keys, thread_count)?;
         let may_index_again =
             spec.alternatives.is_some() || !(spec.outputs_pairs() || spec.marks_by_key(&encoder));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::datatypes::{DataType, Schema};
-use datafusion::common::{NullEquality, Result, ScalarValue, internal_err};
+use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr::expressions::{BinaryExpr, in_list, lit};
 use datafusion::physical_expr::{PhysicalExpr, conjunction};
@@ -60,7 +60,7 @@ pub(super) fn build_filter(
             }
         }
         let columns = std::slice::from_ref(values);
-        let encoder = KeyEncoder::new(columns, NullEquality::NullEqualsNothing);
+        let encoder = KeyEncoder::new(columns, &[]);
         let codes = encoder.encode(columns)?;
         let set = Bitmap::new(&codes, encoder.code_count())
             .map_or_else(|| bloom_filter(&codes), KeySet::Exact);

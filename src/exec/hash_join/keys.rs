@@ -17,7 +17,8 @@ pub(super) const NO_CODE: u64 = u64::MAX;
 pub(super) enum KeyEncoder {
     /// The minimum of each column, and the number of values from there to its maximum.
     Packed(Vec<(i64, u64)>),
-    Hashed(NullEquality),
+    /// With whether NULL equals NULL in each column.
+    Hashed(Vec<bool>),
 }
 
 /// Evaluates `$body` with `$values` bound to the slice of a column that [`is_integer`] accepts.
@@ -65,14 +66,17 @@ fn range_of(column: &ArrayRef) -> Option<(i64, u64)> {
 }
 
 impl KeyEncoder {
-    /// An encoder for the keys of a build side.
-    pub(super) fn new(columns: &[ArrayRef], nulls: NullEquality) -> Self {
+    /// An encoder for the keys of a build side. `nulls` has the rules of the first columns; in the
+    /// others, NULL equals nothing.
+    pub(super) fn new(columns: &[ArrayRef], nulls: &[NullEquality]) -> Self {
+        let matches_null = |idx| nulls.get(idx) == Some(&NullEquality::NullEqualsNull);
+        let matches_null = Vec::from_iter((0..columns.len()).map(matches_null));
         let has_null_keys =
-            nulls == NullEquality::NullEqualsNull && columns.iter().any(|it| it.null_count() > 0);
+            columns.iter().zip(&matches_null).any(|(it, matches)| *matches && it.null_count() > 0);
         let ranges: Option<Vec<_>> = columns.iter().map(range_of).collect();
         let packed =
             ranges.map(KeyEncoder::Packed).filter(|it| it.code_count().is_some() && !has_null_keys);
-        packed.unwrap_or(KeyEncoder::Hashed(nulls))
+        packed.unwrap_or(KeyEncoder::Hashed(matches_null))
     }
 
     /// The number of possible codes, if they are packed.
@@ -117,15 +121,14 @@ impl KeyEncoder {
                     });
                 }
             }
-            KeyEncoder::Hashed(nulls) => {
+            KeyEncoder::Hashed(_) => {
                 create_hashes(columns, &RandomState::default(), codes)?;
                 codes.iter_mut().for_each(|code| *code >>= 1);
-                if *nulls == NullEquality::NullEqualsNull {
-                    return Ok(());
-                }
             }
         }
-        for nulls in columns.iter().filter_map(|column| column.logical_nulls()) {
+        let matches_null = |idx: usize| matches!(self, KeyEncoder::Hashed(all) if all[idx]);
+        let strict = columns.iter().enumerate().filter(|(idx, _)| !matches_null(*idx));
+        for nulls in strict.filter_map(|(_, column)| column.logical_nulls()) {
             (!nulls.inner()).set_indices().for_each(|row| codes[row] = NO_CODE);
         }
         Ok(())

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::normalize_float_zero;
-use datafusion::common::{DataFusionError, JoinSide, JoinType, Result, internal_err};
+use datafusion::common::{DataFusionError, JoinSide, JoinType, NullEquality, Result, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::coop::cooperative;
@@ -47,6 +47,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
+use self::alternatives::find_further_keys;
 pub use self::alternatives::{Alternative, find_alternatives};
 use self::build::Build;
 pub(crate) use self::key_filter::KeyFilterExpr;
@@ -64,8 +65,11 @@ type SharedBuild = Shared<BoxFuture<'static, Result<Build, Arc<DataFusionError>>
 struct Spec {
     /// The join that it replaces, which holds the inputs and the plan properties.
     join: HashJoinExec,
+    /// Those of `join`, and then the equalities of its filter.
     build_keys: Vec<Expr>,
     probe_keys: Vec<Expr>,
+    /// The rule of each key.
+    nulls: Vec<NullEquality>,
     /// The expression of the join filter.
     predicate: Option<Expr>,
     alternatives: Option<Vec<Alternative>>,
@@ -85,13 +89,17 @@ impl Spec {
             let ordered = ConjunctionExpr::new(filter.expression(), filter.schema())?;
             Ok(ordered.map_or_else(|| Arc::clone(filter.expression()), |it| Arc::new(it) as Expr))
         });
-        let (predicate, (build_keys, probe_keys)) =
-            (predicate.transpose()?, join.on().iter().cloned().unzip());
+        let predicate = predicate.transpose()?;
+        let own =
+            join.on().iter().cloned().map(|(build, probe)| (build, probe, join.null_equality()));
+        let (build_keys, probe_keys, nulls) =
+            own.chain(join.filter().into_iter().flat_map(find_further_keys)).collect();
         let alternatives = join.filter().and_then(find_alternatives);
         Ok(Spec {
             join,
             build_keys,
             probe_keys,
+            nulls,
             predicate,
             alternatives,
             outputs,

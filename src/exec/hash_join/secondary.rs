@@ -125,7 +125,7 @@ impl SecondaryIndexes {
             if !memory.try_resize(len_bytes + rows.len() * INDEX_BYTES_PER_ROW) {
                 return Ok(None);
             }
-            let encoder = KeyEncoder::new(&keys, spec.join.null_equality());
+            let encoder = KeyEncoder::new(&keys, &spec.nulls);
             let index = JoinIndex::new(encoder.encode(&keys)?, encoder.code_count(), 1)?;
             len_bytes += index.size() + 2 * rows.len() * size_of::<u32>();
             let skips = rows.iter().map(|_| AtomicU32::new(0)).collect();

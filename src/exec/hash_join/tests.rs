@@ -189,3 +189,25 @@ fn other_joins_are_left_to_datafusion() {
         assert!(replacement(&join, true).expect(name).is_none(), "{name}");
     }
 }
+
+#[test]
+fn an_equality_of_the_filter_is_a_key_with_its_own_rule_for_null() {
+    let (build, probe) = (Input::random(5, 40, 4, 1), Input::random(6, 50, 5, 2));
+    let rules = [
+        (NullEquality::NullEqualsNothing, Operator::IsNotDistinctFrom),
+        (NullEquality::NullEqualsNull, Operator::Eq),
+    ];
+    for ((nulls, operator), name) in rules.into_iter().flat_map(|it| [(it, "day"), (it, "view")]) {
+        let conditions = [(name, operator), ("wide", Operator::LtEq)];
+        let both = filter(&build, Operator::And, &conditions);
+        assert_eq!(super::find_further_keys(&both).len(), 1);
+        assert!(super::find_further_keys(&filter(&build, Operator::Or, &conditions)).is_empty());
+        for join_type in JOIN_TYPES {
+            check(|| {
+                join(build.scan(), probe.scan(), &["small"], join_type)
+                    .with_null_equality(nulls)
+                    .with_filter(Some(both.clone()))
+            });
+        }
+    }
+}

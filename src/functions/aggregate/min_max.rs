@@ -13,6 +13,7 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, GroupsAccumulator, ReversedUDAF,
     SetMonotonicity, Signature, StatisticsArgs,
 };
+use datafusion_functions_aggregate_common::aggregate::groups_accumulator::bool_op::BooleanGroupsAccumulator;
 use datafusion_functions_aggregate_common::aggregate::groups_accumulator::prim_op::PrimitiveGroupsAccumulator;
 
 use super::min_max_strings::StringExtremes;
@@ -77,8 +78,11 @@ impl<F: AggregateUDFImpl + PartialEq + Eq + std::hash::Hash + 'static> Aggregate
 
     /// In DataFusion 55, the one for structs indexes out of bounds, as in a grouped `max((x, y))`.
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        !matches!(args.return_field.data_type(), DataType::Struct(_))
-            && self.inner.groups_accumulator_supported(args)
+        match args.return_field.data_type() {
+            DataType::Boolean => true,
+            DataType::Struct(_) => false,
+            _ => self.inner.groups_accumulator_supported(args),
+        }
     }
 
     fn create_groups_accumulator(
@@ -91,6 +95,12 @@ impl<F: AggregateUDFImpl + PartialEq + Eq + std::hash::Hash + 'static> Aggregate
             }
             DataType::Float32 => {
                 float_accumulator!(Float32Type, f32, &DataType::Float32, self.is_max)
+            }
+            DataType::Boolean if self.is_max => {
+                Ok(Box::new(BooleanGroupsAccumulator::new(|known, value| known || value, false)))
+            }
+            DataType::Boolean => {
+                Ok(Box::new(BooleanGroupsAccumulator::new(|known, value| known && value, true)))
             }
             DataType::Utf8View => Ok(Box::new(StringExtremes::new(self.is_max))),
             _ => self.inner.create_groups_accumulator(args),

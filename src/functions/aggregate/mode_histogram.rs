@@ -14,9 +14,10 @@ use datafusion::logical_expr::utils::format_state_name;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature, Volatility,
 };
-use swath_common::comparison_key::key_rows;
+use swath_common::comparison_key::{key_rows, needs_equality_key};
 
 use super::compensated_sum::Sum;
+use super::grouped::has_equal_bytes;
 use super::grouped::value_counts::{Summary, ValueCounts};
 
 /// `mode(x)`.
@@ -119,7 +120,9 @@ impl AggregateUDFImpl for FrequencyAggregate {
     }
 
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        ValueCounts::supports(args.expr_fields[0].data_type())
+        let value_type = args.expr_fields[0].data_type();
+        ValueCounts::supports(value_type)
+            || has_equal_bytes(value_type) && !needs_equality_key(value_type)
     }
 
     fn create_groups_accumulator(

@@ -138,8 +138,16 @@ pub fn has_custom_format(data_type: &DataType) -> bool {
 pub(crate) fn text(array: &ArrayRef) -> Result<ArrayRef> {
     let values = Values::new(array)?;
     let mut strings = StringViewBuilder::with_capacity(array.len());
+    let mut text = Vec::new();
     for row in 0..array.len() {
-        strings.append_option(values.get(row)?);
+        text.clear();
+        if values.write(row, &mut text)? {
+            let text =
+                std::str::from_utf8(&text).map_err(|error| Error::data(error.to_string()))?;
+            strings.append_value(text);
+        } else {
+            strings.append_null();
+        }
     }
     Ok(Arc::new(strings.finish()))
 }

@@ -94,6 +94,11 @@ pub(crate) fn register(context: &mut SessionContext) {
     }
 }
 
+/// The function to which [`register`] has added sliding frames, or else the function itself.
+pub(crate) fn without_sliding(function: &AggregateUDF) -> &AggregateUDF {
+    function.inner().downcast_ref::<SlidingAggregate>().map_or(function, |sliding| &sliding.inner)
+}
+
 /// Supports sliding frames by recomputing an aggregate from the rows of each frame.
 pub(crate) fn by_rows(inner: AggregateUDF) -> AggregateUDF {
     AggregateUDF::new_from_impl(SlidingAggregate { inner, how: SlidingMethod::ByRows })

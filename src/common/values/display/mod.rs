@@ -15,6 +15,7 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::util::display::{ArrayFormatter, DurationFormat, FormatOptions};
 
+use self::scalar_text::{Scalars, TimestampStyle};
 use crate::units::quote_literal;
 use crate::zone::array_formatter;
 
@@ -36,9 +37,11 @@ pub struct Values<'a> {
 
 /// The formatter of a scalar type, or those of the children of a nested type.
 enum Shape<'a> {
-    Plain(ArrayFormatter<'a>),
+    /// Arrow's formatter takes the values that the fast one declines.
+    Plain(Option<Scalars>, ArrayFormatter<'a>),
     List(Box<Values<'a>>),
-    Struct(Vec<(&'a str, Values<'a>)>),
+    /// The names have their quotes.
+    Struct(Vec<(String, Values<'a>)>),
     /// The keys and the values.
     Map(Box<[Values<'a>; 2]>, &'a [i32]),
 }
@@ -52,8 +55,11 @@ impl<'a> Values<'a> {
             DataType::FixedSizeList(..) => list(array.as_fixed_size_list().values())?,
             DataType::Struct(fields) => {
                 let columns = fields.iter().zip(array.as_struct().columns());
-                let columns = columns
-                    .map(|(field, column)| Ok((field.name().as_str(), Values::new(column)?)));
+                let columns = columns.map(|(field, column)| {
+                    let name = field.name();
+                    let name = if needs_quotes(name) { quote_literal(name) } else { name.clone() };
+                    Ok((name, Values::new(column)?))
+                });
                 Shape::Struct(columns.collect::<io::Result<_>>()?)
             }
             DataType::Map(..) => {
@@ -64,7 +70,10 @@ impl<'a> Values<'a> {
             _ => {
                 let options = format_options();
                 let formatter = array_formatter(array.as_ref(), &options);
-                Shape::Plain(formatter.map_err(io::Error::other)?)
+                Shape::Plain(
+                    Scalars::new(array, TimestampStyle::Sql),
+                    formatter.map_err(io::Error::other)?,
+                )
             }
         };
         Ok(Values { array, shape })
@@ -77,70 +86,118 @@ impl<'a> Values<'a> {
 
     /// Formats the value of a row; `None` is NULL.
     pub fn get(&self, row: usize) -> io::Result<Option<String>> {
-        if self.array.is_null(row) || *self.array.data_type() == DataType::Null {
+        let mut text = Vec::new();
+        if !self.write(row, &mut text)? {
             return Ok(None);
         }
-        if let Some(span) = interval_at(self.array, row) {
-            return Ok(Some(format_interval(span)));
-        }
-        if let Some(text) = infinite_at(self.array, row) {
-            return Ok(Some(text.to_string()));
-        }
-        if let Some(bytes) = bytes_at(self.array, row) {
-            return Ok(Some(bytes_text(bytes)));
-        }
-        let text = match &self.shape {
-            Shape::Plain(formatter) => {
-                let text = formatter.value(row).try_to_string().map_err(io::Error::other)?;
-                let is_time = matches!(
-                    self.array.data_type(),
-                    DataType::Timestamp(..) | DataType::Time32(_) | DataType::Time64(_)
-                );
-                if is_time { trim_fraction(text) } else { text }
-            }
-            Shape::List(items) => {
-                let items = item_positions(self.array, row)
-                    .map(|position| items.format_nested(position, &[]))
-                    .collect::<io::Result<Vec<_>>>()?;
-                format!("[{}]", items.join(", "))
-            }
-            Shape::Struct(fields) => {
-                let fields = fields.iter().map(|(name, values)| {
-                    let name =
-                        if needs_quotes(name) { quote_literal(name) } else { name.to_string() };
-                    Ok(format!("{name}: {}", values.format_nested(row, &[])?))
-                });
-                format!("{{{}}}", fields.collect::<io::Result<Vec<_>>>()?.join(", "))
-            }
-            Shape::Map(entries, offsets) => {
-                let [keys, values] = &**entries;
-                let entries = (offsets[row] as usize..offsets[row + 1] as usize).map(|position| {
-                    // A cast also reads DuckDB's `key=value`.
-                    let key = keys.format_nested(position, &['='])?;
-                    Ok(format!("{key}: {}", values.format_nested(position, &[])?))
-                });
-                format!("{{{}}}", entries.collect::<io::Result<Vec<_>>>()?.join(", "))
-            }
-        };
-        Ok(Some(text))
+        String::from_utf8(text).map(Some).map_err(io::Error::other)
     }
 
-    /// Formats a value inside a nested one. A string or BLOB is quoted if it could be mistaken for
+    /// Appends the text of a row. Returns false, without writing, for NULL.
+    pub fn write(&self, row: usize, out: &mut Vec<u8>) -> io::Result<bool> {
+        if self.array.is_null(row) || *self.array.data_type() == DataType::Null {
+            return Ok(false);
+        }
+        match &self.shape {
+            Shape::Plain(Some(scalars), _) if scalars.write(row, out) => {}
+            Shape::Plain(_, formatter) => self.write_plain(formatter, row, out)?,
+            Shape::List(items) => {
+                let positions = item_positions(self.array, row);
+                write_enclosed(*b"[]", positions, out, |at, out| items.write_nested(at, &[], out))?;
+            }
+            Shape::Struct(fields) => write_enclosed(*b"{}", fields, out, |(name, values), out| {
+                out.extend_from_slice(name.as_bytes());
+                out.extend_from_slice(b": ");
+                values.write_nested(row, &[], out)
+            })?,
+            Shape::Map(entries, offsets) => {
+                let [keys, values] = &**entries;
+                let positions = offsets[row] as usize..offsets[row + 1] as usize;
+                write_enclosed(*b"{}", positions, out, |at, out| {
+                    // A cast also reads DuckDB's `key=value`.
+                    keys.write_nested(at, &['='], out)?;
+                    out.extend_from_slice(b": ");
+                    values.write_nested(at, &[], out)
+                })?;
+            }
+        }
+        Ok(true)
+    }
+
+    fn write_plain(
+        &self,
+        formatter: &ArrayFormatter<'_>,
+        row: usize,
+        out: &mut Vec<u8>,
+    ) -> io::Result<()> {
+        if let Some(strings) = self.array.as_string_view_opt() {
+            out.extend_from_slice(strings.value(row).as_bytes());
+            return Ok(());
+        }
+        let text = if let Some(span) = interval_at(self.array, row) {
+            format_interval(span)
+        } else if let Some(text) = infinite_at(self.array, row) {
+            text.to_string()
+        } else if let Some(bytes) = bytes_at(self.array, row) {
+            bytes_text(bytes)
+        } else {
+            let text = formatter.value(row).try_to_string().map_err(io::Error::other)?;
+            let is_time = matches!(
+                self.array.data_type(),
+                DataType::Timestamp(..) | DataType::Time32(_) | DataType::Time64(_)
+            );
+            if is_time { trim_fraction(text) } else { text }
+        };
+        out.extend_from_slice(text.as_bytes());
+        Ok(())
+    }
+
+    /// Appends a value inside a nested one. A string or BLOB is quoted if it could be mistaken for
     /// several values or for NULL, or has one of the further `delimiters`.
-    fn format_nested(&self, row: usize, delimiters: &[char]) -> io::Result<String> {
-        let Some(text) = self.get(row)? else { return Ok("NULL".into()) };
+    fn write_nested(&self, row: usize, delimiters: &[char], out: &mut Vec<u8>) -> io::Result<()> {
+        let start = out.len();
+        if !self.write(row, out)? {
+            out.extend_from_slice(b"NULL");
+            return Ok(());
+        }
         let is_free_text = |data_type: &DataType| data_type.is_string() || data_type.is_binary();
         let may_need_quotes = match self.array.data_type() {
             DataType::Dictionary(_, values) => is_free_text(values),
             other => is_free_text(other),
         };
-        let is_ambiguous = may_need_quotes
-            && (text.is_empty()
-                || text.eq_ignore_ascii_case("null")
-                || needs_quotes(&text)
-                || text.contains(delimiters));
-        Ok(if is_ambiguous { quote_literal(&text) } else { text })
+        if !may_need_quotes {
+            return Ok(());
+        }
+        let text = std::str::from_utf8(&out[start..]).map_err(io::Error::other)?;
+        if text.is_empty()
+            || text.eq_ignore_ascii_case("null")
+            || needs_quotes(text)
+            || text.contains(delimiters)
+        {
+            let quoted = quote_literal(text);
+            out.truncate(start);
+            out.extend_from_slice(quoted.as_bytes());
+        }
+        Ok(())
     }
+}
+
+/// Appends items between two brackets, with commas between them.
+fn write_enclosed<T>(
+    [open, close]: [u8; 2],
+    items: impl IntoIterator<Item = T>,
+    out: &mut Vec<u8>,
+    write: impl Fn(T, &mut Vec<u8>) -> io::Result<()>,
+) -> io::Result<()> {
+    out.push(open);
+    for (position, item) in items.into_iter().enumerate() {
+        if position > 0 {
+            out.extend_from_slice(b", ");
+        }
+        write(item, out)?;
+    }
+    out.push(close);
+    Ok(())
 }
 
 /// The positions of the items of one list among those of all lists.

@@ -89,7 +89,7 @@ pub fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
 
 /// Whether values of a type are equal exactly if their encoded bytes are. The analyzer has replaced
 /// nested floats and intervals by their keys.
-fn has_equal_bytes(data_type: &DataType) -> bool {
+pub(super) fn has_equal_bytes(data_type: &DataType) -> bool {
     match data_type {
         DataType::Struct(fields) => {
             !fields.is_empty() && fields.iter().all(|field| has_equal_bytes(field.data_type()))

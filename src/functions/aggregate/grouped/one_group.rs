@@ -10,10 +10,12 @@ use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use parking_lot::Mutex;
 
 use crate::aggregate::mode_histogram::FrequencyAggregate;
+use crate::window::sliding_aggregate::without_sliding;
 
 /// Whether the grouped accumulator of a call is faster than its own, even for one group.
 pub fn is_faster(call: &AggregateFunctionExpr) -> bool {
-    call.fun().inner().is::<FrequencyAggregate>() && call.groups_accumulator_supported()
+    without_sliding(call.fun()).inner().is::<FrequencyAggregate>()
+        && call.groups_accumulator_supported()
 }
 
 /// The fastest accumulator of a call. It can be evaluated only once, so windows cannot use it.
@@ -69,5 +71,40 @@ impl Accumulator for OneGroup {
 
     fn size(&self) -> usize {
         self.0.lock().size()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use datafusion::arrow::datatypes::{Field, Schema};
+    use datafusion::execution::FunctionRegistry;
+    use datafusion::physical_expr::aggregate::AggregateExprBuilder;
+    use datafusion::physical_expr::expressions::Column;
+    use datafusion::prelude::SessionContext;
+
+    use super::*;
+
+    #[test]
+    fn the_registered_frequency_aggregates_are_computed_as_one_group() {
+        let mut context = SessionContext::new();
+        crate::register(&mut context);
+        let list = |item| DataType::new_list(item, true);
+        for (data_type, expected) in [
+            (DataType::Int64, true),
+            (DataType::Utf8View, true),
+            (list(DataType::Int32), true),
+            // Equal lists can have different bits.
+            (list(DataType::Float64), false),
+        ] {
+            let schema = Arc::new(Schema::new(vec![Field::new("x", data_type.clone(), true)]));
+            for name in ["mode", "histogram", "entropy"] {
+                let function = context.udaf(name).expect("registered");
+                let call = AggregateExprBuilder::new(function, vec![Arc::new(Column::new("x", 0))]);
+                let call = call.schema(Arc::clone(&schema)).alias(name).build().expect("a call");
+                assert_eq!(is_faster(&call), expected, "{name} of {data_type}");
+            }
+        }
     }
 }

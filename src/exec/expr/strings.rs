@@ -1,0 +1,98 @@
+//! Kernels for casts to VARCHAR, and for LIKE with patterns from a column.
+//!
+//! Arrow interprets a format for each value of a cast, and compiles a pattern for each row that
+//! differs from the row before.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, Datum, StringViewArray, StringViewBuilder, UInt32Array,
+};
+use datafusion::arrow::buffer::NullBuffer;
+use datafusion::arrow::compute::kernels::comparison::{ilike, like, nilike, nlike};
+use datafusion::arrow::compute::take;
+use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::arrow::error::ArrowError;
+use datafusion::logical_expr::ColumnarValue;
+use datafusion::physical_expr::expressions::{CastExpr, LikeExpr, Literal};
+use swath_common::values::display::scalar_text::{Scalars, TimestampStyle};
+
+use super::kernel::{Kernel, unary_kernel};
+use super::memoize::deduplicate;
+use crate::Expr;
+
+/// With fewer rows for each pattern, grouping the rows costs more than it saves.
+const ROWS_PER_PATTERN_MIN: usize = 4;
+
+type Like = fn(&dyn Datum, &dyn Datum) -> Result<BooleanArray, ArrowError>;
+
+/// The kernel for an expression of the type `result`, if there is one.
+pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Kernel> {
+    if let Some(cast) = expr.downcast_ref::<CastExpr>() {
+        let source = cast.expr().data_type(schema).ok()?;
+        let is_formatted =
+            matches!(source, DataType::Boolean | DataType::Date32 | DataType::Decimal128(..));
+        return (is_formatted && *result == DataType::Utf8View).then(|| unary_kernel(0, format));
+    }
+    let test = expr.downcast_ref::<LikeExpr>().filter(|it| !it.pattern().is::<Literal>())?;
+    let compare: Like = match (test.negated(), test.case_insensitive()) {
+        (false, false) => like,
+        (false, true) => ilike,
+        (true, false) => nlike,
+        (true, true) => nilike,
+    };
+    Some(Box::new(move |operands: &[ColumnarValue]| match operands {
+        [strings, ColumnarValue::Array(patterns)] => {
+            let strings = strings.to_array(patterns.len()).ok()?;
+            Some(Arc::new(match_by_pattern(&strings, patterns, compare)?) as ArrayRef)
+        }
+        _ => None,
+    }))
+}
+
+fn format(array: &ArrayRef) -> Option<StringViewArray> {
+    let scalars = Scalars::new(array, TimestampStyle::Sql)?;
+    let (mut strings, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());
+    for row in 0..array.len() {
+        if array.is_null(row) {
+            strings.append_null();
+            continue;
+        }
+        text.clear();
+        if !scalars.write(row, &mut text) {
+            return None;
+        }
+        strings.append_value(std::str::from_utf8(&text).ok()?);
+    }
+    Some(strings.finish())
+}
+
+/// Compares the strings of each distinct pattern with that pattern as a constant.
+fn match_by_pattern(
+    strings: &ArrayRef,
+    patterns: &ArrayRef,
+    compare: Like,
+) -> Option<BooleanArray> {
+    let patterns = patterns.as_string_view_opt()?;
+    let (first_rows, groups) = deduplicate(patterns);
+    if first_rows.len() * ROWS_PER_PATTERN_MIN > groups.len() {
+        return None;
+    }
+    let mut rows_of_groups = vec![Vec::new(); first_rows.len()];
+    for (row, group) in (0_u32..).zip(groups) {
+        rows_of_groups[group as usize].push(row);
+    }
+    let mut matches = vec![false; patterns.len()];
+    for (first, rows) in first_rows.into_iter().zip(rows_of_groups) {
+        if patterns.is_null(first as usize) {
+            continue;
+        }
+        let pattern = StringViewArray::new_scalar(patterns.value(first as usize));
+        let rows = UInt32Array::from(rows);
+        let found = compare(&take(strings, &rows, None).ok()?, &pattern).ok()?;
+        for (row, is_match) in rows.values().iter().zip(found.values()) {
+            matches[*row as usize] = is_match;
+        }
+    }
+    Some(BooleanArray::new(matches.into(), NullBuffer::union(strings.nulls(), patterns.nulls())))
+}
