@@ -33,6 +33,7 @@ pub mod aggregate_cache;
 pub mod array_bounds;
 mod concat;
 mod counting_sort;
+mod cross_join;
 pub mod explain;
 pub mod expr;
 pub mod external_sort;

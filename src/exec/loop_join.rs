@@ -1,7 +1,7 @@
 //! Cross joins and nested loop joins that spill.
 //!
-//! If the left input fits in memory, DataFusion's operator joins it. Otherwise our hash join does,
-//! on a constant key, which makes it a block nested loop join.
+//! If the left input fits in memory, our cross join or DataFusion's nested loop join joins it.
+//! Otherwise our hash join does, on a constant key, which makes it a block nested loop join.
 //!
 //! DataFusion's nested loop join must never run out of memory itself. It would then execute its
 //! left input a second time, which loses rows, and output the unmatched left rows once for each
@@ -22,7 +22,7 @@ use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{
     CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode,
 };
-use datafusion::physical_plan::metrics::MetricsSet;
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
@@ -34,12 +34,10 @@ use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use swath_functions::bounds::Bounds;
 use swath_functions::bounds::size::{Views, array_bytes, largest_value_bytes};
 
+use super::cross_join::{COPIED_BYTES_MAX, CrossJoin};
 use super::expr::cancelable::cancelable;
 use super::hash_join::{SharedHashJoinExec, find_alternatives};
-use super::spill::{LowMemoryMode, MemoryBudget, stream_source};
-
-/// The most that a nested loop join copies of its left rows for one batch.
-const COPIED_BYTES_MAX: usize = 16 << 20;
+use super::spill::{Batches, LowMemoryMode, MemoryBudget, stream_source};
 
 type Plan = Arc<dyn ExecutionPlan>;
 type SharedJoin = Shared<BoxFuture<'static, Result<Arc<ChosenJoin>, Arc<DataFusionError>>>>;
@@ -73,9 +71,27 @@ pub(crate) struct LoopJoinExec {
 
 /// The operator that runs, once the size of the left input is known.
 struct ChosenJoin {
-    join: Plan,
+    join: Join,
     context: Arc<TaskContext>,
     _memory: MemoryBudget,
+}
+
+enum Join {
+    Operator(Plan),
+    Cross { join: Arc<CrossJoin>, right: Plan, metrics: ExecutionPlanMetricsSet },
+}
+
+impl ChosenJoin {
+    fn execute(&self, partition: usize) -> Result<Batches> {
+        let context = Arc::clone(&self.context);
+        Ok(match &self.join {
+            Join::Operator(join) => join.execute(partition, context)?.boxed(),
+            Join::Cross { join, right, metrics } => {
+                let right = right.execute(partition, context)?.boxed();
+                Arc::clone(join).run(right, BaselineMetrics::new(metrics, partition))
+            }
+        })
+    }
 }
 
 impl LoopJoinExec {
@@ -101,33 +117,32 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
         left_bytes += sizes.sum::<usize>();
         left_count += batch.num_rows();
         row_max_bytes = row_max_bytes.max(batch.columns().iter().map(largest_value_bytes).sum());
-        // The operator concatenates the batches.
+        // A nested loop join concatenates the batches.
         let len_bytes = memory.size() + 2 * counter.count_batch(&batch);
-        batches.push(Ok(batch));
+        batches.push(batch);
         if LowMemoryMode::is_on(&context) || !memory.try_resize(len_bytes) {
             memory.resize(0);
-            let left =
-                stream_source(&schema, vec![stream::iter(batches).chain(input).boxed()], None)?;
-            return Ok(ChosenJoin {
-                join: on_constant_key(&original, left, bind(&right, &context, 0, usize::MAX)?)?,
-                context,
-                _memory: memory,
-            });
+            let left = stream::iter(batches).map(Ok).chain(input).boxed();
+            let left = stream_source(&schema, vec![left], None)?;
+            let join = on_constant_key(&original, left, bind(&right, &context, 0, usize::MAX)?)?;
+            return Ok(ChosenJoin { join: Join::Operator(join), context, _memory: memory });
         }
     }
-    let left = stream_source(&schema, vec![stream::iter(batches).boxed()], None)?;
     let config = context.session_config().clone();
     let rows_max = (COPIED_BYTES_MAX / row_max_bytes).max(1);
     let batch_rows = config.batch_size().min(rows_max);
     let unlimited = TaskContext::default().with_session_config(config.with_batch_size(batch_rows));
     let join = match original.downcast_ref::<NestedLoopJoinExec>() {
         Some(nested) => {
-            cancelable_join(nested, left, bind(&right, &context, 0, rows_max)?, &context)?
+            let left = stream_source(&schema, vec![stream::iter(batches).map(Ok).boxed()], None)?;
+            let right = bind(&right, &context, 0, rows_max)?;
+            Join::Operator(cancelable_join(nested, left, right, &context)?)
         }
-        None => {
-            let right = bind(&right, &context, left_bytes / left_count.max(1), usize::MAX)?;
-            replace_children_if_necessary(Arc::clone(&original), vec![left, right])?
-        }
+        None => Join::Cross {
+            join: Arc::new(CrossJoin { schema: original.schema(), left: batches, batch_rows }),
+            right: bind(&right, &context, left_bytes / left_count.max(1), usize::MAX)?,
+            metrics: ExecutionPlanMetricsSet::new(),
+        },
     };
     Ok(ChosenJoin { join, context: Arc::new(unlimited), _memory: memory })
 }
@@ -269,7 +284,7 @@ impl ExecutionPlan for LoopJoinExec {
         let chosen = self.chosen.get_or_init(start).clone();
         let batches = async move {
             let chosen = chosen.await.map_err(DataFusionError::Shared)?;
-            let batches = chosen.join.execute(partition, Arc::clone(&chosen.context))?;
+            let batches = chosen.execute(partition)?;
             // The stream may outlive the plan, and needs the reservation.
             Ok::<_, DataFusionError>(batches.inspect(move |_| {
                 let _reserved = &chosen;
@@ -280,6 +295,9 @@ impl ExecutionPlan for LoopJoinExec {
     }
 
     fn metrics(&self) -> Option<MetricsSet> {
-        self.chosen.get()?.peek()?.as_ref().ok()?.join.metrics()
+        match &self.chosen.get()?.peek()?.as_ref().ok()?.join {
+            Join::Operator(join) => join.metrics(),
+            Join::Cross { metrics, .. } => Some(metrics.clone_inner()),
+        }
     }
 }

@@ -280,16 +280,18 @@ pub(super) fn file_fallback_mark(file_count: usize) -> String {
 /// Whether this is DataFusion's operator for work that ours usually does. An aggregate without
 /// groups does not count.
 fn is_fallback(plan: &Plan) -> bool {
-    const NAMES: [&str; 7] = [
+    const NAMES: [&str; 6] = [
         "BoundedWindowAggExec",
         "CrossJoinExec",
         "HashJoinExec",
-        "LoopJoinExec",
         "NestedLoopJoinExec",
         "SortExec",
         "WindowAggExec",
     ];
     NAMES.contains(&plan.name())
+        || plan
+            .downcast_ref::<LoopJoinExec>()
+            .is_some_and(|join| join.original().is::<NestedLoopJoinExec>())
         || plan.downcast_ref::<HashWindowExec>().is_some_and(HashWindowExec::is_streaming)
         || plan
             .downcast_ref::<AggregateExec>()

@@ -128,8 +128,7 @@ impl Window {
             .filter(|key| !function::is_literal(&key.expr))
             .cloned()
             .collect();
-        let is_supported = !(first.partition_by().is_empty() && order_by.is_empty())
-            && exprs.iter().all(has_same_keys)
+        let is_supported = exprs.iter().all(has_same_keys)
             && first.partition_by().iter().all(is_flat)
             && order_by.iter().all(|key| is_sortable(&key.expr, &schema));
         if !is_supported {
@@ -137,11 +136,16 @@ impl Window {
         }
         let functions = exprs.iter().map(|expr| Function::new(expr, &schema, is_streamable));
         let functions: Vec<Function> = functions.collect::<Option<_>>()?;
-        // Input that arrives in order without a sort is usually better streamed than buffered.
-        if is_streamable
-            && input.pipeline_behavior() != EmissionType::Final
-            && !functions.iter().any(Function::is_slow_to_stream)
-        {
+        let has_keys = !first.partition_by().is_empty() || !order_by.is_empty();
+        let gains_from_kernels = if is_streamable {
+            // Input that arrives in order without a sort is usually better streamed than buffered.
+            let replaces_sort = has_keys && input.pipeline_behavior() == EmissionType::Final;
+            replaces_sort || functions.iter().any(Function::is_slow_to_stream)
+        } else {
+            // The totals of all rows, and ranks among them, need no row numbers.
+            has_keys || functions.iter().any(|function| function.frame().is_some())
+        };
+        if !gains_from_kernels {
             return None;
         }
         Some(Window {
@@ -201,6 +205,10 @@ impl Window {
     /// Whether a function takes the rows in their input order, for lack of an `ORDER BY`.
     pub fn depends_on_input_order(&self) -> bool {
         self.order_by.is_empty() && self.needs_sort()
+    }
+
+    fn has_keys(&self) -> bool {
+        !self.partition_by().is_empty() || !self.order_by.is_empty()
     }
 
     fn needs_sort(&self) -> bool {
@@ -297,7 +305,7 @@ impl ExecutionPlan for HashWindowExec {
     }
 
     fn maintains_input_order(&self) -> Vec<bool> {
-        vec![self.window.strategy != Strategy::Hash]
+        vec![self.window.strategy != Strategy::Hash || !self.window.has_keys()]
     }
 
     fn apply_expressions(

@@ -23,6 +23,10 @@ pub(super) async fn arrange(
     window: &Window,
     batches: &mut Vec<RecordBatch>,
 ) -> Result<Option<Vec<u32>>> {
+    if !window.has_keys() {
+        let row_count: usize = batches.iter().map(RecordBatch::num_rows).sum();
+        return Ok(Some(vec![0, row_count as u32]));
+    }
     let ([], [key]) = (window.partition_by(), window.order_by()) else { return Ok(None) };
     if !normalized_key::is_supported(&key.expr.data_type(batches[0].schema_ref())?) {
         return Ok(None);

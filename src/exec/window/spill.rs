@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::{Result, internal_err};
+use datafusion::common::Result;
 use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use futures::future::BoxFuture;
@@ -134,9 +134,7 @@ pub(super) fn sort(task: &Task, batches: Batches) -> Result<Batches> {
     // An ordering drops repeated expressions.
     let partition_keys = window.partition_by().iter().cloned().map(PhysicalSortExpr::new_default);
     let keys = required.into_iter().chain(partition_keys).chain(window.order_by().iter().cloned());
-    let Some(ordering) = LexOrdering::new(keys) else {
-        return internal_err!("a hash window requires a partition key or a sort key");
-    };
+    let Some(ordering) = LexOrdering::new(keys) else { return Ok(batches) };
     let sorted = ExternalSortExec::plan(ordering, stream_source(&schema, vec![batches], None)?);
     let output = sorted.execute(0, Arc::clone(&task.context))?;
     for metric in sorted.metrics().unwrap_or_default().iter() {

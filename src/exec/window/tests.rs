@@ -100,7 +100,28 @@ fn an_input_may_be_empty() {
 }
 
 #[test]
-fn a_window_without_keys_is_buffered_without_kernels() {
+fn frames_without_keys_follow_the_input_order() {
+    let input = Input::random(1, 150, 9, 1);
+    let cases = [
+        ("lag(small); nth_value(text, 2); row_number(); ntile(4)", "ROWS 100 PRECEDING"),
+        ("first_value(view); last_value(day); count(wide); cume_dist()", ""),
+        (AGGREGATES, "ROWS BETWEEN 2 PRECEDING AND UNBOUNDED FOLLOWING"),
+    ];
+    for (calls, window) in cases {
+        let theirs = || window_operator(&input, calls, window);
+        compare_with_datafusion(theirs, replace, &configs(), Compare::RowsInOrder);
+    }
+}
+
+#[test]
+fn a_window_without_keys_streams_if_that_is_fast() {
+    let calls = "row_number(); lag(text); sum(small)";
+    let plan = window_operator(&input(), calls, "ROWS UNBOUNDED PRECEDING");
+    assert!(Window::from_plan(&plan).is_none());
+}
+
+#[test]
+fn totals_without_keys_are_buffered_without_kernels() {
     let input = input();
     let replace = |theirs: Plan| {
         assert!(Window::from_plan(&theirs).is_none());
