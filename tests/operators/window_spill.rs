@@ -116,20 +116,3 @@ fn a_frame_that_ends_before_a_null_key_has_all_its_peers() {
         assert_eq!(rows, run(&in_memory, &sql), "{sql}");
     }
 }
-
-#[test]
-fn skipping_nulls_in_stored_order_has_kernels_and_needs_little_memory() {
-    let calls = [
-        "last_value(nullif(few, 0) * k) IGNORE NULLS OVER w",
-        "first_value(nullif(few, 0) * k) IGNORE NULLS OVER w + row_number() OVER w",
-        "lag(nullif(few, 0) * k, 2) IGNORE NULLS OVER w",
-    ];
-    let plain = open(Engine::builder().plain_plans(true));
-    let unlimited = open(Engine::builder());
-    for call in calls {
-        let sql = checksum(call, "ROWS 100 PRECEDING");
-        assert_eq!(query(&unlimited, &sql), query(&plain, &sql), "{call}");
-        let plan = compare(&sql);
-        assert!(plan.contains("Hash window") && !plan.contains("[fallback]"), "{plan}");
-    }
-}

@@ -217,3 +217,28 @@ fn kernels_are_recognized() {
         assert!(plan.contains("Hash window") && !plan.contains("Sort"), "{plan}");
     }
 }
+
+#[test]
+fn gaps_are_filled_in_stored_order_as_in_sorted_order() {
+    let frames = [
+        "UNBOUNDED PRECEDING AND CURRENT ROW",
+        "UNBOUNDED PRECEDING AND 9 PRECEDING",
+        "UNBOUNDED PRECEDING AND 9 FOLLOWING",
+        "20 PRECEDING AND 2 PRECEDING",
+        "3 PRECEDING AND UNBOUNDED FOLLOWING",
+    ];
+    let engine = Engine::builder().batch_rows(7).build().expect("opens");
+    let session = engine.default_session();
+    for gap in [1, 3, 50, 1000] {
+        for frame in frames {
+            let filled = |order: &str| {
+                let sql = format!(
+                    "SELECT last_value(CASE WHEN i % {gap} = 2 % {gap} THEN 'v' || i END IGNORE NULLS)
+                         OVER ({order} ROWS BETWEEN {frame}) FROM range(200) t(i) ORDER BY i"
+                );
+                rows(&session.query(&sql).expect("rows"))
+            };
+            assert_eq!(filled(""), filled("ORDER BY i::VARCHAR::INT"), "{gap}, {frame}");
+        }
+    }
+}

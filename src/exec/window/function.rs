@@ -69,13 +69,7 @@ impl Function {
 
     /// Whether the streaming evaluator would read a wide frame again for each row.
     pub(super) fn is_slow_to_stream(&self) -> bool {
-        match self {
-            Function::Moving { aggregate, frame, .. } => {
-                aggregate.is_holistic() && !frame.is_narrow()
-            }
-            Function::NthValue { ignores_nulls, frame, .. } => *ignores_nulls && !frame.is_narrow(),
-            _ => false,
-        }
+        matches!(self, Function::Moving { aggregate, frame, .. } if aggregate.is_holistic() && !frame.is_narrow())
     }
 
     /// Its working memory, in columns. A moving aggregate also ranks or numbers its values.

@@ -3,5 +3,6 @@
 pub(crate) mod catalog;
 pub mod filtered;
 pub mod general;
+mod last_valid;
 pub mod navigation;
 pub(crate) mod sliding_aggregate;

@@ -28,6 +28,8 @@ use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
 use serde::{Deserialize, Serialize};
 
+use super::last_valid::LastValid;
+
 /// Replaces DataFusion's functions in a context.
 pub(crate) fn register(context: &SessionContext) {
     for inner in [lag_udwf(), lead_udwf(), first_value_udwf(), last_value_udwf(), nth_value_udwf()]
@@ -78,6 +80,9 @@ impl WindowUDFImpl for Navigation {
         args: PartitionEvaluatorArgs,
     ) -> Result<Box<dyn PartitionEvaluator>> {
         let ignores_nulls = self.options.ignores_nulls || args.ignore_nulls();
+        if ignores_nulls && self.inner == last_value_udwf() {
+            return Ok(Box::new(LastValid::default()));
+        }
         let evaluator = self.inner.partition_evaluator_factory(PartitionEvaluatorArgs::new(
             args.input_exprs(),
             args.input_fields(),
