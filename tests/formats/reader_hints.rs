@@ -197,7 +197,15 @@ fn no_hint_about_one_file_of_a_directory_applies_to_all() {
         std::fs::write(dir.path().join("b.csv"), "other_key,other_value\na,1\n").expect("written");
         let Outcome { table, messages } = Reading::default().run(&engine, dir.path());
         for note in messages.iter().filter(|it| !table.is_empty() && it.contains("a.csv: ")) {
-            for Reading { options, filter, file } in Reading::default().follow(note) {
+            for reading in Reading::default().follow(note) {
+                let Reading { options, filter, file } = &reading;
+                // A word for a total means the same in all files, and its filter spares other rows.
+                if note.contains("to exclude such rows from all files") {
+                    let rows = reading.run(&engine, dir.path()).table;
+                    assert!(rows.len() < table.len(), "{note}");
+                    assert_eq!(rows.last(), table.last(), "{note}");
+                    continue;
+                }
                 // A notation belongs to a column, in all files.
                 let is_notation = options.iter().any(|it| it.contains("format =>"));
                 assert!(file.is_some() || filter.contains("filename") || is_notation, "{note}");
