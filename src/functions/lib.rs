@@ -105,6 +105,7 @@ pub fn register(context: &mut SessionContext) {
     context.register_udaf(mode_histogram::histogram());
     context.register_udaf(mode_histogram::entropy());
     context.register_udaf(aggregate::mad::mad());
+    context.register_udaf(aggregate::product::function());
     context.register_udaf(aggregate::frame_quantile::function());
     context.register_udaf(distribution::distribution());
     context.register_udaf(string_agg::string_agg());

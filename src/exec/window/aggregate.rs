@@ -12,7 +12,7 @@ use swath_common::window::frames::Frames;
 use swath_common::window::two_stacks::TwoStacks;
 use swath_functions::aggregate::compensated_sum::{Statistic, Total};
 use swath_functions::aggregate::statistical::{Variance, VarianceKind};
-use swath_functions::aggregate::{avg, sum};
+use swath_functions::aggregate::{avg, product, sum};
 
 use super::kernels;
 use super::sort::{self, Chunk, KeyPart};
@@ -25,6 +25,7 @@ pub(super) enum Aggregate {
     /// `sum` of integers, decimals or durations, with its result type.
     ExactSum(DataType),
     ExactMean,
+    Product,
     Variance(VarianceKind),
     /// `min` or `max`.
     Extreme {
@@ -47,6 +48,7 @@ impl Aggregate {
             ("min" | "max", _) if sort::is_supported(argument) && argument == result => {
                 Aggregate::Extreme { is_max: name == "max" }
             }
+            (product::NAME, Float64) => Aggregate::Product,
             (_, Float64) => Aggregate::Variance(VarianceKind::from_name(name)?),
             _ => return None,
         })
@@ -72,6 +74,13 @@ impl Aggregate {
                     total.add(doubles[at]);
                 });
                 Ok(Arc::new(totals.map(|total| total.value(*statistic)).collect::<Float64Array>()))
+            }
+            (Aggregate::Product, Some(values)) => {
+                let doubles = values.as_primitive::<Float64Type>().values();
+                let products = slide(frames, values.nulls(), |product: &mut Product, at| {
+                    product.combine(&Product(Some(doubles[at])));
+                });
+                Ok(Arc::new(products.map(|product| product.0).collect::<Float64Array>()))
             }
             (Aggregate::Variance(kind), Some(values)) => {
                 let doubles = values.as_primitive::<Float64Type>().values();
@@ -138,6 +147,18 @@ impl State for Variance {
     #[inline]
     fn combine(&mut self, other: &Self) {
         self.merge(other);
+    }
+}
+
+#[derive(Clone, Copy, Default)]
+struct Product(Option<f64>);
+
+impl State for Product {
+    #[inline]
+    fn combine(&mut self, other: &Self) {
+        if let Some(factor) = other.0 {
+            self.0 = Some(self.0.unwrap_or(1.0) * factor);
+        }
     }
 }
 

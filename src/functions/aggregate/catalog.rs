@@ -276,10 +276,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Quantile, KeepsCanonicalNan]),
     function("product(x)", "Multiplies the values as DOUBLE.",
         "SELECT product(x) FROM range(1, 5) t(x)")
-        .macros(&[
-            "product(x) AS array_product(array_agg(CAST(x AS DOUBLE)) FILTER (WHERE x IS NOT \
-             NULL))",
-        ]),
+        .macros(&["product(x) AS swath_product(CAST(x AS DOUBLE))"]),
     function("quantile_cont(x, fraction)",
         "Returns an exact quantile, interpolating between adjacent values; a list of fractions \
          gives a list.",
@@ -374,6 +371,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     unlisted("swath_first_mode").properties(&[PicksItem]),
     unlisted("swath_frame_quantile"),
+    unlisted("swath_product").properties(&[OrderInsensitive]),
     unlisted("swath_quantiles").properties(&[Holistic]),
     unlisted("swath_list_head").properties(&[OrderSensitive]),
     unlisted("swath_narrow_total").properties(&[Property::HiddenInExplain]),

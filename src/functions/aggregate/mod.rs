@@ -25,6 +25,7 @@ pub(crate) mod ordered_mode;
 pub mod partial_state;
 pub(crate) mod percentile;
 pub mod percentile_external;
+pub mod product;
 pub(crate) mod quantile_cont;
 pub(crate) mod quantile_disc;
 pub mod quantiles;

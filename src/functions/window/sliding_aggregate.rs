@@ -26,10 +26,11 @@ use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::prelude::SessionContext;
 use swath_common::window::two_stacks::SlidingQueue;
 
+use crate::aggregate::product;
 use crate::bounds::frames::with_frame_checks;
 
 /// Aggregates whose states are a few numbers.
-const MERGED_FROM_STATES: [&str; 21] = [
+const MERGED_FROM_STATES: [&str; 22] = [
     "bit_xor",
     "corr",
     "covar_pop",
@@ -49,6 +50,7 @@ const MERGED_FROM_STATES: [&str; 21] = [
     "skewness",
     "stddev",
     "stddev_pop",
+    product::NAME,
     "var",
     "var_pop",
 ];
