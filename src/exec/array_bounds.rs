@@ -24,12 +24,20 @@ impl Comparison {
     pub(super) fn from_filter(filter: &Expr, schema: &Schema) -> Option<Self> {
         let Expr::BinaryExpr(BinaryExpr { left, op, right }) = filter else { return None };
         let (column, field) = schema.column_with_name(&left.try_as_col()?.name)?;
-        let (value, column_type) = (right.as_literal()?.clone(), field.data_type());
+        Comparison::new(column, field.data_type(), *op, right.as_literal()?.clone())
+    }
+
+    fn new(
+        column: usize,
+        column_type: &DataType,
+        op: Operator,
+        value: ScalarValue,
+    ) -> Option<Self> {
         let has_order = column_type.is_integer()
             || column_type.is_decimal()
             || matches!(column_type, DataType::Date32 | DataType::Timestamp(..));
         let is_usable = has_order && !value.is_null() && value.data_type() == *column_type;
-        is_usable.then_some(Comparison { column, op: *op, value })
+        is_usable.then_some(Comparison { column, op, value })
     }
 }
 
@@ -45,6 +53,12 @@ struct Entry {
 pub struct ArrayBounds(Mutex<HashMap<usize, Entry>>);
 
 impl ArrayBounds {
+    /// Whether a column of a batch is known not to have a value.
+    pub fn lacks(&self, batch: &RecordBatch, column: usize, value: &ScalarValue) -> bool {
+        Comparison::new(column, batch.column(column).data_type(), Operator::Eq, value.clone())
+            .is_some_and(|filter| self.excludes(batch, &filter))
+    }
+
     /// Whether no row of a batch can pass a filter.
     pub(super) fn excludes(&self, batch: &RecordBatch, filter: &Comparison) -> bool {
         let bounds = batch.columns().get(filter.column).and_then(|array| self.get(array));

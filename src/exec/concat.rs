@@ -8,7 +8,7 @@ use datafusion::common::Result;
 use swath_common::parallel::{map_in_parallel, split_into, split_rows};
 
 /// Like [`concat`]. Only values of a fixed width are copied in parallel.
-pub(super) fn concat_in_parallel(parts: &[&dyn Array], thread_count: usize) -> Result<ArrayRef> {
+pub(crate) fn concat_in_parallel(parts: &[&dyn Array], thread_count: usize) -> Result<ArrayRef> {
     let row_count = parts.iter().map(|part| part.len()).sum();
     let thread_count = split_rows(row_count, thread_count).len();
     let data_type = parts.first().map(|part| part.data_type());

@@ -16,6 +16,7 @@ use datafusion::physical_plan::unnest::UnnestExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use swath_plan::input_order::is_order_sensitive;
 
+use crate::byte_coalesce::ByteCoalesceExec;
 use crate::external_sort::ExternalSortExec;
 use crate::hash_aggregate::AggregatePhaseExec;
 use crate::hash_join::SharedHashJoinExec;
@@ -103,6 +104,7 @@ pub fn waits_for_all(plan: &Plan) -> bool {
 pub fn is_pipelined(plan: &Plan) -> bool {
     plan.is::<ProjectionExec>()
         || plan.is::<FilterExec>()
+        || plan.is::<ByteCoalesceExec>()
         || plan.is::<CooperativeExec>()
         || plan.is::<PropertyBarrierExec>()
         || plan.is::<LocalLimitExec>()

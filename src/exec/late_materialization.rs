@@ -6,15 +6,15 @@
 //! ```
 //!
 //! A top-N over a wide file then decodes little more than its sort and filter columns; afterwards
-//! only the pages that contain one of its rows are read. The rule is
-//! `optimizer::physical::late_materialization`.
+//! only the pages that contain one of its rows are read. Above the partial top-N of each group, every
+//! task reads the rows that it has kept. The rule is `optimizer::physical::late_materialization`.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, UInt32Array};
-use datafusion::arrow::compute::{concat_batches, take_arrays};
+use datafusion::arrow::compute::{concat_batches, take_record_batch};
 use datafusion::arrow::datatypes::{Int64Type, SchemaRef, UInt32Type};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, internal_err};
@@ -32,16 +32,17 @@ use datafusion::physical_plan::metrics::{
 };
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
-    apply_expression_roots, collect_partitioned,
+    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning,
+    PlanProperties, apply_expression_roots, collect_partitioned,
 };
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt, stream};
 use parquet::arrow::arrow_reader::RowSelection;
 use swath_common::units::format_counted;
 use swath_formats::file_bundle::{FileBundle, count_members};
 use swath_formats::file_source::FilePlan;
 
 use super::parquet_scan::{FALLBACK_FILES, SelectiveParquetSource, count_fallback_files};
+use super::spill::Batches;
 
 /// Describes how to read the output columns of the selected rows.
 #[derive(Debug)]
@@ -54,83 +55,148 @@ pub struct LateColumns {
     pub columns: Vec<Arc<dyn PhysicalExpr>>,
     /// The output schema.
     pub schema: SchemaRef,
-    /// The order of the rows, over the output columns.
-    pub order: LexOrdering,
 }
 
-/// The operator. Its input is sorted, and ends with the file index and the row number.
+/// The order of the selected rows, if they have one.
+#[derive(Debug, Clone)]
+pub struct LateOrder {
+    /// Over the input columns.
+    pub input: LexOrdering,
+    /// Over the output columns.
+    pub output: LexOrdering,
+}
+
+/// A file index and a row number.
+type RowId = (u32, u64);
+
+/// Without an order, a task reads the rows so far once it has this many.
+const ROUND_ROWS: usize = 1 << 18;
+
+/// The operator. Its input ends with the file index and the row number.
 #[derive(Debug)]
 pub struct LateMaterializationExec {
     input: Arc<dyn ExecutionPlan>,
-    /// The order of the input.
-    input_order: LexOrdering,
+    order: Option<LateOrder>,
     late: Arc<LateColumns>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl LateMaterializationExec {
-    /// Returns the columns of the rows that the input identifies, in input order.
+    /// Returns the columns of the rows that the input identifies. With an `order`, the input is
+    /// one sorted partition; without, rows are returned in the order of their files.
     pub fn new(
         input: Arc<dyn ExecutionPlan>,
-        input_order: LexOrdering,
+        order: Option<LateOrder>,
         late: Arc<LateColumns>,
     ) -> Self {
-        let orders = [late.order.clone()];
+        let orders = order.as_ref().map(|order| order.output.clone());
+        let partition_count = match order {
+            Some(_) => 1,
+            None => input.output_partitioning().partition_count(),
+        };
         let properties = PlanProperties::new(
             EquivalenceProperties::new_with_orderings(Arc::clone(&late.schema), orders),
-            Partitioning::UnknownPartitioning(1),
+            Partitioning::UnknownPartitioning(partition_count),
             EmissionType::Final,
             Boundedness::Bounded,
         );
         let (properties, metrics) = (Arc::new(properties), ExecutionPlanMetricsSet::new());
-        LateMaterializationExec { input, input_order, late, properties, metrics }
+        LateMaterializationExec { input, order, late, properties, metrics }
     }
 }
 
-impl LateColumns {
-    /// Reads the output columns of the rows that are identified by file index and row number.
-    async fn read(
-        &self,
-        selected: &RecordBatch,
-        fallbacks: &Count,
-        context: Arc<TaskContext>,
-    ) -> Result<RecordBatch> {
-        let rows = row_ids(selected)?;
-        if rows.is_empty() {
-            return Ok(RecordBatch::new_empty(Arc::clone(&self.schema)));
+/// One execution of the second scan.
+#[derive(Clone)]
+struct Fetcher {
+    late: Arc<LateColumns>,
+    fallbacks: Count,
+    context: Arc<TaskContext>,
+}
+
+impl Fetcher {
+    /// The output for all rows of the input, in their order.
+    async fn read_in_order(self, input: SendableRecordBatchStream) -> Result<RecordBatch> {
+        let mut rows = Vec::new();
+        for batch in input.try_collect::<Vec<_>>().await? {
+            rows.extend(row_ids(&batch)?);
         }
-        let mut by_file: HashMap<u32, Vec<u64>> = HashMap::new();
-        for (file, row) in &rows {
+        if rows.is_empty() {
+            return Ok(RecordBatch::new_empty(Arc::clone(&self.late.schema)));
+        }
+        let scan = self.plan_scan(&rows, self.context.session_config().target_partitions())?;
+        let schema = scan.schema();
+        let found = collect_partitioned(scan, Arc::clone(&self.context)).await?;
+        let found = concat_batches(&schema, found.iter().flatten())?;
+        let at: HashMap<RowId, u32> = row_ids(&found)?.into_iter().zip(0..).collect();
+        let order = rows.iter().map(|row_id| at.get(row_id).copied()).collect::<Option<Vec<u32>>>();
+        let Some(order) = order else { return missing_row() };
+        Ok(take_record_batch(&self.late.project(&found)?, &UInt32Array::from(order))?)
+    }
+
+    /// The output for all rows of the input, which are read in rounds.
+    fn read_in_rounds(self, input: SendableRecordBatchStream) -> Batches {
+        let rounds = stream::try_unfold(input.fuse(), |mut input| async move {
+            let mut rows = Vec::new();
+            while rows.len() < ROUND_ROWS
+                && let Some(batch) = input.try_next().await?
+            {
+                rows.extend(row_ids(&batch)?);
+            }
+            Ok((!rows.is_empty()).then_some((rows, input)))
+        });
+        rounds.map(move |rows: Result<Vec<RowId>>| self.read_round(&rows?)).try_flatten().boxed()
+    }
+
+    fn read_round(&self, rows: &[RowId]) -> Result<Batches> {
+        let found = self.plan_scan(rows, 1)?.execute(0, Arc::clone(&self.context))?;
+        let start = (found, rows.len(), Arc::clone(&self.late));
+        let batches = stream::try_unfold(start, |(mut found, missing_count, late)| async move {
+            match found.try_next().await? {
+                Some(batch) => {
+                    let missing_count = missing_count.wrapping_sub(batch.num_rows());
+                    Ok(Some((late.project(&batch)?, (found, missing_count, late))))
+                }
+                None if missing_count == 0 => Ok(None),
+                None => missing_row(),
+            }
+        });
+        Ok(batches.boxed())
+    }
+
+    /// A scan of only these rows, of which there is at least one.
+    fn plan_scan(&self, rows: &[RowId], task_count: usize) -> Result<Arc<dyn ExecutionPlan>> {
+        let mut by_file: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
+        for (file, row) in rows {
             by_file.entry(*file).or_default().push(*row);
         }
-        let mut groups = vec![Vec::new(); context.session_config().target_partitions().max(1)];
-        let group_count = groups.len();
+        let group_count = task_count.clamp(1, by_file.len());
+        let mut groups = vec![Vec::new(); group_count];
         for (nth, (file, rows)) in by_file.into_iter().enumerate() {
-            groups[nth % group_count].push(self.select_rows(file, rows)?);
+            groups[nth % group_count].push(self.late.select_rows(file, rows)?);
         }
-        let groups = groups.into_iter().filter(|files| !files.is_empty()).map(FileGroup::new);
-        let scan = FileScanConfigBuilder::from(self.scan.clone())
-            .with_file_groups(groups.collect())
+        let scan = FileScanConfigBuilder::from(self.late.scan.clone())
+            .with_file_groups(groups.into_iter().map(FileGroup::new).collect())
             .build();
         let scan = match SelectiveParquetSource::new(&scan)? {
             Some(source) => source.into_config(&scan).build(),
             None => scan,
         };
-        fallbacks.add(count_fallback_files(&scan));
-        let scan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(scan);
-        let schema = scan.schema();
-        let found = collect_partitioned(scan, context).await?;
-        let found = concat_batches(&schema, found.iter().flatten())?;
-        let at: HashMap<(u32, u64), u32> = row_ids(&found)?.into_iter().zip(0..).collect();
-        let order = rows.iter().map(|row_id| at.get(row_id).copied()).collect::<Option<Vec<u32>>>();
-        let Some(order) = order else {
-            return internal_err!("late materialization could not read a selected row");
-        };
+        self.fallbacks.add(count_fallback_files(&scan));
+        Ok(DataSourceExec::from_data_source(scan))
+    }
+}
+
+fn missing_row<T>() -> Result<T> {
+    internal_err!("late materialization could not read a selected row")
+}
+
+impl LateColumns {
+    /// The output columns for rows of the scan.
+    fn project(&self, found: &RecordBatch) -> Result<RecordBatch> {
         let evaluate =
-            |column: &Arc<dyn PhysicalExpr>| column.evaluate(&found)?.into_array(found.num_rows());
+            |column: &Arc<dyn PhysicalExpr>| column.evaluate(found)?.into_array(found.num_rows());
         let columns = self.columns.iter().map(evaluate).collect::<Result<Vec<ArrayRef>>>()?;
-        let columns = take_arrays(&columns, &UInt32Array::from(order), None)?;
         Ok(RecordBatch::try_new(Arc::clone(&self.schema), columns)?)
     }
 
@@ -177,7 +243,7 @@ impl LateColumns {
 }
 
 /// The file index and row number of each row of a batch, from its last two columns.
-fn row_ids(batch: &RecordBatch) -> Result<Vec<(u32, u64)>> {
+fn row_ids(batch: &RecordBatch) -> Result<Vec<RowId>> {
     let [.., files, rows] = batch.columns() else {
         return internal_err!("the file index and row number columns are missing");
     };
@@ -218,15 +284,18 @@ impl ExecutionPlan for LateMaterializationExec {
     }
 
     fn required_input_distribution(&self) -> Vec<Distribution> {
-        vec![Distribution::SinglePartition]
+        vec![match self.order {
+            Some(_) => Distribution::SinglePartition,
+            None => Distribution::UnspecifiedDistribution,
+        }]
     }
 
     fn required_input_ordering(&self) -> Vec<Option<OrderingRequirements>> {
-        vec![Some(self.input_order.clone().into())]
+        vec![self.order.as_ref().map(|order| order.input.clone().into())]
     }
 
     fn maintains_input_order(&self) -> Vec<bool> {
-        vec![true]
+        vec![self.order.is_some()]
     }
 
     fn benefits_from_input_partitioning(&self) -> Vec<bool> {
@@ -247,8 +316,11 @@ impl ExecutionPlan for LateMaterializationExec {
         let Some(input) = children.pop() else {
             return internal_err!("LateMaterializationExec requires one input");
         };
-        let (order, late) = (self.input_order.clone(), Arc::clone(&self.late));
-        Ok(Arc::new(LateMaterializationExec::new(input, order, late)))
+        Ok(Arc::new(LateMaterializationExec::new(
+            input,
+            self.order.clone(),
+            Arc::clone(&self.late),
+        )))
     }
 
     fn execute(
@@ -259,16 +331,12 @@ impl ExecutionPlan for LateMaterializationExec {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let fallbacks = MetricBuilder::new(&self.metrics).counter(FALLBACK_FILES, partition);
         let input = self.input.execute(partition, Arc::clone(&context))?;
-        let late = Arc::clone(&self.late);
-        let rows = async move {
-            let schema = input.schema();
-            let selected: Vec<RecordBatch> = input.try_collect().await?;
-            let selected = concat_batches(&schema, &selected)?;
-            let rows = late.read(&selected, &fallbacks, context).await?;
-            metrics.record_output(rows.num_rows());
-            Ok(rows)
+        let fetcher = Fetcher { late: Arc::clone(&self.late), fallbacks, context };
+        let rows = match self.order {
+            Some(_) => stream::once(fetcher.read_in_order(input)).boxed(),
+            None => fetcher.read_in_rounds(input),
         };
-        let rows = futures::stream::once(rows);
+        let rows = rows.inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)))
     }
 

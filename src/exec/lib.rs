@@ -31,6 +31,8 @@ macro_rules! as_wrapped {
 
 pub mod aggregate_cache;
 pub mod array_bounds;
+mod build_dictionaries;
+pub mod byte_coalesce;
 mod concat;
 mod counting_sort;
 mod cross_join;

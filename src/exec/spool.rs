@@ -165,7 +165,8 @@ impl Spool {
         (0..self.parts.len()).map(move |idx| self.read(idx))
     }
 
-    fn read(&self, idx: usize) -> Result<RecordBatch> {
+    /// The batch that was added at this position, without row IDs.
+    pub fn read(&self, idx: usize) -> Result<RecordBatch> {
         match self.parts[idx].clone() {
             Part::InMemory(batch) => Ok(batch),
             Part::OnDisk(rows) => {

@@ -161,6 +161,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         random::random(),
         random::seeded_random(),
         datetime::age(),
+        datetime::complete_months(),
         datetime::at_time_zone(),
         datetime::checked_format(),
         datetime::date_bin(),

@@ -31,7 +31,9 @@ use super::logical::{
     shared_quantiles, window_filters,
 };
 use super::physical::row_order::{self, Scope};
-use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
+use super::physical::{
+    divide_row_groups, hash_window, long_rows, nested_pruning, parquet_scan, range_join,
+};
 use super::synthetic_scan::ScanId;
 use super::tree::replace_operators;
 use super::workarounds::{
@@ -60,7 +62,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 8] = [
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only
 /// DataFusion's.
-const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
+const OPERATOR_PASSES: [(&str, OperatorPass); 10] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
     ("loop_join", |plan, _| {
@@ -81,6 +83,7 @@ const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
         _ => replace_operators(plan, hash_aggregate::replacement),
     }),
     ("external_sort", |plan, _| replace_operators(plan, external_sort::replacement)),
+    ("long_rows", |plan, _| long_rows::coalesce_by_bytes(plan)),
 ];
 
 /// What a plan is optimized for.

@@ -55,7 +55,7 @@ SHAPES = {
     "top_counts": Shape("SELECT k, «|sum(i),» count(«*|nullif(i % 7, 0)») AS n FROM (SELECT i, (CASE WHEN i % «3|40» = 0 THEN nullif(i % 1000 * (i % 13), 0) ELSE i END)«|::VARCHAR» AS k FROM range(600000) r(i)) GROUP BY k ORDER BY n DESC, k LIMIT «1|10|300» «|OFFSET 20»", setting="small-batches"),
     "shared_head": Shape("WITH c AS (SELECT store, sum(id) AS s FROM (SELECT * FROM $sales $first(70)) GROUP BY store) SELECT a.store, b.s FROM c a JOIN c b ON a.s = b.s AND a.store = b.store", size=LARGE, setting="csv"),
     "first_floats": Shape("SELECT DISTINCT odd FROM $sales ORDER BY odd «|DESC» LIMIT «1|3»"),
-    "few_keys": Shape("SELECT count(*), sum(i.qty), min(i.code) FROM (SELECT * FROM $items WHERE item < «20|90») i «SEMI|ANTI|LEFT» JOIN $sales s ON i.item = s.«id|cust» «|AND i.store = s.store|AND i.qty < s.qty»", size=LARGE, setting="cluster"),
+    "few_keys": Shape("SELECT count(*), sum(i.qty), min(i.code) FROM (SELECT * REPLACE (item::BIGINT AS item) FROM $items WHERE item < «20|90») i «SEMI|ANTI|LEFT» JOIN $sales s ON i.item = s.«id|cust» «|AND i.store = s.store|AND i.qty < s.qty»", size=LARGE, setting="cluster"),
     "constant_branch": Shape("SELECT 1 UNION ALL SELECT store FROM $customers, (SELECT count(*) AS n FROM $items WHERE qty > 0) WHERE n «<|>» store", size=LARGE, setting="cluster"),
     # Calendars and time zones
     "distribution": Shape("SELECT id, ntile(«3|100») OVER (ORDER BY qty, id), «percent_rank|cume_dist»() OVER (ORDER BY «qty|odd DESC|tag NULLS FIRST, day») FROM $sales", size=SMALL, setting="spill"),
@@ -80,6 +80,7 @@ SHAPES = {
     "odd_in": Shape("SELECT count(*) FROM $sales WHERE odd «|NOT» IN (SELECT DISTINCT odd FROM $items «|WHERE odd IS NOT NULL»)", size=LARGE, setting="spill"),
     "zoned_in": Shape("SELECT count(*) FROM $events e WHERE «|NOT» EXISTS (SELECT 1 FROM $customers c WHERE c.moment = e.moment)", size=LARGE, setting="spill"),
     "zero_order": Shape(f"SELECT store, first(id ORDER BY x, id), last(id ORDER BY x DESC, id), list(id ORDER BY x, id)[3] FROM (SELECT store, id, {ZERO} AS x FROM $sales) GROUP BY store"),
+    "zero_bounds": Shape("SELECT id FROM $sales WHERE odd «>|<» '-0.0'::DOUBLE AND odd «>=|<=» 0::DOUBLE"),
     "nan_pruning": Shape("SELECT id FROM $sales WHERE «odd|weight»::DOUBLE «<|<=|=» «-30|0»::DOUBLE"),
     # Types and functions
     "string_literals": Shape("SELECT cust, coalesce(«due|day|clock», '1900-01-01'), «coalesce(zip, '00000')|greatest(zip, '00500')|nullif(zip, '00041')» FROM $customers"),
@@ -137,6 +138,7 @@ SHAPES = {
     "wide_top_n": Shape("SELECT * FROM $sales s «|WHERE qty > 0» ORDER BY «price|odd DESC|code|day DESC NULLS FIRST», id LIMIT «1|20|256»", size=LARGE),
     "long_top_n": Shape("SELECT id, code FROM $sales ORDER BY «qty|odd DESC|day NULLS FIRST», id LIMIT «500|3000»", size=SMALL, setting="spill"),
     "group_top_n": Shape("SELECT id FROM $sales QUALIFY «row_number|rank»() OVER (PARTITION BY «store|code» ORDER BY «price|odd DESC», id) <= «1|3»", size=SMALL),
+    "wide_group_top_n": Shape("SELECT * FROM $sales «|WHERE qty > 0» QUALIFY «row_number|rank»() OVER (PARTITION BY «store|store, qty» ORDER BY «price|odd DESC|day», id) <= «1|3»", size=LARGE),
     "string_window": Shape("SELECT id, code, «lag|lead»(tag) OVER (ORDER BY id) FROM $events", size=SMALL),
     "constant_partition": Shape("SELECT id, «lag(id)|sum(qty)|rank()» OVER (PARTITION BY store ORDER BY id) FROM $sales WHERE store = «1|2»", setting="cluster"),
     "sorted_union": Shape("SELECT u.item, i.tag FROM (SELECT item FROM $sales UNION SELECT item FROM $returns) u LEFT JOIN $items i ON u.item = i.item UNION ALL SELECT qty, tag FROM $stores ORDER BY 1, 2", setting="cluster"),

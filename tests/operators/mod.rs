@@ -2,6 +2,7 @@
 
 mod aggregate_spill;
 mod join_spill;
+mod long_values;
 mod many_threads;
 mod nested_scans;
 mod range_joins;

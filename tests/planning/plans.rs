@@ -320,6 +320,21 @@ const TOP_N_QUERIES: &[&str] = &[
     "SELECT text, id FROM wide WHERE k = 1 ORDER BY id LIMIT 5",
 ];
 
+/// The top rows of each group, and whether they are few enough to be read late.
+const GROUP_TOP_N_QUERIES: &[(&str, bool)] = &[
+    ("SELECT DISTINCT ON (b) * FROM wide ORDER BY b, id DESC", true),
+    (
+        "SELECT upper(text), id FROM wide WHERE a > 3 QUALIFY row_number() OVER (PARTITION BY b, k ORDER BY x, id) <= 2 ORDER BY id",
+        true,
+    ),
+    (
+        "SELECT id, text FROM wide QUALIFY rank() OVER (PARTITION BY b ORDER BY k) = 1 ORDER BY id",
+        true,
+    ),
+    ("SELECT DISTINCT ON (id) * FROM wide ORDER BY id, x", false),
+    ("SELECT DISTINCT ON (b) b, x FROM wide ORDER BY b, id", false),
+];
+
 /// A top-N over wide files returns the same rows in the same order with late materialization.
 #[test]
 fn top_n_columns_are_materialized_late() {
@@ -344,15 +359,18 @@ fn top_n_columns_are_materialized_late() {
                 session.register(table, &directory).expect("registered");
             }
         }
-        let mut late_count = 0;
-        for sql in TOP_N_QUERIES {
+        let is_late = |sql: &str| {
             let answer = |session: &Session, sql: &str| {
                 rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
             };
             assert_eq!(answer(&tuned, sql), answer(&plain, sql), "{sql}");
             let plan = answer(&tuned, &format!("EXPLAIN {sql}")).concat().concat();
-            late_count += usize::from(plan.contains("Late materialization"));
+            plan.contains("Late materialization")
+        };
+        for (sql, expected) in GROUP_TOP_N_QUERIES {
+            assert_eq!(is_late(sql), *expected, "{sql}");
         }
+        let late_count = TOP_N_QUERIES.iter().filter(|sql| is_late(sql)).count();
         // It does not apply if the sort key is a string that makes up most of the row, above a
         // join, or if all files are pruned.
         assert_eq!(late_count, 7);

@@ -11,6 +11,7 @@ use datafusion::catalog::TableProvider;
 use futures::TryStreamExt;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::parallel::{map_in_parallel, split_rows, thread_count};
 use swath_common::row_edits::{ColumnEdits, RowEdits};
 use swath_common::string_view::release_unused_buffers;
 use swath_exec::spool::Spool;
@@ -57,8 +58,12 @@ impl EditedBatches {
     /// Removes and returns the batches that have rows.
     pub(crate) fn take(&mut self) -> Result<Vec<RecordBatch>> {
         let EditedBatches { mut batches, is_kept } = std::mem::take(self);
-        for (idx, is_kept) in is_kept {
-            batches[idx] = filter_record_batch(&batches[idx], &is_kept.into())?;
+        let thread_count = split_rows(is_kept.values().map(Vec::len).sum(), thread_count()).len();
+        let filtered = map_in_parallel(Vec::from_iter(is_kept), thread_count, |(idx, is_kept)| {
+            (idx, filter_record_batch(&batches[idx], &is_kept.into()))
+        });
+        for (idx, batch) in filtered {
+            batches[idx] = batch?;
         }
         batches.retain(|batch| batch.num_rows() > 0);
         Ok(batches)

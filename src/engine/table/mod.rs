@@ -7,6 +7,7 @@ pub(super) mod alter;
 pub(super) mod change;
 pub(super) mod context;
 pub(super) mod create;
+mod few_keys;
 pub(super) mod files;
 pub(super) mod memory;
 mod memory_writer;

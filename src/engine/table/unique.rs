@@ -1,9 +1,11 @@
-//! PRIMARY KEY and UNIQUE. There is no index: a query that can spill looks for a repeated key.
+//! PRIMARY KEY and UNIQUE. There is no index: a query that can spill looks for a repeated key, unless
+//! [`few_keys`] shows that there is none.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
+use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::catalog::TableProvider;
@@ -15,11 +17,12 @@ use datafusion::logical_expr::{
 };
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::row_edits::ROW_ID;
-use swath_exec::spool::SpoolWriter;
+use swath_exec::spool::{Spool, SpoolWriter};
 use swath_sql::binder::definition::Definition;
 use swath_sql::binder::identifiers::is_same_name;
 
 use super::context::Context;
+use super::few_keys;
 use super::validator::conform;
 use crate::runtime::added_keys::NewKeys;
 
@@ -93,8 +96,18 @@ impl KeyCheck {
         if added.batch_lens().next().is_none() {
             return Ok(());
         }
+        let few_rows = self.few_rows(&added)?;
         let added: Arc<dyn TableProvider> = Arc::new(added);
         for key in &self.new.keys {
+            if let (Some(rows), OldRows::All(table)) = (&few_rows, &old) {
+                let columns =
+                    key.columns.iter().filter_map(|it| self.new.spooled.binary_search(it).ok());
+                let keys = rows.project(&Vec::from_iter(columns))?;
+                let bounds = &context.catalog().default_schema().bounds;
+                if few_keys::are_all_new(&keys, table, bounds).await? {
+                    continue;
+                }
+            }
             let found = context.query(&self.select_duplicate(&key.columns, &added, &old)?).await?;
             if let Some(batch) = found.iter().find(|batch| batch.num_rows() > 0) {
                 let values = format_row(&batch.columns()[..key.columns.len()], 0);
@@ -109,6 +122,16 @@ impl KeyCheck {
             deferred.lock().push(self.new);
         }
         Ok(())
+    }
+
+    /// The added rows, if they are few.
+    fn few_rows(&self, added: &Spool) -> Result<Option<RecordBatch>> {
+        if added.batch_lens().sum::<usize>() > few_keys::NEW_ROWS_MAX {
+            return Ok(None);
+        }
+        let schema = Arc::new(self.new.schema.project(&self.new.spooled)?);
+        let batches = added.clone().into_batches().collect::<Result<Vec<_>, _>>()?;
+        Ok(Some(concat_batches(&schema, &batches)?))
     }
 
     /// The query for one key without NULL that several rows have.

@@ -33,6 +33,7 @@ use super::columns::{
 use super::expr::{Precedence, Sql, conjunction, list, order, print, print_all};
 use super::{call, scan};
 use crate::aggregate_cache::AggregateCacheExec;
+use crate::byte_coalesce::ByteCoalesceExec;
 use crate::external_sort::{ExternalSortExec, SortedMergeExec};
 use crate::hash_aggregate::HashAggregateExec;
 use crate::hash_join::SharedHashJoinExec;
@@ -304,6 +305,7 @@ fn is_fallback(plan: &Plan) -> bool {
 /// Skips the wrapper operators that pass their rows through unchanged.
 pub(super) fn skip_wrappers(plan: &Plan) -> &Plan {
     let is_wrapper = plan.is::<PropertyBarrierExec>()
+        || plan.is::<ByteCoalesceExec>()
         || plan.is::<CooperativeExec>()
         || plan.is::<MorselExec>() && MorselExec::batch_input(plan).is_none();
     match plan.children()[..] {

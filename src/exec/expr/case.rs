@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray};
+use datafusion::arrow::array::{
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, StringViewArray,
+};
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, Decimal128Type, Float64Type, Int32Type, Int64Type, Schema,
@@ -17,6 +19,7 @@ use swath_common::string_view::overlay_strings;
 
 use super::conjunction::{Cost, cost};
 use super::kernel::Kernel;
+use super::labels::Labels;
 use crate::Expr;
 
 /// With more branches, it pays that each sees only the rows that are left.
@@ -25,16 +28,21 @@ const BRANCHES_MAX: usize = 6;
 /// The kernel for an expression, if there is one.
 pub(super) fn find_kernel(expr: &Expr, data_type: &DataType, schema: &Schema) -> Option<Kernel> {
     let case = expr.downcast_ref::<CaseExpr>().filter(|case| case.expr().is_none())?;
+    if case.when_then_expr().len() > BRANCHES_MAX
+        || expr.children().iter().any(|operand| cost(operand, schema) > Cost::List)
+    {
+        return None;
+    }
+    if let Some(kernel) = label_kernel(case, data_type) {
+        return Some(kernel);
+    }
     // DataFusion has kernels of its own for these.
     let is_simple = match (case.when_then_expr(), case.else_expr()) {
         ([_], None) => true,
         ([(_, value)], Some(other)) => value.is::<Literal>() && other.is::<Literal>(),
         _ => false,
     };
-    if is_simple
-        || case.when_then_expr().len() > BRANCHES_MAX
-        || expr.children().iter().any(|operand| cost(operand, schema) > Cost::List)
-    {
+    if is_simple {
         return None;
     }
     let select: fn(&Branches) -> Option<ArrayRef> = match data_type {
@@ -50,6 +58,41 @@ pub(super) fn find_kernel(expr: &Expr, data_type: &DataType, schema: &Schema) ->
     Some(Box::new(move |operands: &[ColumnarValue]| select(&Branches::new(operands, &data_type)?)))
 }
 
+/// The kernel for a CASE whose values are all constant strings.
+fn label_kernel(case: &CaseExpr, data_type: &DataType) -> Option<Kernel> {
+    let label = |value: &'_ Expr| -> Option<Option<String>> {
+        Some(value.downcast_ref::<Literal>()?.value().try_as_str()?.map(str::to_string))
+    };
+    let others = case.else_expr().map_or(Some(None), label);
+    let labels = case.when_then_expr().iter().map(|(_, value)| label(value)).chain([others]);
+    let labels = Labels::new(Arc::new(labels.collect::<Option<StringViewArray>>()?), data_type)?;
+    let branch_count = case.when_then_expr().len();
+    Some(Box::new(move |operands: &[ColumnarValue]| {
+        let row_count = count_rows(operands)?;
+        let mut positions = vec![branch_count as u32; row_count];
+        for branch in (0..branch_count).rev() {
+            let rows = true_rows(&operands[2 * branch], row_count)?;
+            overwrite(&mut positions, &rows, &[branch as u32], |position| position);
+        }
+        labels.take(positions)
+    }))
+}
+
+/// `None` if all operands are constants.
+fn count_rows(operands: &[ColumnarValue]) -> Option<usize> {
+    operands.iter().find_map(|operand| match operand {
+        ColumnarValue::Array(array) => Some(array.len()),
+        ColumnarValue::Scalar(_) => None,
+    })
+}
+
+fn true_rows(condition: &ColumnarValue, row_count: usize) -> Option<BooleanBuffer> {
+    let condition = condition.to_array(row_count).ok()?;
+    let condition = condition.as_boolean_opt()?;
+    let (holds, nulls) = (condition.values(), condition.nulls());
+    Some(nulls.map_or_else(|| holds.clone(), |it| holds & it.inner()))
+}
+
 /// The branches from the last to the first, starting with ELSE.
 struct Branches {
     data_type: DataType,
@@ -60,18 +103,10 @@ struct Branches {
 
 impl Branches {
     fn new(operands: &[ColumnarValue], data_type: &DataType) -> Option<Self> {
-        let row_count = operands.iter().find_map(|operand| match operand {
-            ColumnarValue::Array(array) => Some(array.len()),
-            ColumnarValue::Scalar(_) => None,
-        })?;
+        let row_count = count_rows(operands)?;
         let branch = |operands: &[ColumnarValue]| {
             let (rows, values) = match operands {
-                [condition, values] => {
-                    let condition = condition.to_array(row_count).ok()?;
-                    let condition = condition.as_boolean_opt()?;
-                    let (holds, nulls) = (condition.values(), condition.nulls());
-                    (nulls.map_or_else(|| holds.clone(), |it| holds & it.inner()), values)
-                }
+                [condition, values] => (true_rows(condition, row_count)?, values),
                 _ => (BooleanBuffer::new_set(row_count), operands.first()?),
             };
             let values = match values {

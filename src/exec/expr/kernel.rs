@@ -313,6 +313,53 @@ mod tests {
     }
 
     #[test]
+    fn the_kernel_of_labels_runs_and_agrees_with_the_original() {
+        let numbers: ArrayRef =
+            Arc::new(Int64Array::from_iter((0..200).map(|n| (n % 7 > 0).then_some(n))));
+        for string in [ScalarValue::Utf8, ScalarValue::Utf8View] {
+            let label = |text: Option<&str>| Box::new(logical::lit(string(text.map(String::from))));
+            let below = |bound: i64| Box::new(col("x").lt(logical::lit(bound)));
+            for other in [None, Some(label(None)), Some(label(Some("more than twelve bytes")))] {
+                let branches = vec![
+                    (below(9), label(Some(""))),
+                    (below(50), label(None)),
+                    (below(99), label(Some("b"))),
+                ];
+                assert!(compare(
+                    &logical::Expr::Case(logical::Case::new(None, branches, other)),
+                    &numbers
+                ));
+            }
+        }
+    }
+
+    #[test]
+    fn calendar_kernels_run_and_agree_with_the_original() {
+        let mut context = SessionContext::new();
+        swath_functions::register(&mut context);
+        let function = |name: &str| Arc::clone(&context.state().scalar_functions()[name]);
+        let micros: Int64Array =
+            (-2_000..2_000_i64).map(|step| Some(step * 987_654_321_987)).chain([None]).collect();
+        for zone in [None, Some("America/New_York")] {
+            let time = |micros| ScalarValue::TimestampMicrosecond(micros, zone.map(Arc::from));
+            let times = cast(&micros, &time(None).data_type()).expect("times");
+            for (format, runs) in [("%A", true), ("%B", true), ("%b", false)] {
+                let name = function("to_char").call(vec![col("x"), logical::lit(format)]);
+                assert_eq!(compare(&name, &times), runs, "{format}");
+            }
+            // The first days of January and of March 2000, and the day after that.
+            for (day, runs) in [(10_957, true), (11_017, true), (11_018, false)] {
+                for months in [1, 3, 7, 120] {
+                    let width = logical::lit(ScalarValue::new_interval_mdn(months, 0, 0));
+                    let origin = logical::lit(time(Some(day * 86_400_000_000)));
+                    let bin = function("date_bin").call(vec![width, col("x"), origin]);
+                    assert_eq!(compare(&bin, &times), runs, "{months} months from {day}");
+                }
+            }
+        }
+    }
+
+    #[test]
     fn subscript_kernels_run_and_agree_with_the_original() {
         use datafusion::arrow::array::{Int64Builder, ListArray, MapBuilder, StringBuilder};
         use datafusion::functions::core::get_field;

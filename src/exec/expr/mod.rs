@@ -9,6 +9,7 @@ mod decimal;
 pub mod field_usage;
 mod greatest_least;
 mod kernel;
+mod labels;
 pub(crate) mod memoize;
 mod strings;
 mod subscript;

@@ -1,5 +1,5 @@
-//! Kernels for dates and timestamps: `date_part`, `date_trunc`, `date_bin`, casts to DATE, and
-//! adding and multiplying intervals.
+//! Kernels for dates and timestamps: `date_part`, `date_trunc`, `date_bin`, the names of days and
+//! months, casts to DATE, and adding and multiplying intervals.
 //!
 //! Arrow and DataFusion build a chrono value from each row. These kernels make a few passes of
 //! integer arithmetic instead: to seconds, to local time, to days, and through the calendar.
@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array, IntervalMonthDayNanoArray,
+    StringViewArray,
 };
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
@@ -31,6 +32,7 @@ use swath_functions::datetime::ADD_ZONED_INTERVAL;
 use swath_functions::operators::INTERVAL_TIMES;
 
 use super::kernel::{Kernel, map_values, try_map_values, unary_kernel};
+use super::labels::Labels;
 use crate::Expr;
 
 /// The seconds that the kernels accept: about the years 1020 to 10,200.
@@ -38,6 +40,7 @@ const SECONDS: Range<i64> = -30_000_000_000..260_000_000_000;
 /// The longest intervals that keep every accepted time within the calendar.
 const MONTHS_MAX: u32 = 6_000;
 const DAYS_MAX: u32 = 150_000;
+const NANOS_PER_DAY: i64 = SECONDS_PER_DAY * 1_000_000_000;
 
 /// Multiplies a constant interval by whole numbers, as `to_days` and its kin do.
 fn multiply_interval(operands: &[ColumnarValue]) -> Option<ArrayRef> {
@@ -66,8 +69,11 @@ fn multiply_interval(operands: &[ColumnarValue]) -> Option<ArrayRef> {
 /// The kernel for an expression of the type `result`, if there is one.
 pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Kernel> {
     use DataType::{Date32, Int32, Interval, Timestamp};
-    if expr.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.name() == INTERVAL_TIMES) {
-        return Some(Box::new(multiply_interval));
+    let function = expr.downcast_ref::<ScalarFunctionExpr>().map(ScalarFunctionExpr::name);
+    match function {
+        Some(INTERVAL_TIMES) => return Some(Box::new(multiply_interval)),
+        Some("to_char") => return name_kernel(&expr.children(), result),
+        _ => {}
     }
     if !matches!(result, Date32 | Int32 | Timestamp(..)) {
         return None;
@@ -92,7 +98,6 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
             _ => None,
         };
     }
-    let function = expr.downcast_ref::<ScalarFunctionExpr>().map(ScalarFunctionExpr::name);
     if expr.is::<CastExpr>() || function == Some(CAST) {
         return (*result == Date32 && matches!(type_of(0)?, Timestamp(..))).then(|| {
             unary_kernel(0, |times| {
@@ -113,23 +118,43 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
     }
 }
 
-/// `date_bin` with a constant origin and a constant width without months.
+/// `dayname` and `monthname`, whose results have dictionary codes.
+fn name_kernel(operands: &[&Expr], result: &DataType) -> Option<Kernel> {
+    const DAYS: &str = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday";
+    const MONTHS: &str =
+        "January February March April May June July August September October November December";
+    let [_, format] = operands else { return None };
+    let (names, position): (_, fn(i32) -> u32) =
+        match format.downcast_ref::<Literal>()?.value().try_as_str()?? {
+            "%A" => (DAYS, weekday),
+            "%B" => (MONTHS, |day| civil_from_days(day).1 - 1),
+            _ => return None,
+        };
+    let names = names.split(' ').map(Some).chain([None]).collect::<StringViewArray>();
+    let null = names.len() as u32 - 1;
+    let labels = Labels::new(Arc::new(names), result)?;
+    Some(Box::new(move |operands: &[ColumnarValue]| {
+        let [ColumnarValue::Array(times), _] = operands else { return None };
+        let mut codes = map_values(&local_days(times)?, position);
+        if let Some(nulls) = times.nulls() {
+            (!nulls.inner()).set_indices().for_each(|row| codes[row] = null);
+        }
+        labels.take(codes)
+    }))
+}
+
+/// `date_bin` with a constant origin and a constant width.
 fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
     /// From this width on, a quotient has at most 50 bits, so its estimate is off by one at most.
     const WIDTH_MIN: i64 = 1 << 13;
     let literal = |idx: usize| Some(operands.get(idx)?.downcast_ref::<Literal>()?.value());
-    let (
-        &ScalarValue::IntervalMonthDayNano(Some(IntervalMonthDayNano {
-            months: 0,
-            days,
-            nanoseconds,
-        })),
-        DataType::Timestamp(unit, _),
-    ) = (literal(0)?, &result)
+    let (&ScalarValue::IntervalMonthDayNano(Some(interval)), DataType::Timestamp(unit, _)) =
+        (literal(0)?, &result)
     else {
         return None;
     };
-    let width = i64::from(days).checked_mul(86_400_000_000_000)?.checked_add(nanoseconds)?;
+    let width = i64::from(interval.days).checked_mul(NANOS_PER_DAY)?;
+    let width = width.checked_add(interval.nanoseconds)?;
     let origin = match operands.len() {
         2 => 0,
         _ => match *literal(2)? {
@@ -138,6 +163,11 @@ fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
             _ => return None,
         },
     };
+    match (interval.months, interval.days, interval.nanoseconds) {
+        (0, ..) => {}
+        (months, 0, 0) => return month_bin_kernel(months, origin, result),
+        _ => return None,
+    }
     let tick = 1_000_000_000 / ticks_per_second(*unit);
     let in_ticks = |nanos: i64| (nanos % tick == 0).then_some(nanos / tick);
     let (width, origin) = (in_ticks(width)?, in_ticks(origin)?);
@@ -155,6 +185,29 @@ fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
     Some(unary_kernel(1, move |times| {
         let ticks = cast(times, &DataType::Int64).ok()?;
         let starts = try_map_values(ticks.as_primitive::<Int64Type>().values(), start_of)?;
+        cast(&Int64Array::new(starts.into(), times.nulls().cloned()), &result).ok()
+    }))
+}
+
+/// Bins of `width` months, if their origin in nanoseconds is the start of a month. They are in UTC.
+fn month_bin_kernel(width: i32, origin: i64, result: DataType) -> Option<Kernel> {
+    let DataType::Timestamp(unit, _) = result else { return None };
+    let width = u32::try_from(width).ok().filter(|width| *width <= MONTHS_MAX)?;
+    let (year, month, day) = civil_from_days(origin.div_euclid(NANOS_PER_DAY) as i32);
+    if day != 1 || origin % NANOS_PER_DAY != 0 {
+        return None;
+    }
+    // Added to the months since the year 0, it makes those at which bins start multiples of `width`.
+    let shift = width - (year * 12 + month - 1) % width;
+    let start_of = move |time: i64| {
+        let (year, month, _) = civil_from_days(day_of(time));
+        let months = year * 12 + month - 1;
+        let first = months - (months + shift) % width;
+        midnight_of(days_from_civil(first / 12, first % 12 + 1, 1))
+            .checked_mul(ticks_per_second(unit))
+    };
+    Some(unary_kernel(1, move |times| {
+        let starts = try_map_values(&Times::new(times)?.seconds, start_of)?;
         cast(&Int64Array::new(starts.into(), times.nulls().cloned()), &result).ok()
     }))
 }

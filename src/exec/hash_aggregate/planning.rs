@@ -154,7 +154,7 @@ fn has_no_order_or_limit(aggregate: &AggregateExec) -> bool {
 /// Whether the two-phase driver can run the aggregate. It freezes tables, which requires packed
 /// keys, and it reorders rows.
 pub(super) fn supports_shared_tables(aggregate: &AggregateExec) -> bool {
-    let schema = aggregate.schema();
+    let (schema, input) = (aggregate.schema(), aggregate.input_schema());
     let keys = schema.fields()[..aggregate.group_expr().num_group_exprs()].iter();
     let types: Vec<DataType> = keys.map(|field| field.data_type().clone()).collect();
     supports_table(aggregate)
@@ -162,7 +162,7 @@ pub(super) fn supports_shared_tables(aggregate: &AggregateExec) -> bool {
         && aggregate
             .aggr_expr()
             .iter()
-            .all(|call| grouped::has_accumulator(call) && accepts_any_order(call))
+            .all(|call| grouped::has_accumulator(call, &input) && accepts_any_order(call))
 }
 
 /// Whether our hash table can run the aggregate.

@@ -288,7 +288,7 @@ impl SpilledPartition {
                         .await?;
                 columns.push(value.to_array()?);
             } else {
-                let mut accumulator = grouped::create_accumulator(call)?;
+                let mut accumulator = grouped::create_accumulator(call, &spec.input)?;
                 for states in rows.read() {
                     yield_timer.rest().await;
                     let states = states?;

@@ -99,7 +99,8 @@ impl GroupingSpec {
         let key_count = self.key_count();
         let types = self.key_types();
         let widths = self.aggregates.iter().map(|call| Ok(call.state_fields()?.len()));
-        let accumulators = self.aggregates.iter().map(|call| grouped::create_accumulator(call));
+        let accumulators =
+            self.aggregates.iter().map(|call| grouped::create_accumulator(call, &self.input));
         Ok(Groups {
             keys: TableKeys::new(&types)?,
             accumulators: accumulators.collect::<Result<_>>()?,

@@ -21,6 +21,7 @@ use super::keys::KeyEncoder;
 use super::secondary::SecondaryIndexes;
 use super::spill::{SpilledBuild, partition_build};
 use super::{JoinContext, Spec};
+use crate::build_dictionaries::BuildDictionaries;
 use crate::concat::concat_in_parallel;
 use crate::parquet_scan;
 use crate::shared_subplan::finished;
@@ -35,6 +36,7 @@ pub(super) struct BuildSide {
     pub(super) row_count: usize,
     /// The columns that the output or the join filter needs.
     pub(super) columns: Vec<Option<ArrayRef>>,
+    pub(super) dictionaries: BuildDictionaries,
     /// The key columns, if equal codes do not imply equal keys.
     pub(super) keys: Vec<ArrayRef>,
     pub(super) encoder: KeyEncoder,
@@ -218,8 +220,10 @@ impl BuildSide {
         };
         // The index of an alternative may hash the keys that the primary index packs.
         keys.retain(|_| !encoder.is_exact() || secondary.is_some() && spec.alternatives.is_some());
+        let has_null = spec.outputs_pairs() && spec.keeps_unmatched_probe_rows();
         Ok(BuildSide {
             row_count,
+            dictionaries: BuildDictionaries::new(columns.iter().map(Option::as_ref), has_null)?,
             columns,
             keys,
             encoder,

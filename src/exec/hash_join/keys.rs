@@ -1,7 +1,8 @@
 //! Join key encoding: the key of a row as one 64-bit code.
 //!
-//! Integers are packed by their ranges on the build side, so that equal codes mean equal keys.
-//! Other keys are hashed, and rows with equal codes must still be compared.
+//! Integers are packed by their ranges on the build side, and so are the numbers of its strings if
+//! it is small. Equal codes then mean equal keys. Other keys are hashed, and rows with equal codes
+//! must still be compared.
 
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::datatypes::DataType;
@@ -10,15 +11,27 @@ use datafusion::common::{NullEquality, Result, internal_err};
 use swath_common::cpu::with_best_instructions;
 use swath_common::parallel::fill_in_parallel;
 
+use super::string_numbers::StringNumbers;
+
 /// The code of a row that can match nothing.
 pub(super) const NO_CODE: u64 = u64::MAX;
 
 #[derive(Debug)]
 pub(super) enum KeyEncoder {
-    /// The minimum of each column, and the number of values from there to its maximum.
-    Packed(Vec<(i64, u64)>),
+    Packed(Vec<Domain>),
     /// With whether NULL equals NULL in each column.
     Hashed(Vec<bool>),
+}
+
+/// The values that a packed column may have on the build side.
+#[derive(Debug)]
+pub(super) enum Domain {
+    /// The minimum, and the number of values from there to the maximum.
+    Integers {
+        min: i64,
+        count: u64,
+    },
+    Strings(Box<StringNumbers>),
 }
 
 /// Evaluates `$body` with `$values` bound to the slice of a column that [`is_integer`] accepts.
@@ -53,16 +66,52 @@ fn widen(value: impl Into<i64>) -> i64 {
     value.into()
 }
 
-/// The minimum and the size of the range, if the column has integers. Any order of the bits will
-/// do.
-fn range_of(column: &ArrayRef) -> Option<(i64, u64)> {
-    let nulls = is_integer(column.data_type()).then(|| column.nulls())?;
-    let extend = |(min, max): (i64, i64), value: i64| (min.min(value), max.max(value));
-    let (min, max) = with_integers!(column, values => match nulls {
-        Some(nulls) => nulls.valid_indices().map(|row| widen(values[row])).fold((i64::MAX, i64::MIN), extend),
-        None => values.iter().map(|value| widen(*value)).fold((i64::MAX, i64::MIN), extend),
-    });
-    Some((min, if min <= max { max.abs_diff(min).checked_add(1)? } else { 0 }))
+impl Domain {
+    /// `None` if the column cannot be packed. For integers, any order of the bits will do.
+    fn new(column: &ArrayRef) -> Option<Self> {
+        if !is_integer(column.data_type()) {
+            return StringNumbers::new(column).map(Box::new).map(Domain::Strings);
+        }
+        let extend = |(min, max): (i64, i64), value: i64| (min.min(value), max.max(value));
+        let (min, max) = with_integers!(column, values => match column.nulls() {
+            Some(nulls) => nulls.valid_indices().map(|row| widen(values[row])).fold((i64::MAX, i64::MIN), extend),
+            None => values.iter().map(|value| widen(*value)).fold((i64::MAX, i64::MIN), extend),
+        });
+        let count = if min <= max { max.abs_diff(min).checked_add(1)? } else { 0 };
+        Some(Domain::Integers { min, count })
+    }
+
+    fn count(&self) -> u64 {
+        match self {
+            Domain::Integers { count, .. } => *count,
+            Domain::Strings(numbers) => numbers.count() as u64,
+        }
+    }
+
+    /// Appends the values of a column to the codes of their rows.
+    fn pack(&self, column: &ArrayRef, codes: &mut [u64]) -> Result<()> {
+        let count = self.count();
+        let append = move |code: &mut u64, offset: u64| {
+            let packed = code.wrapping_mul(count).wrapping_add(offset);
+            *code = if (offset < count) & (*code != NO_CODE) { packed } else { NO_CODE };
+        };
+        match *self {
+            Domain::Integers { min, .. } if is_integer(column.data_type()) => {
+                with_integers!(column, values => {
+                    for (code, value) in codes.iter_mut().zip(values) {
+                        append(code, widen(*value).wrapping_sub(min).cast_unsigned());
+                    }
+                });
+            }
+            Domain::Strings(ref numbers) if column.data_type().is_string() => {
+                for (code, number) in codes.iter_mut().zip(numbers.find(column)?) {
+                    append(code, number.into());
+                }
+            }
+            _ => return internal_err!("the sides of a join have different key types"),
+        }
+        Ok(())
+    }
 }
 
 impl KeyEncoder {
@@ -73,16 +122,17 @@ impl KeyEncoder {
         let matches_null = Vec::from_iter((0..columns.len()).map(matches_null));
         let has_null_keys =
             columns.iter().zip(&matches_null).any(|(it, matches)| *matches && it.null_count() > 0);
-        let ranges: Option<Vec<_>> = columns.iter().map(range_of).collect();
-        let packed =
-            ranges.map(KeyEncoder::Packed).filter(|it| it.code_count().is_some() && !has_null_keys);
+        let domains: Option<Vec<_>> = columns.iter().map(Domain::new).collect();
+        let packed = domains
+            .map(KeyEncoder::Packed)
+            .filter(|it| it.code_count().is_some() && !has_null_keys);
         packed.unwrap_or(KeyEncoder::Hashed(matches_null))
     }
 
     /// The number of possible codes, if they are packed.
     pub(super) fn code_count(&self) -> Option<u64> {
-        let KeyEncoder::Packed(ranges) = self else { return None };
-        ranges.iter().try_fold(1_u64, |product, (_, count)| product.checked_mul(*count))
+        let KeyEncoder::Packed(domains) = self else { return None };
+        domains.iter().try_fold(1_u64, |product, domain| product.checked_mul(domain.count()))
     }
 
     pub(super) fn is_exact(&self) -> bool {
@@ -107,18 +157,9 @@ impl KeyEncoder {
     /// `codes` must be zeros.
     fn encode_into(&self, columns: &[ArrayRef], codes: &mut [u64]) -> Result<()> {
         match self {
-            KeyEncoder::Packed(ranges) => {
-                for (column, &(min, count)) in columns.iter().zip(ranges) {
-                    if !is_integer(column.data_type()) {
-                        return internal_err!("the sides of a join have different key types");
-                    }
-                    with_integers!(column, values => {
-                        for (code, value) in codes.iter_mut().zip(values) {
-                            let offset = widen(*value).wrapping_sub(min).cast_unsigned();
-                            let packed = code.wrapping_mul(count).wrapping_add(offset);
-                            *code = if (offset < count) & (*code != NO_CODE) { packed } else { NO_CODE };
-                        }
-                    });
+            KeyEncoder::Packed(domains) => {
+                for (column, domain) in columns.iter().zip(domains) {
+                    domain.pack(column, codes)?;
                 }
             }
             KeyEncoder::Hashed(_) => {

@@ -18,7 +18,7 @@ use datafusion::physical_expr_common::datum::compare_op_for_nested;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::ColumnIndex;
 use swath_common::string_view::release_unused_buffers;
-use swath_common::values::dictionary_codes::{Codes, take_with_codes};
+use swath_common::values::dictionary_codes::take_with_codes;
 
 use super::Spec;
 use super::build::BuildSide;
@@ -26,9 +26,6 @@ use super::index::NO_KEY;
 use super::secondary::Candidates;
 use crate::expr::conjunction::holds;
 use crate::set_indices;
-
-/// The strings of a build side up to this size serve as a dictionary for the output.
-const DICTIONARY_ROWS_MAX: usize = 1 << 17;
 
 /// The progress of one probe batch.
 pub(super) struct Probe {
@@ -360,14 +357,7 @@ impl Selection<'_> {
                     let Some(values) = &build.columns[column.index] else {
                         return internal_err!("a column of the build side was not kept");
                     };
-                    let taken = finish(take(values, rows, None)?);
-                    match rows.null_count() == 0 && build.row_count <= DICTIONARY_ROWS_MAX {
-                        true => {
-                            Codes { dictionary: Arc::clone(values), rows: rows.values().clone() }
-                                .attach(taken)
-                        }
-                        false => taken,
-                    }
+                    build.dictionaries.attach(column.index, rows, finish(take(values, rows, None)?))
                 }
                 (JoinSide::Right, _, Some((batch, ProbeRows::All)), _) => {
                     Arc::clone(batch.column(column.index))

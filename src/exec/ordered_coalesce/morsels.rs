@@ -182,6 +182,8 @@ fn open_files(config: &FileScanConfig, len_bytes: u64, context: Arc<TaskContext>
 fn open_batches(input: &Plan, context: &Arc<TaskContext>) -> Parts {
     let (batches, schema) = (open_partitions(input, context).try_flatten().boxed(), input.schema());
     let runs = stream::unfold((Some(batches), 0_usize), |(batches, idx)| async move {
+        // The task of the previous morsel was started on this thread, and must not wait for this one.
+        tokio::task::yield_now().await;
         let (run, rest) = take_batches(batches?, BATCHES_MAX.min(1 + idx / 8)).await;
         Some((run, (rest, idx + 1)))
     });

@@ -110,7 +110,6 @@ pub(super) fn flatten(
             if started.send(receive(receiver, producer)).is_err() {
                 break;
             }
-            tokio::task::yield_now().await;
         }
         Ok(())
     });

@@ -28,6 +28,8 @@ use crate::YieldTimer;
 
 /// A window has at most this many batches.
 const WINDOW_BATCHES_MAX: usize = 8;
+/// A batch of long values has fewer rows, so that it is decoded from about this many bytes.
+const BATCH_LEN_MAX_BYTES: f64 = (16 << 20) as f64;
 /// If fewer than one in this many rows pass, their strings are copied out of the pages, so that
 /// operators that keep the rows do not keep the pages.
 const COMPACT_RATIO: usize = 4;
@@ -62,6 +64,8 @@ struct Group {
     /// For each input, its reader and its bytes per row.
     readers: Vec<Option<ShapeReader>>,
     widths: Vec<f64>,
+    /// The most rows whose values are decoded at once.
+    window_rows_max: usize,
     /// The fetched column chunks of an object.
     _blocks: Vec<Lease>,
 }
@@ -194,7 +198,16 @@ impl FileReader {
             cursor.advance(&self.task.source, idx);
         }
         let rows = self.part.clone().unwrap_or(0..row_count);
-        Ok(Some(Group { first_row, rows, wanted, readers, widths, _blocks: blocks }))
+        let window_rows_max = window_rows_max(&widths);
+        Ok(Some(Group {
+            first_row,
+            rows,
+            wanted,
+            readers,
+            widths,
+            window_rows_max,
+            _blocks: blocks,
+        }))
     }
 
     fn is_pruned(&mut self, group: usize) -> bool {
@@ -213,7 +226,7 @@ impl FileReader {
 
     /// Reads the next window; `None` if no row passes.
     fn read_window(&mut self, group: &mut Group) -> Result<Option<RecordBatch>> {
-        let mut window = group.next_window(self.window_rows);
+        let mut window = group.next_window(self.window_rows.min(group.window_rows_max));
         self.filters.prepare(&self.program, &group.widths)?;
         for idx in 0..self.filters.predicates.len() {
             if window.len() > 0 && !self.filters.predicates[idx].skips(window.len()) {
@@ -349,4 +362,23 @@ pub(super) fn list_row_groups(
         order.and_then(|(column, is_descending)| footer.order_row_groups(column, *is_descending));
     let indices = ordered.unwrap_or_else(|| (0..groups.len()).collect()).into_iter();
     indices.filter(|idx| is_in_range(*idx)).map(|idx| (idx, first_rows[idx])).collect()
+}
+
+/// The number of rows that fill a batch, given the bytes per row of each column that is read.
+fn window_rows_max(widths: &[f64]) -> usize {
+    let row_len_bytes = widths.iter().sum::<f64>().max(1.0);
+    ((BATCH_LEN_MAX_BYTES / row_len_bytes) as usize).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_long_rows_shorten_a_window() {
+        assert_eq!(window_rows_max(&[65_528.0, 8.0]), 256);
+        assert_eq!(window_rows_max(&[1e9]), 1);
+        // A scan for `row_number() OVER ()` reads no column.
+        assert!(window_rows_max(&[]) > 1 << 20);
+    }
 }

@@ -19,6 +19,7 @@ use super::condition::JoinSpec;
 use super::key_groups::{KeyGroups, NO_GROUP, Shard};
 use super::min_tree::MinTree;
 use super::order_keys::Encoding;
+use crate::build_dictionaries::BuildDictionaries;
 
 /// What building an index takes for each row, at most, apart from encoded strings.
 pub(super) const BUILD_BYTES_PER_ROW: usize = 64;
@@ -29,6 +30,7 @@ const PARALLEL_SORT_MIN: usize = 1 << 16;
 
 pub(super) struct RangeIndex {
     pub(super) batch: RecordBatch,
+    pub(super) dictionaries: BuildDictionaries,
     /// The row of `batch` at each position.
     pub(super) rows: Vec<u32>,
     /// For each row, whether it has a match. Empty if the join type does not need to know.
@@ -116,7 +118,9 @@ impl RangeIndex {
         let tracks_matches =
             removes_matches || matches!(spec.join_type, JoinType::Left | JoinType::Full);
         let tracked_count = if tracks_matches { row_count } else { 0 };
+        let has_null = matches!(spec.join_type, JoinType::Right | JoinType::Full);
         Ok(RangeIndex {
+            dictionaries: BuildDictionaries::new(batch.columns().iter().map(Some), has_null)?,
             batch,
             rows,
             matched: (0..tracked_count).map(|_| AtomicBool::new(false)).collect(),

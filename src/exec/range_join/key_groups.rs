@@ -12,6 +12,7 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{JoinSide, NullEquality, Result};
 use swath_common::hash_index::HashIndex;
 use swath_common::parallel::{map_in_parallel, split_rows};
+use swath_common::values::dictionary_codes::Codes;
 
 use super::condition::JoinSpec;
 
@@ -92,10 +93,22 @@ impl KeyGroups {
         self.distinct.first().map_or(1, |key| key.len())
     }
 
-    /// The group of each `valid` row of the probe side.
+    /// The group of each `valid` row of the probe side. A short dictionary is looked up instead of
+    /// its rows.
     pub(super) fn find(&self, keys: &[ArrayRef], valid: &BooleanBuffer) -> Result<Vec<u32>> {
         if keys.is_empty() {
             return Ok(single_group(valid));
+        }
+        if let [key] = keys
+            && let Some(Codes { dictionary, rows }) = Codes::find(key)
+            && dictionary.len() < rows.len()
+            && dictionary.data_type() == key.data_type()
+        {
+            let all = BooleanBuffer::new_set(dictionary.len());
+            let of_values = self.find(&[dictionary], &all)?;
+            let mut groups = Vec::from_iter(rows.iter().map(|code| of_values[*code as usize]));
+            (!valid).set_indices().for_each(|row| groups[row] = NO_GROUP);
+            return Ok(groups);
         }
         let hashes = hash_keys(keys, valid.len())?;
         let columns = KeyEquality::all(&self.distinct, keys)?;
@@ -226,4 +239,29 @@ pub(super) fn estimate_rows_per_key(spec: &JoinSpec, batches: &[RecordBatch]) ->
     let pairs: usize = hashes.chunk_by(|a, b| a == b).map(|run| run.len() * (run.len() - 1)).sum();
     let sampled = hashes.len() as f64;
     Ok(1.0 + pairs as f64 * row_count as f64 / (sampled * sampled))
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::StringViewArray;
+
+    use super::*;
+
+    #[test]
+    fn codes_find_the_groups_of_their_strings() -> Result<()> {
+        let strings = |count: usize| -> ArrayRef {
+            let string = |row: usize| (row % 11 != 3).then(|| "abc".repeat(row % count));
+            Arc::new((0..300).map(string).collect::<StringViewArray>())
+        };
+        let valid = BooleanBuffer::collect_bool(300, |row| row % 5 > 0);
+        let plain = strings(12);
+        let coded = Codes::compute(&plain, 13).expect("few values").into_array()?;
+        for nulls in [NullEquality::NullEqualsNothing, NullEquality::NullEqualsNull] {
+            let (groups, _) = KeyGroups::new(&[strings(7)], valid.clone(), nulls, 1)?;
+            let expected = groups.find(std::slice::from_ref(&plain), &valid)?;
+            assert!(expected.contains(&NO_GROUP) && expected.contains(&6));
+            assert_eq!(groups.find(std::slice::from_ref(&coded), &valid)?, expected);
+        }
+        Ok(())
+    }
 }

@@ -12,6 +12,7 @@ use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{JoinSide, JoinType, Result, internal_err};
 use datafusion::physical_plan::joins::utils::ColumnIndex;
+use swath_common::values::dictionary_codes::take_with_codes;
 
 use super::condition::{JoinSpec, true_rows};
 use super::index::{Cursor, RangeIndex};
@@ -106,8 +107,7 @@ impl Probe {
             }
             _ => return Ok(RecordBatch::new_empty(Arc::clone(&spec.schema))),
         };
-        let sides = [(&index.batch, &build_rows), (&self.batch, &probe_rows)];
-        gather_pairs(&spec.schema, &spec.columns, sides)
+        gather_pairs(&spec.schema, &spec.columns, (index, &build_rows), (&self.batch, &probe_rows))
     }
 
     /// The next pairs that satisfy the whole condition, as index positions and probe rows.
@@ -137,8 +137,12 @@ impl Probe {
             return Ok((positions, rows));
         };
         let (build_rows, probe_rows) = (rows_at(index, &positions), UInt32Array::from(rows));
-        let sides = [(&index.batch, &build_rows), (&self.batch, &probe_rows)];
-        let pairs = gather_pairs(filter.schema(), filter.column_indices(), sides)?;
+        let pairs = gather_pairs(
+            filter.schema(),
+            filter.column_indices(),
+            (index, &build_rows),
+            (&self.batch, &probe_rows),
+        )?;
         let kept = true_rows(filter.expression(), &pairs)?;
         Ok(kept.set_indices().map(|pair| (positions[pair], probe_rows.value(pair))).unzip())
     }
@@ -179,8 +183,10 @@ fn rows_at(index: &RangeIndex, positions: &[u32]) -> UInt32Array {
 fn gather_pairs(
     schema: &SchemaRef,
     columns: &[ColumnIndex],
-    [(build, build_rows), (probe, probe_rows)]: [(&RecordBatch, &UInt32Array); 2],
+    (index, build_rows): (&RangeIndex, &UInt32Array),
+    (probe, probe_rows): (&RecordBatch, &UInt32Array),
 ) -> Result<RecordBatch> {
+    let build = &index.batch;
     let (rows, count) = (probe_rows.values(), probe_rows.len());
     // If each probe row has one match, as is usual, its columns need no copy.
     let is_slice = count > 0 && rows.windows(2).all(|pair| pair[0] + 1 == pair[1]);
@@ -188,11 +194,16 @@ fn gather_pairs(
         JoinSide::Left if build.num_rows() == 0 => {
             Ok(new_null_array(build.column(column.index).data_type(), count))
         }
-        JoinSide::Left => Ok(take(build.column(column.index).as_ref(), build_rows, None)?),
+        JoinSide::Left => {
+            let taken = take(build.column(column.index).as_ref(), build_rows, None)?;
+            Ok(index.dictionaries.attach(column.index, build_rows, taken))
+        }
         JoinSide::Right if is_slice => {
             Ok(probe.column(column.index).slice(rows[0] as usize, count))
         }
-        JoinSide::Right => Ok(take(probe.column(column.index).as_ref(), probe_rows, None)?),
+        JoinSide::Right => {
+            Ok(take_with_codes(probe.column(column.index), probe_rows, |taken| taken)?)
+        }
         JoinSide::None => internal_err!("a pair of joined rows has no mark column"),
     });
     new_batch(schema, arrays.collect::<Result<_>>()?, count)

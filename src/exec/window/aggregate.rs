@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, UInt32Array};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, Int64Array, UInt32Array};
 use datafusion::arrow::buffer::{NullBuffer, ScalarBuffer};
 use datafusion::arrow::compute::{SortOptions, cast};
 use datafusion::arrow::datatypes::{DataType, Float64Type};
@@ -17,6 +17,8 @@ use swath_functions::aggregate::{avg, product, sum};
 use super::kernels;
 use super::sort::{self, Chunk, KeyPart};
 
+type BitOperator = fn(i64, i64) -> i64;
+
 #[derive(Debug)]
 pub(super) enum Aggregate {
     Count,
@@ -26,6 +28,8 @@ pub(super) enum Aggregate {
     ExactSum(DataType),
     ExactMean,
     Product,
+    /// `bit_and`, `bit_or` or `bit_xor` of signed integers.
+    Bits(BitOperator),
     Variance(VarianceKind),
     /// `min` or `max`.
     Extreme {
@@ -37,6 +41,7 @@ impl Aggregate {
     /// The kernel of an aggregate function, if it has one.
     pub(super) fn new(name: &str, argument: &DataType, result: &DataType) -> Option<Aggregate> {
         use DataType::{Decimal128, Duration, Float64, Int64, UInt64};
+        let has_bits = argument.is_signed_integer() && argument == result;
         Some(match (name, argument) {
             ("count", _) => Aggregate::Count,
             ("sum", Float64) => Aggregate::Compensated(Statistic::Sum),
@@ -48,6 +53,9 @@ impl Aggregate {
             ("min" | "max", _) if sort::is_supported(argument) && argument == result => {
                 Aggregate::Extreme { is_max: name == "max" }
             }
+            ("bit_and", _) if has_bits => Aggregate::Bits(|known, value| known & value),
+            ("bit_or", _) if has_bits => Aggregate::Bits(|known, value| known | value),
+            ("bit_xor", _) if has_bits => Aggregate::Bits(|known, value| known ^ value),
             (product::NAME, Float64) => Aggregate::Product,
             (_, Float64) => Aggregate::Variance(VarianceKind::from_name(name)?),
             _ => return None,
@@ -81,6 +89,14 @@ impl Aggregate {
                     product.combine(&Product(Some(doubles[at])));
                 });
                 Ok(Arc::new(products.map(|product| product.0).collect::<Float64Array>()))
+            }
+            (&Aggregate::Bits(operator), Some(values)) => {
+                let integers = native::<i64>(cast(values, &DataType::Int64)?.as_ref());
+                let states = slide(frames, values.nulls(), |state: &mut Bits, at| {
+                    state.combine(&Bits(Some((integers[at], operator))));
+                });
+                let results: Int64Array = states.map(|state| Some(state.0?.0)).collect();
+                Ok(cast(&results, values.data_type())?)
             }
             (Aggregate::Variance(kind), Some(values)) => {
                 let doubles = values.as_primitive::<Float64Type>().values();
@@ -159,6 +175,20 @@ impl State for Product {
         if let Some(factor) = other.0 {
             self.0 = Some(self.0.unwrap_or(1.0) * factor);
         }
+    }
+}
+
+/// The result so far, and the operator that combines it with another.
+#[derive(Clone, Copy, Default)]
+struct Bits(Option<(i64, BitOperator)>);
+
+impl State for Bits {
+    #[inline]
+    fn combine(&mut self, other: &Self) {
+        self.0 = match (self.0, other.0) {
+            (Some((known, operator)), Some((value, _))) => Some((operator(known, value), operator)),
+            (known, other) => known.or(other),
+        };
     }
 }
 

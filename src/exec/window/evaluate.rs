@@ -13,6 +13,7 @@ use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::window::WindowExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use swath_common::parallel::split_rows;
 use swath_common::string_view;
 use swath_functions::bounds::Bounds;
 use swath_functions::bounds::frames::{evaluate_partition, evaluate_within};
@@ -24,6 +25,7 @@ use super::output::{Output, Permutation, ResultColumn};
 use super::sort::{Chunk, KeyPart, group_by_id, group_by_range};
 use super::{OutputOrder, Window, kernels};
 use crate::YieldTimer;
+use crate::concat::concat_in_parallel;
 use crate::hash_aggregate::group_ids::GroupIds;
 
 /// A chunk has at least this many rows, unless it is the last one.
@@ -51,7 +53,8 @@ pub(super) async fn evaluate(
             return Ok(None);
         }
         if has_range_offsets(window) {
-            arguments.sort_key = Some(evaluate_column(&window.order_by()[0].expr, input).await?);
+            let key = &window.order_by()[0].expr;
+            arguments.sort_key = Some(evaluate_column(key, input, window.thread_count()).await?);
         }
         chunks.push(Chunk::in_input_order(peers));
     } else if is_sorted || window.needs_sort() {
@@ -60,7 +63,7 @@ pub(super) async fn evaluate(
     }
     let mut sources = Vec::new();
     for function in &window.functions {
-        let (argument, source) = prepare(function, input).await?;
+        let (argument, source) = prepare(function, input, window.thread_count()).await?;
         arguments.values.push(argument);
         sources.push(source);
     }
@@ -179,10 +182,11 @@ async fn sort(
     input: &Input,
     partitions: &Partitions,
 ) -> Result<Option<(Vec<Chunk>, Option<ArrayRef>)>> {
+    let thread_count = split_rows(input.row_count(), window.thread_count()).len();
     let (mut key, mut range_key) = (Vec::new(), None);
     for PhysicalSortExpr { expr, options } in window.order_by() {
-        let values = evaluate_column(expr, input).await?;
-        key.extend(KeyPart::from_array(&values, *options)?);
+        let values = evaluate_column(expr, input, thread_count).await?;
+        key.extend(KeyPart::from_array_in_parallel(&values, *options, thread_count)?);
         if has_range_offsets(window) {
             range_key = Some(values);
         }
@@ -190,7 +194,7 @@ async fn sort(
     let is_partitioned = !window.partition_by().is_empty();
     let (rows, starts) = match order {
         _ if !is_partitioned => {
-            group_by_range(&key[0], input.row_count(), CHUNK_ROWS, window.thread_count())
+            group_by_range(&key[0], input.row_count(), CHUNK_ROWS, thread_count)
         }
         OutputOrder::Sorted(keys) if !keys.is_empty() => {
             let ranks = partitions.ranks(keys, input).await?;
@@ -209,7 +213,10 @@ async fn sort(
     for task in spawn_sorts(rows, starts, key) {
         chunks.push(join(task).await?);
     }
-    Ok(Some((if is_partitioned { chunks } else { vec![Chunk::join(chunks)] }, range_key)))
+    Ok(Some((
+        if is_partitioned { chunks } else { vec![Chunk::join(chunks, thread_count)] },
+        range_key,
+    )))
 }
 
 /// Whether a partition of this size is better left to the streaming evaluators.
@@ -256,6 +263,7 @@ struct Arguments {
 async fn prepare(
     function: &Function,
     input: &Input,
+    thread_count: usize,
 ) -> Result<(Option<ArrayRef>, Option<Vec<ArrayRef>>)> {
     Ok(match function {
         Function::NthValue { value, ignores_nulls, default, .. } => {
@@ -269,17 +277,17 @@ async fn prepare(
             match aggregate {
                 Aggregate::Count => (validity(&source)?, None),
                 Aggregate::Extreme { .. } => {
-                    let argument = concat_as_views(&source)?;
+                    let argument = concat_as_views(&source, thread_count)?;
                     source.push(ScalarValue::try_from(source[0].data_type())?.to_array()?);
                     (Some(argument), Some(source))
                 }
-                _ => (Some(concat(&source)?), None),
+                _ => (Some(concat_as_views(&source, thread_count)?), None),
             }
         }
         Function::Moving { args, .. } => {
             let mut columns: Vec<(&str, ArrayRef)> = Vec::new();
             for arg in args {
-                columns.push(("", evaluate_column(arg, input).await?));
+                columns.push(("", evaluate_column(arg, input, thread_count).await?));
             }
             (Some(Arc::new(StructArray::try_from(columns)?) as ArrayRef), None)
         }
@@ -287,14 +295,18 @@ async fn prepare(
     })
 }
 
-async fn evaluate_column(expr: &Arc<dyn PhysicalExpr>, input: &Input) -> Result<ArrayRef> {
-    concat_as_views(&input.evaluate(expr).await?)
+async fn evaluate_column(
+    expr: &Arc<dyn PhysicalExpr>,
+    input: &Input,
+    thread_count: usize,
+) -> Result<ArrayRef> {
+    concat_as_views(&input.evaluate(expr).await?, thread_count)
 }
 
 /// Strings become views, which have no limit on their total length.
-fn concat_as_views(arrays: &[ArrayRef]) -> Result<ArrayRef> {
+fn concat_as_views(arrays: &[ArrayRef], thread_count: usize) -> Result<ArrayRef> {
     if !arrays[0].data_type().is_string() {
-        return concat(arrays);
+        return concat_in_parallel(&Vec::from_iter(arrays.iter().map(AsRef::as_ref)), thread_count);
     }
     let views = arrays.iter().map(|array| cast(array, &DataType::Utf8View));
     concat(&views.collect::<Result<Vec<_>, _>>()?)
@@ -333,7 +345,7 @@ fn evaluate_chunk(
         let argument = in_order(argument)?;
         results.push(match function {
             Function::WholePartition(_) => None,
-            Function::Ranking(ranking) => Some(ranking.evaluate(chunk)),
+            Function::Ranking(ranking) => Some(ranking.evaluate(chunk, window.thread_count())),
             Function::NthValue { frame, n, .. } => {
                 let frames = frame.evaluate(chunk, sort_key.as_ref())?;
                 let validity = argument.as_ref().map(|array| array.as_boolean().values());

@@ -72,9 +72,17 @@ impl Function {
         matches!(self, Function::Moving { aggregate, frame, .. } if aggregate.is_holistic() && !frame.is_narrow())
     }
 
-    /// Its working memory, in columns. A moving aggregate also ranks or numbers its values.
+    /// Its working memory, in columns. Some aggregates also keep, rank or number their values.
     pub(super) fn column_count(&self) -> usize {
-        if matches!(self, Function::Moving { .. }) { 3 } else { 1 }
+        match self {
+            Function::Moving { .. } => 3,
+            Function::WholePartition(call)
+                if has_property(call.fun().name(), Property::Holistic) =>
+            {
+                3
+            }
+            _ => 1,
+        }
     }
 
     pub(super) fn frame(&self) -> Option<&Frame> {
@@ -191,11 +199,9 @@ fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function
     };
     let (name, frame) = (call.fun().name(), Frame::new(expr, schema)?);
     let is_whole = matches!(frame, Frame { start: Bound::Unbounded, end: Bound::Unbounded });
-    if is_whole
-        && !call.is_distinct()
-        && has_property(name, Property::OrderInsensitive)
-        && call.groups_accumulator_supported()
-    {
+    let ignores_order =
+        has_property(name, Property::OrderInsensitive) || has_property(name, Property::Holistic);
+    if is_whole && !call.is_distinct() && ignores_order && call.groups_accumulator_supported() {
         return Some(Function::WholePartition(Box::new(call.clone())));
     }
     let args = call.expressions();

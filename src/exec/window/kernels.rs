@@ -1,11 +1,12 @@
 //! The window functions that depend only on positions: ranks, `count`, and the row of a value.
 
-use std::iter::repeat_n;
+use std::convert::Infallible;
 use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, Float64Array, Int64Array, UInt32Array, UInt64Array};
 use datafusion::arrow::buffer::BooleanBuffer;
+use swath_common::parallel::fill_in_parallel;
 use swath_common::window::frames::{Frames, Partition};
 
 use super::sort::Chunk;
@@ -21,48 +22,81 @@ pub(super) enum Ranking {
 }
 
 impl Ranking {
-    pub(super) fn evaluate(self, chunk: &Chunk) -> ArrayRef {
+    pub(super) fn evaluate(self, chunk: &Chunk, thread_count: usize) -> ArrayRef {
+        let rows = Rows { chunk, thread_count };
         let integers = match self {
-            Ranking::RowNumber => by_row(chunk, |index, _| index + 1),
-            Ranking::Ntile(count) => by_row(chunk, |index, len| tile(index, len, count)),
-            Ranking::Rank => by_peer_group(chunk, |_, rows, _| u64::from(rows.start) + 1),
-            Ranking::DenseRank => by_peer_group(chunk, |index, _, _| index as u64 + 1),
+            Ranking::RowNumber => rows.by_row(|index, _| index + 1),
+            Ranking::Ntile(count) => rows.by_row(|index, len| tile(index, len, count)),
+            Ranking::Rank => rows.by_peer_group(|_, rows, _| u64::from(rows.start) + 1),
+            Ranking::DenseRank => rows.by_peer_group(|index, _, _| index as u64 + 1),
             Ranking::PercentRank => {
-                return Arc::new(Float64Array::from(by_peer_group(chunk, |_, rows, len| {
+                return Arc::new(Float64Array::from(rows.by_peer_group(|_, rows, len| {
                     f64::from(rows.start) / f64::from(len.max(2) - 1)
                 })));
             }
             Ranking::CumeDist => {
-                return Arc::new(Float64Array::from(by_peer_group(chunk, |_, rows, len| {
-                    f64::from(rows.end) / f64::from(len)
-                })));
+                return Arc::new(Float64Array::from(
+                    rows.by_peer_group(|_, rows, len| f64::from(rows.end) / f64::from(len)),
+                ));
             }
         };
         Arc::new(UInt64Array::from(integers))
     }
 }
 
-/// `value` gets the index of a row in its partition, and the length of the partition.
-fn by_row(chunk: &Chunk, value: impl Fn(u64, u64) -> u64) -> Vec<u64> {
-    let mut values = Vec::with_capacity(chunk.len());
-    for Partition { start, end, .. } in chunk.partitions() {
-        let len = u64::from(end - start);
-        values.extend((0..len).map(|index| value(index, len)));
-    }
-    values
+/// The positions of a chunk. Several threads share those of a long partition.
+struct Rows<'a> {
+    chunk: &'a Chunk,
+    thread_count: usize,
 }
 
-/// `value` gets the index of a peer group, its rows in the partition, and the partition's length.
-fn by_peer_group<T: Clone>(chunk: &Chunk, value: impl Fn(usize, Range<u32>, u32) -> T) -> Vec<T> {
-    let mut values = Vec::with_capacity(chunk.len());
-    for partition in chunk.partitions() {
-        let Partition { start, end, .. } = partition;
-        for (index, group) in partition.peer_groups().enumerate() {
-            let rows = group.start - start..group.end - start;
-            values.extend(repeat_n(value(index, rows, end - start), group.len()));
+impl Rows<'_> {
+    /// `fill` gets a partition, the position of one of its rows, and the values from there on.
+    fn compute<T: Clone + Default + Send>(
+        &self,
+        fill: impl Fn(&Partition<'_>, u32, &mut [T]) + Sync,
+    ) -> Vec<T> {
+        let mut values = vec![T::default(); self.chunk.len()];
+        for partition in self.chunk.partitions() {
+            let values = &mut values[partition.start as usize..partition.end as usize];
+            if self.thread_count == 1 {
+                fill(&partition, partition.start, values);
+                continue;
+            }
+            let Ok(()) = fill_in_parallel(values, self.thread_count, |rows, values| {
+                fill(&partition, partition.start + rows.start as u32, values);
+                Ok::<_, Infallible>(())
+            });
         }
+        values
     }
-    values
+
+    /// `value` gets the index of a row in its partition, and the length of the partition.
+    fn by_row(&self, value: impl Fn(u64, u64) -> u64 + Sync) -> Vec<u64> {
+        self.compute(|&Partition { start, end, .. }, first, values| {
+            for (index, slot) in (u64::from(first - start)..).zip(values) {
+                *slot = value(index, u64::from(end - start));
+            }
+        })
+    }
+
+    /// `value` gets the index of a peer group, its rows in the partition, and the partition's length.
+    fn by_peer_group<T: Clone + Default + Send>(
+        &self,
+        value: impl Fn(usize, Range<u32>, u32) -> T + Sync,
+    ) -> Vec<T> {
+        self.compute(|&Partition { start, end, peers }, first, mut values| {
+            let mut index = peers.partition_point(|peer| *peer <= first) - 1;
+            while !values.is_empty() {
+                let (from, to) = (peers[index], peers[index + 1]);
+                let len = values.len().min((to - from.max(first)) as usize);
+                let (group, rest) = std::mem::take(&mut values).split_at_mut(len);
+                group.fill(value(index, from - start..to - start, end - start));
+                values = rest;
+                index += 1;
+            }
+        })
+    }
 }
 
 /// The first `len % count` tiles have one row more than the others.
@@ -128,4 +162,43 @@ pub(super) fn nth_row(
         None => frames.iter().map(|(start, end)| pick(rows, start, end)).collect(),
     };
     Arc::new(UInt32Array::from(picked))
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::compute::SortOptions;
+
+    use super::super::sort::{KeyPart, group_by_range};
+    use super::*;
+
+    #[test]
+    fn several_threads_give_the_ranks_of_one() {
+        const ROW_COUNT: u32 = 140_000;
+        // One peer group is longer than the share of a thread.
+        let value =
+            |row: u32| (!row.is_multiple_of(13)).then_some(i64::from(row * 31 % 9_001).max(4_000));
+        let values: ArrayRef = Arc::new((0..ROW_COUNT).map(value).collect::<Int64Array>());
+        let key =
+            |threads| KeyPart::from_array_in_parallel(&values, SortOptions::default(), threads);
+        let whole =
+            Chunk::sort((0..ROW_COUNT).collect(), vec![0, ROW_COUNT], &key(1).expect("a key"));
+        let key = key(4).expect("a key");
+        let (rows, starts) = group_by_range(&key[0], values.len(), 1_000, 4);
+        let sort = |ends: &[u32]| {
+            let rows = rows[ends[0] as usize..ends[1] as usize].to_vec();
+            Chunk::sort(rows, vec![0, ends[1] - ends[0]], &key)
+        };
+        let joined = Chunk::join(starts.windows(2).map(sort).collect(), 4);
+        assert_eq!(joined.rows, whole.rows);
+        for ranking in [
+            Ranking::RowNumber,
+            Ranking::Rank,
+            Ranking::DenseRank,
+            Ranking::PercentRank,
+            Ranking::CumeDist,
+            Ranking::Ntile(7),
+        ] {
+            assert_eq!(&ranking.evaluate(&joined, 4), &ranking.evaluate(&whole, 1), "{ranking:?}");
+        }
+    }
 }

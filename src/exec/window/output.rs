@@ -49,7 +49,8 @@ impl Permutation {
             return Permutation::Identity;
         }
         let row_count = chunks.iter().map(|rows| rows.len()).sum();
-        let positions = Vec::from_iter((0..row_count).map(|_| AtomicU32::new(0)));
+        // Zeroed memory is first touched by the threads that fill it.
+        let positions = Vec::from_iter(vec![0; row_count].into_iter().map(AtomicU32::new));
         let mut start = 0;
         for rows in chunks {
             map_in_parallel(split_rows(rows.len(), thread_count), thread_count, |range| {

@@ -11,7 +11,7 @@ use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use swath_common::normalized_key::{self, normalize, null_word};
-use swath_common::parallel::{map_in_parallel, split_rows};
+use swath_common::parallel::{fill_in_parallel, map_in_parallel, split_into, split_rows};
 use swath_common::window::frames::Partition;
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
@@ -22,6 +22,8 @@ const STRING_CONTINUES: u8 = STRING_BYTES_PER_WORD as u8 + 2;
 const RUN_LEN_MIN: usize = 64;
 const BUCKETS_MAX: usize = 1024;
 const SAMPLES_PER_BUCKET: usize = 16;
+/// The words of this many rows stay in the processor's cache.
+const NORMALIZED_ROWS: usize = 1 << 13;
 
 /// Whether [`KeyPart::from_array`] supports a type, once strings are cast to views.
 pub(super) fn is_supported(data_type: &DataType) -> bool {
@@ -40,6 +42,32 @@ impl KeyPart {
             Some(strings) => vec![KeyPart::Strings(strings.clone(), options)],
             None => normalize(array.as_ref(), options)?.into_iter().map(KeyPart::Words).collect(),
         })
+    }
+
+    /// Like [`KeyPart::from_array`], on several threads if one word identifies each value.
+    pub(super) fn from_array_in_parallel(
+        array: &ArrayRef,
+        options: SortOptions,
+        thread_count: usize,
+    ) -> Result<Vec<KeyPart>> {
+        if thread_count > 1 && !array.data_type().is_string() {
+            let mut words = vec![0; array.len()];
+            let filled = fill_in_parallel(&mut words, thread_count, |rows, words| {
+                for (start, words) in
+                    rows.step_by(NORMALIZED_ROWS).zip(words.chunks_mut(NORMALIZED_ROWS))
+                {
+                    match normalize(array.slice(start, words.len()).as_ref(), options).as_deref() {
+                        Ok([only]) => words.copy_from_slice(only),
+                        _ => return Err(()),
+                    }
+                }
+                Ok(())
+            });
+            if filled.is_ok() {
+                return Ok(vec![KeyPart::Words(words)]);
+            }
+        }
+        KeyPart::from_array(array, options)
     }
 
     /// The word of a row; only strings have words at a depth above 0.
@@ -135,15 +163,22 @@ impl Chunk {
     }
 
     /// Joins chunks that hold consecutive key ranges of one partition.
-    pub(super) fn join(chunks: Vec<Chunk>) -> Chunk {
-        let mut rows: Vec<u32> = Vec::with_capacity(chunks.iter().map(Chunk::len).sum());
-        let mut peers = Vec::with_capacity(chunks.iter().map(|chunk| chunk.peers.len()).sum());
-        peers.push(0);
-        for chunk in chunks {
-            let offset = rows.len() as u32;
-            peers.extend(chunk.peers[1..].iter().map(|end| offset + *end));
-            rows.extend_from_slice(chunk.rows.values());
+    pub(super) fn join(chunks: Vec<Chunk>, thread_count: usize) -> Chunk {
+        let peer_counts = chunks.iter().map(|chunk| chunk.peers.len() - 1);
+        let mut rows = vec![0; chunks.iter().map(Chunk::len).sum()];
+        let mut peers = vec![0; 1 + peer_counts.clone().sum::<usize>()];
+        let row_parts = split_into(&mut rows, chunks.iter().map(Chunk::len));
+        let peer_parts = split_into(&mut peers[1..], peer_counts);
+        let (mut copies, mut offset) = (Vec::new(), 0);
+        for ((chunk, rows), peers) in chunks.into_iter().zip(row_parts).zip(peer_parts) {
+            let len = rows.len() as u32;
+            copies.push((chunk, offset, rows, peers));
+            offset += len;
         }
+        map_in_parallel(copies, thread_count, |(chunk, offset, rows, peers)| {
+            rows.copy_from_slice(chunk.rows.values());
+            peers.iter_mut().zip(&chunk.peers[1..]).for_each(|(peer, end)| *peer = offset + end);
+        });
         Chunk {
             partitions: vec![0, rows.len() as u32],
             rows: rows.into(),
@@ -287,11 +322,20 @@ pub(super) fn group_by_range(
         }
         buckets
     });
-    let (mut rows, mut starts) = (Vec::with_capacity(row_count), vec![0]);
-    for bucket in 0..lows.len() {
-        parts.iter().for_each(|buckets| rows.extend_from_slice(&buckets[bucket]));
-        starts.push(rows.len() as u32);
+    let lens = (0..lows.len()).map(|bucket| parts.iter().map(|it| it[bucket].len()).sum::<usize>());
+    let (mut rows, mut starts) = (vec![0; row_count], vec![0]);
+    for len in lens.clone() {
+        starts.push(starts[starts.len() - 1] + len as u32);
     }
+    let targets = split_into(&mut rows, lens).into_iter().enumerate().collect();
+    map_in_parallel(targets, parts.len(), |(bucket, target)| {
+        let sources = parts.iter().map(|buckets| &buckets[bucket]);
+        for (target, source) in
+            split_into(target, sources.clone().map(Vec::len)).into_iter().zip(sources)
+        {
+            target.copy_from_slice(source);
+        }
+    });
     starts.dedup();
     (rows, starts)
 }

@@ -34,7 +34,7 @@ pub(crate) fn accumulator(given: &DataType) -> Box<dyn Accumulator> {
 
 /// The mean of distinct values.
 pub(crate) fn distinct(given: &DataType) -> Box<dyn Accumulator> {
-    distinct_accumulator(given.clone(), Box::new(DistinctTotal::new(given.clone())), accumulator)
+    distinct_accumulator(given.clone(), Box::new(DistinctTotal::new(given, given)), accumulator)
 }
 
 /// The mean of the rows of each group.

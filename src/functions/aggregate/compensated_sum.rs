@@ -159,7 +159,10 @@ impl AggregateUDFImpl for CompensatedAvg {
     fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>> {
         let given = args.input_fields[0].data_type();
         if avg::is_exact(given) {
-            return Ok(sum::state_fields(args.name, given, args.is_distinct));
+            return Ok(match args.is_distinct {
+                true => sum::distinct_state_fields(args.name, given),
+                false => sum::state_fields(args.name, given),
+            });
         }
         if !args.is_distinct && matches!(given, DataType::Interval(_)) {
             return Ok(avg_interval::state_fields(args.name));

@@ -1,23 +1,18 @@
 //! Frequency aggregates: `mode` returns the most frequent value (the smallest one in a tie),
 //! `histogram` returns every value with its count, and `entropy` the Shannon entropy of the counts.
 
-use std::collections::BTreeMap;
-use std::mem::size_of;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, Int64Array, MapArray, StructArray};
-use datafusion::arrow::buffer::OffsetBuffer;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, UInt64Type};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::format_state_name;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature, Volatility,
 };
-use swath_common::comparison_key::{key_rows, needs_equality_key};
 
 use super::compensated_sum::Sum;
-use super::grouped::has_equal_bytes;
+use super::grouped::one_group;
 use super::grouped::value_counts::{Summary, ValueCounts};
 
 /// `mode(x)`.
@@ -110,19 +105,13 @@ impl AggregateUDFImpl for FrequencyAggregate {
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        let data_type = args.expr_fields[0].data_type().clone();
-        Ok(Box::new(FrequencyAccumulator {
-            statistic: self.statistic,
-            data_type,
-            count_max: count_max(&args),
-            counts: BTreeMap::new(),
-        }))
+        let states = [args.expr_fields[0].data_type().clone(), DataType::UInt64];
+        let states = states.map(|item| DataType::new_list(item, true));
+        one_group::wrap_for_windows(self.create_groups_accumulator(args)?, &states)
     }
 
-    fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        let value_type = args.expr_fields[0].data_type();
-        ValueCounts::supports(value_type)
-            || has_equal_bytes(value_type) && !needs_equality_key(value_type)
+    fn groups_accumulator_supported(&self, _: AccumulatorArgs) -> bool {
+        true
     }
 
     fn create_groups_accumulator(
@@ -142,101 +131,4 @@ impl AggregateUDFImpl for FrequencyAggregate {
 /// With DISTINCT, each value counts once.
 fn count_max(args: &AccumulatorArgs) -> u64 {
     if args.is_distinct { 1 } else { u64::MAX }
-}
-
-#[derive(Debug)]
-struct FrequencyAccumulator {
-    statistic: Statistic,
-    data_type: DataType,
-    count_max: u64,
-    /// The first value and the count of each comparison key.
-    counts: BTreeMap<Box<[u8]>, (ScalarValue, u64)>,
-}
-
-impl FrequencyAccumulator {
-    fn add(&mut self, values: &ArrayRef, count: impl Fn(usize) -> u64) -> Result<()> {
-        let (keys, nulls) = (key_rows(values)?, values.logical_nulls());
-        for (row, key) in keys.iter().enumerate() {
-            if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
-                continue;
-            }
-            if let Some((_, total)) = self.counts.get_mut(key.data()) {
-                *total = (*total + count(row)).min(self.count_max);
-                continue;
-            }
-            // A slice of a batch would keep all of it in memory.
-            let mut value = ScalarValue::try_from_array(values, row)?;
-            value.compact();
-            self.counts.insert(key.data().into(), (value, count(row).min(self.count_max)));
-        }
-        Ok(())
-    }
-}
-
-impl Accumulator for FrequencyAccumulator {
-    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        self.add(&values[0], |_| 1)
-    }
-
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        let (values, counts) = (states[0].as_list::<i32>(), states[1].as_list::<i32>());
-        for row in 0..values.len() {
-            let counts = counts.value(row);
-            let counts = counts.as_primitive::<UInt64Type>();
-            self.add(&values.value(row), |at| counts.value(at))?;
-        }
-        Ok(())
-    }
-
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        let (values, counts): (Vec<_>, Vec<_>) =
-            self.counts.values().map(|(value, count)| (value.clone(), (*count).into())).unzip();
-        Ok(vec![
-            ScalarValue::List(ScalarValue::new_list_nullable(&values, &self.data_type)),
-            ScalarValue::List(ScalarValue::new_list_nullable(&counts, &DataType::UInt64)),
-        ])
-    }
-
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        match self.statistic {
-            Statistic::Mode => self.most_frequent(),
-            Statistic::Histogram => self.all(),
-            Statistic::Entropy => {
-                Ok(entropy_of(self.counts.values().map(|(_, count)| *count)).into())
-            }
-        }
-    }
-
-    fn size(&self) -> usize {
-        let entries = self.counts.iter().map(|(key, (value, _))| key.len() + value.size());
-        size_of::<Self>()
-            + entries.sum::<usize>()
-            + self.counts.len() * size_of::<(Box<[u8]>, u64)>()
-    }
-}
-
-impl FrequencyAccumulator {
-    fn most_frequent(&self) -> Result<ScalarValue> {
-        // Of equal maxima this takes the last, which is the smallest value.
-        match self.counts.values().rev().max_by_key(|(_, count)| *count) {
-            Some((value, _)) => Ok(value.clone()),
-            None => ScalarValue::try_from(&self.data_type),
-        }
-    }
-
-    fn all(&self) -> Result<ScalarValue> {
-        let sorted: Vec<_> = self.counts.values().collect();
-        let counts: Int64Array =
-            sorted.iter().map(|(_, count)| i64::try_from(*count).unwrap_or(i64::MAX)).collect();
-        let fields = entries(&self.data_type);
-        let field = Field::new("entries", DataType::Struct(fields.clone()), false);
-        if sorted.is_empty() {
-            return ScalarValue::try_from(DataType::Map(Arc::new(field), false));
-        }
-        let values = ScalarValue::iter_to_array(sorted.iter().map(|(value, _)| value.clone()))?;
-        let pairs = StructArray::try_new(fields, vec![values, Arc::new(counts)], None)?;
-        let offsets = OffsetBuffer::from_lengths([sorted.len()]);
-        let map = MapArray::try_new(Arc::new(field), offsets, pairs, None, false)?;
-        Ok(ScalarValue::Map(Arc::new(map)))
-    }
 }

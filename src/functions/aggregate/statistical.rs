@@ -167,7 +167,8 @@ impl AggregateUDFImpl for Moments {
                 let item = Field::new_list_field(DataType::Float64, true);
                 Arc::new(Field::new_list(format_state_name(args.name, part), item, false))
             };
-            return Ok(vec![column("distinct y"), column("distinct x")]);
+            let names = ["distinct y", "distinct x"].into_iter().take(args.input_fields.len());
+            return Ok(names.map(column).collect());
         }
         let parts = match self.is_univariate() {
             _ if self.statistic.is_higher_moment() => PowerSums::PARTS,
@@ -710,7 +711,7 @@ impl<S: Sums> Accumulator for Distinct<S> {
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        let [y, x] = [0, 1].map(|column| states[column].as_list::<i32>());
+        let [y, x] = [0, S::ARGUMENTS - 1].map(|column| states[column].as_list::<i32>());
         (0..y.len()).try_for_each(|row| self.update_batch(&[y.value(row), x.value(row)]))
     }
 
@@ -720,7 +721,7 @@ impl<S: Sums> Accumulator for Distinct<S> {
             let values: ArrayRef = Arc::new(Float64Array::from_iter_values(values));
             ScalarValue::List(Arc::new(SingleRowListArrayBuilder::new(values).build_list_array()))
         };
-        Ok(vec![column(0), column(1)])
+        Ok((0..S::ARGUMENTS).map(column).collect())
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {

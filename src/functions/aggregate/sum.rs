@@ -112,7 +112,7 @@ impl AggregateUDFImpl for ExactSum {
                 sum_wide::accumulator,
             ),
             (result, false) => Box::new(Total::new(result.clone())),
-            (result, true) => Box::new(DistinctTotal::new(result.clone())),
+            (result, true) => Box::new(DistinctTotal::new(args.expr_fields[0].data_type(), result)),
         })
     }
 
@@ -130,7 +130,10 @@ impl AggregateUDFImpl for ExactSum {
         match args.return_type() {
             result if args.is_distinct && !is_exact(result) => self.inner.state_fields(args),
             DataType::Float64 => Ok(compensated_sum::state_fields(args.name)),
-            result if is_exact(result) => Ok(state_fields(args.name, result, args.is_distinct)),
+            _ if args.is_distinct => {
+                Ok(distinct_state_fields(args.name, args.input_fields[0].data_type()))
+            }
+            result if is_exact(result) => Ok(state_fields(args.name, result)),
             result => Ok(sum_wide::state_fields(args.name, result)),
         }
     }
@@ -176,14 +179,28 @@ impl AggregateUDFImpl for ExactSum {
     }
 }
 
-/// The fields of a state: the distinct values, or the total and the count.
-pub(crate) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> Vec<FieldRef> {
+/// The type of the values in the state of a DISTINCT call. Those that keep their own type can also
+/// be collected by `grouped::distinct`.
+fn distinct_value_type(given: &DataType) -> DataType {
+    match given {
+        DataType::Int64 | DataType::UInt64 | DataType::Decimal128(..) => given.clone(),
+        DataType::Decimal32(_, scale) | DataType::Decimal64(_, scale) => {
+            DataType::Decimal128(STATE_PRECISION, *scale)
+        }
+        _ => state_type(given),
+    }
+}
+
+/// The state of a DISTINCT call: its values.
+pub(crate) fn distinct_state_fields(name: &str, given: &DataType) -> Vec<FieldRef> {
+    let item = Field::new_list_field(distinct_value_type(given), true);
+    vec![Arc::new(Field::new_list(format_state_name(name, "sum distinct"), item, false))]
+}
+
+/// The fields of a state: the total and the count.
+pub(crate) fn state_fields(name: &str, result: &DataType) -> Vec<FieldRef> {
     let state = state_type(result);
     let part = |part| format_state_name(name, part);
-    if is_distinct {
-        let item = Field::new_list_field(state, true);
-        return vec![Arc::new(Field::new_list(part("sum distinct"), item, false))];
-    }
     vec![
         Arc::new(Field::new(part("sum"), state, true)),
         Arc::new(Field::new(part("count"), DataType::UInt64, false)),
@@ -440,14 +457,16 @@ impl Accumulator for DistinctAccumulator {
 /// The total of distinct values.
 #[derive(Debug)]
 pub(crate) struct DistinctTotal {
+    value_type: DataType,
     result: DataType,
     /// How often each value occurs in the current frame.
     values: HashMap<i128, u64>,
 }
 
 impl DistinctTotal {
-    pub(crate) fn new(result: DataType) -> Self {
-        DistinctTotal { result, values: HashMap::new() }
+    pub(crate) fn new(given: &DataType, result: &DataType) -> Self {
+        let value_type = distinct_value_type(given);
+        DistinctTotal { value_type, result: result.clone(), values: HashMap::new() }
     }
 
     fn total(&self) -> Result<Total> {
@@ -489,14 +508,10 @@ impl Accumulator for DistinctTotal {
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        let DataType::Decimal128(precision, scale) = state_type(&self.result) else {
-            return internal_err!("the state of sum must be a decimal");
-        };
-        let values = Decimal128Array::from_iter_values(self.values.keys().copied())
-            .with_precision_and_scale(precision, scale)?;
+        let values = to_result(&self.value_type, self.values.keys().copied().map(Some))?;
         let offsets = OffsetBuffer::from_lengths([values.len()]);
         let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
-        let list = ListArray::try_new(item, offsets, Arc::new(values), None)?;
+        let list = ListArray::try_new(item, offsets, values, None)?;
         Ok(vec![ScalarValue::List(Arc::new(list))])
     }
 

@@ -1,6 +1,8 @@
 //! Number notations that a cast accepts and Arrow does not: `2.5` as an integer, exponents, `0x1F`,
 //! `0b11` and `1_000`. Each is rewritten as plain digits, which Arrow then checks against the type.
 
+use std::borrow::Cow;
+
 use datafusion::arrow::array::StringViewArray;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
@@ -14,11 +16,18 @@ const DIGITS_MAX: i64 = 80;
 
 /// The nearest integer; a half is rounded away from zero.
 pub(super) fn as_integer(text: &str) -> Option<String> {
-    let decimal = as_decimal(text)?;
+    let decimal = if is_plain_decimal(text) { Cow::from(text) } else { as_decimal(text)?.into() };
     let (whole, fraction) = decimal.split_once('.').unwrap_or((&decimal, ""));
     let rounds_up = fraction.bytes().next().is_some_and(|digit| digit >= b'5');
     let step = if whole.starts_with('-') { -1 } else { 1 };
     Some(whole.parse::<i128>().ok()?.checked_add(step * i128::from(rounds_up))?.to_string())
+}
+
+/// Whether a string has only digits on both sides of a point, after an optional minus.
+fn is_plain_decimal(text: &str) -> bool {
+    let are_digits = |part: &str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit());
+    let parts = text.strip_prefix('-').unwrap_or(text).split_once('.');
+    parts.is_some_and(|(whole, fraction)| are_digits(whole) && are_digits(fraction))
 }
 
 /// A number without an exponent, separators or a radix prefix.
@@ -114,6 +123,8 @@ mod tests {
     fn notations_become_plain_digits() {
         for (text, integer, decimal) in [
             (" -2.5 ", "-3", "-2.5"),
+            ("-0.5", "-1", "-0.5"),
+            ("012.49", "12", "12.49"),
             ("-.4", "0", "-0.4"),
             ("15e-1", "2", "1.5"),
             ("1.5E+3", "1500", "1500"),

@@ -93,13 +93,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[TakesDatePart])
         .macros(&[
             "date_sub(x, width) AS x - width",
-            "date_sub_months_up(a, b) AS date_part('year', age(CAST(b AS TIMESTAMP), a)) * 12 + \
-             date_part('month', age(CAST(b AS TIMESTAMP), a))",
-            "date_sub_start(a, b) AS CAST(a AS TIMESTAMP) - CASE WHEN day(b) = day(last_day(b)) \
-             AND day(a) > day(b) THEN to_days(day(a) - day(b)) ELSE INTERVAL '0 days' END",
-            "date_sub_month(a, b) AS CAST(CASE WHEN a <= b THEN \
-             date_sub_months_up(date_sub_start(a, b), b) ELSE \
-             -date_sub_months_up(date_sub_start(b, a), a) END AS BIGINT)",
+            // A cast alone would also accept numbers.
+            "date_sub_instant(x) AS CAST(date_trunc('microsecond', x) AS TIMESTAMP)",
+            "date_sub_month(a, b) AS swath_complete_months(date_sub_instant(a), date_sub_instant(b))",
             "date_sub_year(a, b) AS date_sub_month(a, b) // 12",
             "date_sub_isoyear(a, b) AS date_sub_year(a, b)",
             "date_sub_decade(a, b) AS date_sub_month(a, b) // 120",
@@ -377,5 +373,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "yearweek(x) AS CAST(date_part('isoyear', x) * 100 + date_part('week', x) AS BIGINT)",
         ]),
     unlisted("swath_checked_format").properties(&[HiddenInExplain]),
+    unlisted("swath_complete_months"),
     unlisted("swath_within_reach").properties(&[HiddenInExplain]),
 ];

@@ -20,7 +20,7 @@ pub mod units;
 mod zoned_series;
 
 pub use arithmetic::{ADD_ZONED_INTERVAL, add_zoned_interval, clamp_to_nanos, shift_saturating};
-pub(crate) use arithmetic::{CLAMP_TO_NANOS, age, make_timestamp};
+pub(crate) use arithmetic::{CLAMP_TO_NANOS, age, complete_months, make_timestamp};
 pub use bucket::date_trunc;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::{Coercion, Signature, TypeSignature, TypeSignatureClass};

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray, new_empty_array};
+use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{cast, is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::{Result, ScalarValue};
@@ -20,7 +21,6 @@ use datafusion::prelude::SessionContext;
 use swath_common::error::Error;
 
 use super::totals;
-use crate::aggregate::grouped::one_group;
 use crate::errors::wrong_argument_type;
 
 /// The aggregates that can be applied to a list.
@@ -106,7 +106,7 @@ impl ListAggregate {
     }
 }
 
-/// Aggregates each list as a group. The accumulator must allow groups without rows.
+/// Aggregates each list as a group.
 fn aggregate_as_groups(
     accumulator: &mut dyn GroupsAccumulator,
     lists: &ListArray,
@@ -116,7 +116,9 @@ fn aggregate_as_groups(
         groups.extend(std::iter::repeat_n(row, len));
     }
     let items = lists.values().slice(lists.value_offsets()[0] as usize, groups.len());
-    accumulator.update_batch(&[items], &groups, None, lists.len())?;
+    // Without a filter, accumulators assume that every group has a row. A NULL list may have items.
+    let is_counted = BooleanBuffer::collect_bool(groups.len(), |item| lists.is_valid(groups[item]));
+    accumulator.update_batch(&[items], &groups, Some(&is_counted.into()), lists.len())?;
     let found = accumulator.evaluate(EmitTo::All)?;
     Ok(nullif(found.as_ref(), &is_null(lists)?)?)
 }
@@ -156,8 +158,6 @@ impl ScalarUDFImpl for ListAggregate {
         {
             return found.map(ColumnarValue::Array);
         }
-        // Both kinds of accumulator compare these types in the same way.
-        let is_exact = item.data_type().is_integer() || item.data_type().is_string();
         let mut arguments: Vec<Arc<dyn PhysicalExpr>> = vec![Arc::new(Column::new(item.name(), 0))];
         for fraction in &args.args[1..] {
             let ColumnarValue::Scalar(fraction) = fraction else {
@@ -173,7 +173,7 @@ impl ScalarUDFImpl for ListAggregate {
             .schema(Arc::new(Schema::new(vec![item])))
             .alias(&self.name)
             .build()?;
-        if is_exact && args.args.len() == 1 && one_group::is_faster(&aggregate) {
+        if args.args.len() == 1 && !lists.is_empty() && aggregate.groups_accumulator_supported() {
             let mut accumulator = aggregate.create_groups_accumulator()?;
             return aggregate_as_groups(accumulator.as_mut(), lists.as_list())
                 .map(ColumnarValue::Array);

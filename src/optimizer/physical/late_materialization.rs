@@ -1,5 +1,6 @@
-//! Late materialization: a top-N over wide Parquet files reads the remaining columns only for the
-//! rows that it returns. The operator is in [`swath_exec::late_materialization`].
+//! Late materialization: a top-N over wide Parquet files, of all rows or of each group, reads the
+//! remaining columns only for the rows that it returns. The operator is in
+//! [`swath_exec::late_materialization`].
 
 use std::sync::Arc;
 
@@ -23,17 +24,22 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use parquet::arrow::RowNumber;
-use swath_exec::late_materialization::{LateColumns, LateMaterializationExec};
+use swath_exec::late_materialization::{LateColumns, LateMaterializationExec, LateOrder};
+use swath_exec::partitioned_top_n::PartitionedTopNExec;
 use swath_exec::{Expr, column_indices, remap_columns, substitute_columns};
 use swath_formats::file_bundle::{FileBundle, count_members};
 
 use super::parquet_filter_pushdown::first_footer;
 use crate::rule::OperatorRule;
 use crate::thresholds::Threshold;
+use crate::tree::Plan;
 
 /// More rows than this lie in so many pages that nothing is saved.
 const COUNT_MAX: usize = 256;
+/// The tasks of a top-N of each group must together keep at most one in this many rows.
+const ROWS_PER_KEPT_ROW_MIN: usize = 8;
 /// The deferred columns must have at least this size in all files, estimated from the first, ...
 const REST_LEN_MIN_BYTES: Threshold = Threshold::new(1 << 20);
 /// ... and be this many times as large as the sort and filter columns.
@@ -46,14 +52,64 @@ const ROW: &str = "swath_row";
 /// pushed into the scan.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "late_materialization", replacement };
 
-fn replacement(
-    plan: &Arc<dyn ExecutionPlan>,
-    _: &ConfigOptions,
-) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+fn replacement(plan: &Plan, config: &ConfigOptions) -> Result<Option<Plan>> {
+    if let Some(top) = plan.downcast_ref::<PartitionedTopNExec>().filter(|it| !it.is_final()) {
+        return defer_for_groups(top, config.execution.target_partitions);
+    }
     match plan.downcast_ref::<SortExec>() {
-        Some(sort) if sort.fetch().is_some_and(|count| count <= COUNT_MAX) => defer_columns(sort),
+        Some(sort) if sort.fetch().is_some_and(|count| count <= COUNT_MAX) => defer_for_sort(sort),
         _ => Ok(None),
     }
+}
+
+fn defer_for_sort(sort: &SortExec) -> Result<Option<Plan>> {
+    let keys = Vec::from_iter(sort.expr().iter().map(|key| Arc::clone(&key.expr)));
+    let Some((keyed, late)) = split_scan(sort.input(), &keys)? else { return Ok(None) };
+    let order = sort.expr().iter().enumerate();
+    let order = order.map(|(nth, key)| PhysicalSortExpr::new(key_column(nth), key.options));
+    let Some(input) = LexOrdering::new(order) else { return Ok(None) };
+    let first = SortExec::new(input.clone(), keyed).with_fetch(sort.fetch());
+    let order = LateOrder { input, output: sort.expr().clone() };
+    Ok(Some(Arc::new(LateMaterializationExec::new(Arc::new(first), Some(order), Arc::new(late)))))
+}
+
+fn defer_for_groups(top: &PartitionedTopNExec, task_count: usize) -> Result<Option<Plan>> {
+    let (input, key_count) = (top.children()[0], top.keys().len());
+    let keys = [top.keys(), std::slice::from_ref(&top.order().expr)].concat();
+    let Some((keyed, late)) = split_scan(input, &keys)? else { return Ok(None) };
+    if !keeps_few_rows(top, task_count)? {
+        return Ok(None);
+    }
+    let order = PhysicalSortExpr::new(key_column(key_count), top.order().options);
+    let keys = (0..key_count).map(key_column).collect();
+    let first = PartitionedTopNExec::new(keyed, keys, order, top.limit(), false);
+    Ok(Some(Arc::new(LateMaterializationExec::new(Arc::new(first), None, Arc::new(late)))))
+}
+
+/// Whether statistics show that the groups have many more rows than are kept of them.
+fn keeps_few_rows(top: &PartitionedTopNExec, task_count: usize) -> Result<bool> {
+    let known =
+        StatisticsContext::new().compute(top.children()[0].as_ref(), &StatisticsArgs::new())?;
+    let distinct_count = |key: &Expr| {
+        let column = known.column_statistics.get(key.downcast_ref::<Column>()?.index())?;
+        let bounds = column.min_value.get_value().zip(column.max_value.get_value());
+        // A stored count may be that of one row group, so the bounds of integers come first.
+        let range = bounds.filter(|(min, _)| min.data_type().is_integer());
+        let range = range.and_then(|(min, max)| max.distance(min));
+        range.map(|it| it.saturating_add(1)).or_else(|| column.distinct_count.get_value().copied())
+    };
+    let kept_of_each = top.limit().count * task_count * ROWS_PER_KEPT_ROW_MIN;
+    let mut counts = top.keys().iter().map(distinct_count);
+    let rows_min = counts.try_fold(kept_of_each, |product, count| product.checked_mul(count?));
+    Ok(rows_min.zip(known.num_rows.get_value()).is_some_and(|(min, rows)| min <= *rows))
+}
+
+fn key_name(nth: usize) -> String {
+    format!("swath_key_{nth}")
+}
+
+fn key_column(nth: usize) -> Expr {
+    Arc::new(Column::new(&key_name(nth), nth))
 }
 
 /// The filters and projections between a top-N and its scan, over the output columns of the scan.
@@ -66,7 +122,7 @@ struct Chain<'a> {
 
 impl<'a> Chain<'a> {
     /// `None` unless the plan only filters and projects one Parquet scan.
-    fn from_plan(plan: &'a Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
+    fn from_plan(plan: &'a Plan) -> Result<Option<Self>> {
         if let Some(filter) = plan.downcast_ref::<FilterExec>() {
             let Some(mut chain) = Chain::from_plan(filter.input())? else { return Ok(None) };
             if filter.fetch().is_some() {
@@ -102,9 +158,11 @@ impl<'a> Chain<'a> {
     }
 }
 
-fn defer_columns(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-    let Some(chain) = Chain::from_plan(sort.input())? else { return Ok(None) };
-    let keys = sort.expr().iter().map(|key| substitute_columns(&key.expr, &chain.columns));
+/// A plan of only the `keys` of `input` with the file index and the row number, and the way to read
+/// all its columns from those. `None` if that saves little.
+fn split_scan(input: &Plan, keys: &[Expr]) -> Result<Option<(Plan, LateColumns)>> {
+    let Some(chain) = Chain::from_plan(input)? else { return Ok(None) };
+    let keys = keys.iter().map(|key| substitute_columns(key, &chain.columns));
     let keys = keys.collect::<Result<Vec<Expr>>>()?;
     let all = chain.filters.iter().chain(&keys).chain(&chain.columns);
     if all.clone().any(is_volatile) {
@@ -119,26 +177,21 @@ fn defer_columns(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     // The first scan finds the top rows.
     let narrow = build_scan(&chain, &early, true)?.map(|builder| builder.with_file_groups(groups));
     let Some(narrow) = narrow else { return Ok(None) };
-    let mut plan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(narrow.build());
+    let mut plan: Plan = DataSourceExec::from_data_source(narrow.build());
     if !chain.filters.is_empty() {
         let filters = chain.filters.iter().map(|filter| remap_columns(filter, &early));
         let filters = filters.collect::<Result<Vec<Expr>>>()?;
         plan = Arc::new(FilterExec::try_new(conjunction(filters), plan)?);
     }
     let mut columns = Vec::with_capacity(keys.len() + 2);
-    let mut order = Vec::with_capacity(keys.len());
-    for (nth, (key, sorted)) in keys.iter().zip(sort.expr().iter()).enumerate() {
-        let alias = format!("swath_key_{nth}");
-        order.push(PhysicalSortExpr::new(Arc::new(Column::new(&alias, nth)), sorted.options));
-        columns.push(ProjectionExpr { expr: remap_columns(key, &early)?, alias });
+    for (nth, key) in keys.iter().enumerate() {
+        columns.push(ProjectionExpr { expr: remap_columns(key, &early)?, alias: key_name(nth) });
     }
     for (nth, name) in [FILE, ROW].into_iter().enumerate() {
         let expr = Arc::new(Column::new(name, early.len() + nth));
         columns.push(ProjectionExpr { expr, alias: name.to_string() });
     }
-    let Some(order) = LexOrdering::new(order) else { return Ok(None) };
     let keyed = ProjectionExec::try_new(columns, plan)?;
-    let first = SortExec::new(order.clone(), Arc::new(keyed)).with_fetch(sort.fetch());
     // The second scan reads their output columns.
     let Some(wide) = build_scan(&chain, &output, false)? else { return Ok(None) };
     let columns = chain.columns.iter().map(|column| remap_columns(column, &output));
@@ -146,10 +199,9 @@ fn defer_columns(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
         scan: wide.with_file_groups(Vec::new()).build(),
         files,
         columns: columns.collect::<Result<_>>()?,
-        schema: sort.schema(),
-        order: sort.expr().clone(),
+        schema: input.schema(),
     };
-    Ok(Some(Arc::new(LateMaterializationExec::new(Arc::new(first), order, Arc::new(late)))))
+    Ok(Some((Arc::new(keyed), late)))
 }
 
 /// Whether the columns that are not needed to sort or filter are large enough to defer.

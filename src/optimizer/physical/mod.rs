@@ -5,8 +5,9 @@
 //! | `cached_statistics` | no | The statistics of a long chain of joins are derived once for a rule |
 //! | `divide_row_groups` | yes | Several tasks read one row group if expensive functions follow |
 //! | `hash_window` | yes | Windows partition by hashing and evaluate whole columns |
-//! | `late_materialization` | yes | A top-N reads its other columns only for its rows |
+//! | `late_materialization` | yes | A top-N, also of each group, reads its other columns only for its rows |
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
+//! | `long_rows` | yes | Filters and exchanges above text files collect rows up to a size in bytes |
 //! | `unpivot` | yes | A wide UNPIVOT passes its columns on without building lists |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `memory_partitions` | no | The partitions of a table in memory are consecutive |
@@ -29,6 +30,7 @@ pub(crate) mod divide_row_groups;
 pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
 pub(crate) mod list_unnest;
+pub(crate) mod long_rows;
 pub(crate) mod memoize_expr;
 pub(crate) mod memory_partitions;
 pub(crate) mod nan_pruning;

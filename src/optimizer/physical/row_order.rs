@@ -245,7 +245,7 @@ fn passes_single_partition(plan: &Plan) -> bool {
         && windows(plan).iter().all(|call| call.partition_by().is_empty())
 }
 
-fn is_round_robin(plan: &Plan) -> bool {
+pub(super) fn is_round_robin(plan: &Plan) -> bool {
     let partitioning = plan.downcast_ref::<RepartitionExec>().map(RepartitionExec::partitioning);
     matches!(partitioning, Some(Partitioning::RoundRobinBatch(_)))
 }

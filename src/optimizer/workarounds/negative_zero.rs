@@ -44,9 +44,17 @@ fn remove_signs(mut plan: &mut LogicalPlan) {
 }
 
 fn remove_sign(operand: &mut Expr) {
+    let is_negative_zero = |value: f64| value == 0.0 && value.is_sign_negative();
     match operand {
-        Expr::Literal(ScalarValue::Float32(Some(value)), _) if *value == 0.0 => *value = 0.0,
-        Expr::Literal(ScalarValue::Float64(Some(value)), _) if *value == 0.0 => *value = 0.0,
-        _ => {}
+        Expr::Literal(ScalarValue::Float32(Some(value)), _)
+            if is_negative_zero((*value).into()) =>
+        {
+            *value = 0.0;
+        }
+        Expr::Literal(ScalarValue::Float64(Some(value)), _) if is_negative_zero(*value) => {
+            *value = 0.0;
+        }
+        _ => return,
     }
+    crate::trace::record_rule("negative_zero");
 }

@@ -8,14 +8,15 @@ use std::io;
 use std::ops::Range;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
-use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{
-    DataType, Date32Type, Float32Type, Float64Type, Int64Type, IntervalMonthDayNanoType,
-    IntervalUnit, SchemaRef, TimeUnit, TimestampMicrosecondType,
+    DataType, Date32Type, DurationMicrosecondType, DurationMillisecondType, DurationNanosecondType,
+    DurationSecondType, Float32Type, Float64Type, IntervalMonthDayNanoType, IntervalUnit,
+    SchemaRef, TimeUnit, TimestampMicrosecondType,
 };
 use datafusion::arrow::util::display::{ArrayFormatter, DurationFormat, FormatOptions};
 
-use self::scalar_text::{Scalars, TimestampStyle};
+use self::digits::write_unsigned;
+use self::scalar_text::{Scalars, TimestampStyle, write_time};
 use crate::units::quote_literal;
 use crate::zone::array_formatter;
 
@@ -134,9 +135,11 @@ impl<'a> Values<'a> {
             out.extend_from_slice(strings.value(row).as_bytes());
             return Ok(());
         }
-        let text = if let Some(span) = interval_at(self.array, row) {
-            format_interval(span)
-        } else if let Some(text) = infinite_at(self.array, row) {
+        if let Some(span) = interval_at(self.array, row) {
+            write_interval(span, out);
+            return Ok(());
+        }
+        let text = if let Some(text) = infinite_at(self.array, row) {
             text.to_string()
         } else if let Some(bytes) = bytes_at(self.array, row) {
             bytes_text(bytes)
@@ -229,14 +232,20 @@ pub(crate) fn interval_at(array: &dyn Array, row: usize) -> Option<(i32, i64, i6
             Some((span.months, i64::from(span.days), span.nanoseconds))
         }
         DataType::Duration(unit) => {
-            let nanos_per_tick = match unit {
-                TimeUnit::Second => 1_000_000_000,
-                TimeUnit::Millisecond => 1_000_000,
-                TimeUnit::Microsecond => 1_000,
-                TimeUnit::Nanosecond => 1,
+            let (ticks, nanos_per_tick) = match unit {
+                TimeUnit::Second => {
+                    (array.as_primitive::<DurationSecondType>().value(row), 1_000_000_000)
+                }
+                TimeUnit::Millisecond => {
+                    (array.as_primitive::<DurationMillisecondType>().value(row), 1_000_000)
+                }
+                TimeUnit::Microsecond => {
+                    (array.as_primitive::<DurationMicrosecondType>().value(row), 1_000)
+                }
+                TimeUnit::Nanosecond => {
+                    (array.as_primitive::<DurationNanosecondType>().value(row), 1)
+                }
             };
-            let ticks = cast(&array.slice(row, 1), &DataType::Int64).ok()?;
-            let ticks = ticks.as_primitive::<Int64Type>().value(0);
             let per_day = NANOS_PER_DAY / nanos_per_tick;
             Some((0, ticks / per_day, ticks % per_day * nanos_per_tick))
         }
@@ -284,23 +293,44 @@ fn bytes_text(bytes: &[u8]) -> String {
     text
 }
 
-/// `1 year 2 months 3 days 04:05:06.5`, as PostgreSQL and DuckDB write it.
-pub(crate) fn format_interval((months, days, nanos): (i32, i64, i64)) -> String {
-    let mut parts = Vec::new();
+/// The text of [`write_interval`].
+pub(crate) fn format_interval(span: (i32, i64, i64)) -> String {
+    let mut text = Vec::new();
+    write_interval(span, &mut text);
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+/// Appends `1 year 2 months 3 days 04:05:06.5`, as PostgreSQL and DuckDB write it.
+fn write_interval((months, days, nanos): (i32, i64, i64), out: &mut Vec<u8>) {
+    const SECONDS_PER_100_HOURS: u64 = 360_000;
+    let start = out.len();
+    let begin_part = |count: i64, out: &mut Vec<u8>| {
+        if out.len() > start {
+            out.push(b' ');
+        }
+        if count < 0 {
+            out.push(b'-');
+        }
+    };
     let units =
-        [(i64::from(months / 12), "year"), (i64::from(months % 12), "month"), (days, "day")];
+        [(i64::from(months / 12), " year"), (i64::from(months % 12), " month"), (days, " day")];
     for (count, unit) in units.into_iter().filter(|(count, _)| *count != 0) {
-        parts.push(format!("{count} {unit}{}", if count.abs() == 1 { "" } else { "s" }));
+        begin_part(count, out);
+        write_unsigned(count.unsigned_abs(), out);
+        out.extend_from_slice(unit.as_bytes());
+        if count.unsigned_abs() != 1 {
+            out.push(b's');
+        }
     }
-    if nanos != 0 || parts.is_empty() {
-        let (sign, nanos) = (if nanos < 0 { "-" } else { "" }, nanos.unsigned_abs());
-        let seconds = nanos / 1_000_000_000;
-        let fraction = format!(".{:09}", nanos % 1_000_000_000);
-        let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
-        let (hours, minutes) = (seconds / 3600, seconds / 60 % 60);
-        parts.push(format!("{sign}{hours:02}:{minutes:02}:{:02}{fraction}", seconds % 60));
+    if nanos != 0 || out.len() == start {
+        begin_part(nanos, out);
+        let seconds = nanos.unsigned_abs() / 1_000_000_000;
+        if seconds >= SECONDS_PER_100_HOURS {
+            write_unsigned(seconds / SECONDS_PER_100_HOURS, out);
+        }
+        let fraction = (nanos.unsigned_abs() % 1_000_000_000) as u32;
+        write_time((seconds % SECONDS_PER_100_HOURS) as u32, fraction, TimestampStyle::Sql, out);
     }
-    parts.join(" ")
 }
 
 /// Removes the trailing zeros of a fraction: `10:00:00.500` becomes `10:00:00.5`.
@@ -345,7 +375,9 @@ pub fn names(schema: &SchemaRef) -> Vec<&str> {
 
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::array::{Date32Array, ListBuilder, StringBuilder};
+    use datafusion::arrow::array::{
+        Date32Array, ListBuilder, StringBuilder, Time64MicrosecondArray,
+    };
 
     use super::*;
 
@@ -383,5 +415,20 @@ mod tests {
         assert_eq!(format_interval((0, 1, 10 * HOUR)), "1 day 10:00:00");
         assert_eq!(format_interval((0, -2, -HOUR)), "-2 days -01:00:00");
         assert_eq!(format_interval((0, 0, 0)), "00:00:00");
+        assert_eq!(
+            format_interval((-13, 0, 1_203 * HOUR + 1)),
+            "-1 year -1 month 1203:00:00.000000001"
+        );
+        assert_eq!(format_interval((0, 0, i64::MIN)), "-2562047:47:16.854775808");
+    }
+
+    #[test]
+    fn times_have_no_trailing_zeros() {
+        let micros = vec![0, 36_000_500_000, 86_399_999_999];
+        let times: ArrayRef = std::sync::Arc::new(Time64MicrosecondArray::from(micros));
+        let values = Values::new(&times).expect("shown");
+        assert!(matches!(values.shape, Shape::Plain(Some(_), _)));
+        let shown = |row| values.get(row).expect("shown").expect("no NULL");
+        assert_eq!([0, 1, 2].map(shown), ["00:00:00", "10:00:00.5", "23:59:59.999999"]);
     }
 }

@@ -7,15 +7,15 @@ use chrono::{Datelike, NaiveDate};
 use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::buffer::{BooleanBuffer, ScalarBuffer};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{
-    DataType, Date32Type, Decimal128Type, Float64Type, Int64Type, TimeUnit,
-};
+use datafusion::arrow::datatypes::{DataType, Date32Type, Decimal128Type, Float64Type, Int64Type};
 
 use super::digits::{append_prefix, fraction_digits, write_short_decimal, write_unsigned};
 use crate::calendar::SECONDS_PER_DAY;
+use crate::time_zone::ticks_per_second;
 
 /// The days from 0001-01-01, which is day 1, to 1970-01-01.
 const EPOCH_DAYS_FROM_CE: i64 = 719_163;
+const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
 /// How timestamps are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,9 +31,22 @@ pub enum Scalars {
     Boolean(BooleanBuffer),
     Integer(ScalarBuffer<i64>),
     Double(ScalarBuffer<f64>),
-    Decimal { values: ScalarBuffer<i128>, scale: usize },
+    Decimal {
+        values: ScalarBuffer<i128>,
+        scale: usize,
+    },
     Date(ScalarBuffer<i32>),
-    Timestamp { ticks: ScalarBuffer<i64>, per_second: i64, is_utc: bool, style: TimestampStyle },
+    /// Only in the style of SQL.
+    Time {
+        ticks: ScalarBuffer<i64>,
+        nanos_per_tick: i64,
+    },
+    Timestamp {
+        ticks: ScalarBuffer<i64>,
+        per_second: i64,
+        is_utc: bool,
+        style: TimestampStyle,
+    },
 }
 
 impl Scalars {
@@ -53,15 +66,14 @@ impl Scalars {
                 scale: usize::try_from(*scale).ok()?,
             },
             DataType::Date32 => Scalars::Date(array.as_primitive::<Date32Type>().values().clone()),
+            DataType::Time64(unit) if style == TimestampStyle::Sql => Scalars::Time {
+                ticks: integers()?,
+                nanos_per_tick: NANOS_PER_SECOND / ticks_per_second(*unit),
+            },
             DataType::Timestamp(unit, zone)
                 if matches!(zone.as_deref(), None | Some("UTC" | "+00:00")) =>
             {
-                let per_second = match unit {
-                    TimeUnit::Second => 1,
-                    TimeUnit::Millisecond => 1_000,
-                    TimeUnit::Microsecond => 1_000_000,
-                    TimeUnit::Nanosecond => 1_000_000_000,
-                };
+                let per_second = ticks_per_second(*unit);
                 Scalars::Timestamp { ticks: integers()?, per_second, is_utc: zone.is_some(), style }
             }
             _ => return None,
@@ -69,7 +81,7 @@ impl Scalars {
     }
 
     /// Appends a value that is not NULL. Returns false, without writing, if its year does not have
-    /// four digits.
+    /// four digits, or if a time is not within a day.
     #[inline]
     pub fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
         match self {
@@ -85,6 +97,14 @@ impl Scalars {
             Scalars::Double(values) => write_double(values[row], out),
             Scalars::Decimal { values, scale } => write_decimal(values[row], *scale, out),
             Scalars::Date(days) => return write_date(i64::from(days[row]), out),
+            Scalars::Time { ticks, nanos_per_tick } => {
+                let nanos = ticks[row].saturating_mul(*nanos_per_tick);
+                let (seconds, nanos) = split_seconds::<NANOS_PER_SECOND>(nanos);
+                if !(0..SECONDS_PER_DAY).contains(&seconds) {
+                    return false;
+                }
+                write_time(seconds as u32, nanos, TimestampStyle::Sql, out);
+            }
             Scalars::Timestamp { ticks, per_second, is_utc, style } => {
                 // Division by a constant is much faster.
                 let (seconds, nanos) = match per_second {
@@ -96,6 +116,7 @@ impl Scalars {
                 if !write_date(seconds.div_euclid(SECONDS_PER_DAY), out) {
                     return false;
                 }
+                out.push(if *style == TimestampStyle::Iso { b'T' } else { b' ' });
                 write_time(seconds.rem_euclid(SECONDS_PER_DAY) as u32, nanos, *style, out);
                 match (is_utc, style) {
                     (false, _) => {}
@@ -169,12 +190,11 @@ fn write_date(days: i64, out: &mut Vec<u8>) -> bool {
     true
 }
 
-/// Writes the part of a timestamp that follows the date.
-fn write_time(seconds: u32, nanos: u32, style: TimestampStyle, out: &mut Vec<u8>) {
+/// Writes a time of less than 100 hours.
+pub(super) fn write_time(seconds: u32, nanos: u32, style: TimestampStyle, out: &mut Vec<u8>) {
     let ([h1, h2], [m1, m2]) = (two_digits(seconds / 3600), two_digits(seconds / 60 % 60));
     let [s1, s2] = two_digits(seconds % 60);
-    let separator = if style == TimestampStyle::Iso { b'T' } else { b' ' };
-    out.extend_from_slice(&[separator, h1, h2, b':', m1, m2, b':', s1, s2]);
+    out.extend_from_slice(&[h1, h2, b':', m1, m2, b':', s1, s2]);
     if nanos == 0 {
         return;
     }
@@ -189,6 +209,7 @@ mod tests {
     use std::sync::Arc;
 
     use datafusion::arrow::array::{ArrayRef, Decimal128Array, Float64Array, Int64Array};
+    use datafusion::arrow::datatypes::TimeUnit;
     use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
     use super::*;

@@ -101,8 +101,8 @@ fn stream_spool(rows: Spool) -> Batches {
 async fn sort_edits(planner: &Planner<'_>, changes: &Changes) -> Result<Batches> {
     let (schema, width) = (&changes.edit_schema, changes.edit_schema.fields().len());
     let edits = changes.edits.to_table(schema);
-    if changes.are_sorted {
-        return Ok(stream_spool(edits));
+    if let Some(order) = changes.ascending_batches() {
+        return Ok(stream::iter(order).map(move |idx| Ok(edits.read(idx)?)).boxed());
     }
     if edits.batch_lens().sum::<usize>() <= UNPLANNED_SORT_ROWS_MAX && edits.is_in_memory() {
         let all = concat_batches(schema, &edits.into_batches().collect::<Result<Vec<_>, _>>()?)?;

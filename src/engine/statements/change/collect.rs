@@ -23,15 +23,25 @@ pub(super) struct Changes {
     pub(super) validator: Validator,
     pub(super) edit_schema: SchemaRef,
     pub(super) edits: SpoolWriter,
-    /// Whether their row IDs ascend.
-    pub(super) are_sorted: bool,
+    /// For each batch of edits, its first and last row ID; `None` once those of one do not ascend.
+    id_ranges: Option<Vec<(u64, u64)>>,
     pub(super) insert_schema: SchemaRef,
     pub(super) inserts: SpoolWriter,
 }
 
+impl Changes {
+    /// The positions of the batches of edits in an order in which all row IDs ascend, if there is
+    /// one. The tasks of a scan take turns, but each has consecutive rows.
+    pub(super) fn ascending_batches(&self) -> Option<Vec<usize>> {
+        let ranges = self.id_ranges.as_ref()?;
+        let mut order = Vec::from_iter(0..ranges.len());
+        order.sort_by_key(|idx| ranges[*idx]);
+        order.windows(2).all(|pair| ranges[pair[0]].1 <= ranges[pair[1]].0).then_some(order)
+    }
+}
+
 pub(crate) struct Collector {
     changes: Changes,
-    last_row_id: u64,
     source_schema: Schema,
     source: SpoolWriter,
     /// A bit for each row of each batch of the source.
@@ -55,11 +65,10 @@ impl Collector {
                 validator: Validator::compile(planner, table).await?,
                 edit_schema: Arc::new(edit_schema),
                 edits: new_spool(),
-                are_sorted: true,
+                id_ranges: Some(Vec::new()),
                 insert_schema: table.nullable_schema(),
                 inserts: new_spool(),
             },
-            last_row_id: 0,
             source_schema: Schema::empty(),
             source: new_spool(),
             is_unmatched: Vec::new(),
@@ -123,8 +132,13 @@ impl Collector {
             }
         }
         let edits = select_changed(rows, width - 2, &self.changes.edit_schema)?;
-        self.changes.are_sorted &= [self.last_row_id].iter().chain(row_ids(&edits)).is_sorted();
-        self.last_row_id = row_ids(&edits).last().copied().unwrap_or(self.last_row_id);
+        let ids = row_ids(&edits);
+        match &mut self.changes.id_ranges {
+            Some(ranges) if ids.is_sorted() => {
+                ranges.extend(ids.first().copied().zip(ids.last().copied()));
+            }
+            ranges => *ranges = None,
+        }
         Ok(self.changes.edits.push(&edits)?)
     }
 

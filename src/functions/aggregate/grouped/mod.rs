@@ -5,6 +5,8 @@
 //! each key. The functions here wrap DataFusion's and have the same state fields.
 
 mod arrays;
+mod dense_pairs;
+mod distinct;
 pub mod list_head;
 pub mod one_group;
 mod ordered;
@@ -18,7 +20,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, BooleanArray, make_comparator, new_empty_array};
 use datafusion::arrow::compute::SortOptions;
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use datafusion::common::Result;
 use datafusion::execution::FunctionRegistry;
 use datafusion::functions_aggregate::count::Count;
@@ -55,19 +57,22 @@ pub(crate) fn register(context: &mut SessionContext) {
     SessionContext::register_udaf(context, list_head::function().as_ref().clone());
 }
 
-/// Whether [`create_accumulator`] supports a call.
-pub fn has_accumulator(call: &AggregateFunctionExpr) -> bool {
-    call.groups_accumulator_supported() || distinct_count_type(call).is_some()
+/// Whether [`create_accumulator`] does without an accumulator for each group. `input` has the columns
+/// that the arguments refer to.
+pub fn has_accumulator(call: &AggregateFunctionExpr, input: &SchemaRef) -> bool {
+    call.groups_accumulator_supported() || distinct::summary(call, input).is_some()
 }
 
-/// The grouped accumulator of a call. Unlike the call's own method, it uses ours for
-/// `count(DISTINCT x)`. `count` is not wrapped, because DataFusion's rules create it directly.
+/// The grouped accumulator of a call. Unlike the call's own method, it also serves DISTINCT.
 ///
 /// # Errors
-/// If the call has no grouped accumulator.
-pub fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn GroupsAccumulator>> {
-    match distinct_count_type(call) {
-        Some(value_type) => Ok(Box::new(ValueCounts::new(Summary::Count, &value_type))),
+/// Those of creating the call's accumulators.
+pub fn create_accumulator(
+    call: &AggregateFunctionExpr,
+    input: &SchemaRef,
+) -> Result<Box<dyn GroupsAccumulator>> {
+    match distinct::summary(call, input) {
+        Some((summary, value_type)) => Ok(Box::new(ValueCounts::new(summary, &value_type))),
         None if call.groups_accumulator_supported() => call.create_groups_accumulator(),
         None => {
             let call = call.clone();
@@ -89,7 +94,7 @@ pub fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
 
 /// Whether values of a type are equal exactly if their encoded bytes are. The analyzer has replaced
 /// nested floats and intervals by their keys.
-pub(super) fn has_equal_bytes(data_type: &DataType) -> bool {
+fn has_equal_bytes(data_type: &DataType) -> bool {
     match data_type {
         DataType::Struct(fields) => {
             !fields.is_empty() && fields.iter().all(|field| has_equal_bytes(field.data_type()))
@@ -250,3 +255,6 @@ impl AggregateUDFImpl for Vectorized {
         ReversedUDAF::Reversed(Arc::new(AggregateUDF::new_from_impl(reversed)))
     }
 }
+
+#[cfg(test)]
+mod tests;

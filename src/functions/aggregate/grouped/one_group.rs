@@ -15,7 +15,6 @@ use crate::window::sliding_aggregate::without_sliding;
 /// Whether the grouped accumulator of a call is faster than its own, even for one group.
 pub fn is_faster(call: &AggregateFunctionExpr) -> bool {
     without_sliding(call.fun()).inner().is::<FrequencyAggregate>()
-        && call.groups_accumulator_supported()
 }
 
 /// The fastest accumulator of a call. It can be evaluated only once, so windows cannot use it.
@@ -40,6 +39,61 @@ pub(in crate::aggregate) fn wrap<'a>(
     let states: Vec<_> = state_types.into_iter().map(new_empty_array).collect();
     accumulator.merge_batch(&states)?;
     Ok(Box::new(accumulator))
+}
+
+/// Like [`wrap`], but the accumulator can take more rows after each result.
+pub(in crate::aggregate) fn wrap_for_windows<'a>(
+    grouped: Box<dyn GroupsAccumulator>,
+    state_types: impl IntoIterator<Item = &'a DataType>,
+) -> Result<Box<dyn Accumulator>> {
+    let states = state_types.into_iter().map(new_empty_array).collect();
+    Ok(Box::new(Restored { group: OneGroup(Mutex::new(grouped)), emitted: Some(states) }))
+}
+
+/// A group that gets its state back after it was emitted.
+#[derive(Debug)]
+struct Restored {
+    group: OneGroup,
+    emitted: Option<Vec<ArrayRef>>,
+}
+
+impl Restored {
+    fn group(&mut self) -> Result<&mut OneGroup> {
+        if let Some(states) = self.emitted.take() {
+            self.group.merge_batch(&states)?;
+        }
+        Ok(&mut self.group)
+    }
+
+    fn emit_state(&mut self) -> Result<Vec<ArrayRef>> {
+        let states = self.group()?.0.get_mut().state(EmitTo::All)?;
+        Ok(self.emitted.insert(states).clone())
+    }
+}
+
+impl Accumulator for Restored {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.group()?.update_batch(values)
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        self.group()?.merge_batch(states)
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let states = self.emit_state()?;
+        self.group.merge_batch(&states)?;
+        self.group.evaluate()
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        self.emit_state()?.iter().map(|state| ScalarValue::try_from_array(state, 0)).collect()
+    }
+
+    fn size(&self) -> usize {
+        let emitted = self.emitted.iter().flatten().map(|state| state.get_array_memory_size());
+        self.group.size() + emitted.sum::<usize>()
+    }
 }
 
 /// The mutex only makes it `Sync`.
@@ -91,19 +145,13 @@ mod tests {
         let mut context = SessionContext::new();
         crate::register(&mut context);
         let list = |item| DataType::new_list(item, true);
-        for (data_type, expected) in [
-            (DataType::Int64, true),
-            (DataType::Utf8View, true),
-            (list(DataType::Int32), true),
-            // Equal lists can have different bits.
-            (list(DataType::Float64), false),
-        ] {
+        for data_type in [DataType::Int64, DataType::Utf8View, list(DataType::Float64)] {
             let schema = Arc::new(Schema::new(vec![Field::new("x", data_type.clone(), true)]));
             for name in ["mode", "histogram", "entropy"] {
                 let function = context.udaf(name).expect("registered");
                 let call = AggregateExprBuilder::new(function, vec![Arc::new(Column::new("x", 0))]);
                 let call = call.schema(Arc::clone(&schema)).alias(name).build().expect("a call");
-                assert_eq!(is_faster(&call), expected, "{name} of {data_type}");
+                assert!(is_faster(&call), "{name} of {data_type}");
             }
         }
     }

@@ -8,6 +8,8 @@ use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::datatypes::ArrowNativeType;
 use swath_common::hash_index::mix;
 
+use super::dense_pairs::DensePairs;
+
 /// Fewer pairs are not deduplicated before they are needed.
 const BUFFERED_MIN: usize = 2048;
 /// Partitions with more distinct pairs are split.
@@ -40,9 +42,9 @@ pub(super) trait PairSet: Send + Sync {
 /// An empty set for keys of 4, 8 or 16 bytes.
 pub(super) fn new_pair_set(key_bytes: usize, has_counts: bool) -> Box<dyn PairSet> {
     match (key_bytes, has_counts) {
-        (4, false) => Box::new(Partitioned::<u32, 0>::new()),
+        (4, false) => Box::new(DensePairs::<u32>::new(|| Box::new(Partitioned::<u32, 0>::new()))),
         (4, true) => Box::new(Partitioned::<u32, 1>::new()),
-        (8, false) => Box::new(Partitioned::<u64, 0>::new()),
+        (8, false) => Box::new(DensePairs::<u64>::new(|| Box::new(Partitioned::<u64, 0>::new()))),
         (8, true) => Box::new(Partitioned::<u64, 1>::new()),
         (_, false) => Box::new(Partitioned::<u128, 0>::new()),
         (_, true) => Box::new(Partitioned::<u128, 1>::new()),

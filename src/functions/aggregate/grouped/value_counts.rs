@@ -1,5 +1,5 @@
 //! The grouped accumulator of aggregates of distinct values: `mode`, `histogram`, `entropy`, and
-//! `count`, `array_agg` and `string_agg` with DISTINCT.
+//! any aggregate with DISTINCT.
 //!
 //! One set holds the pairs of a group and a value for all groups. Results do not depend on
 //! the order of the input, because distinct values are listed in ascending order.
@@ -8,15 +8,16 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, Float64Array, Int64Array, MapArray, StructArray,
-    UInt32Array, UInt64Array, make_comparator,
+    UInt32Array, UInt64Array,
 };
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{DataType, Field, UInt64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
-use swath_common::comparison_key::{ASCENDING, has_intervals};
+use swath_common::comparison_key::{ASCENDING, comparator, equality_key, has_intervals};
 
 use super::arrays::{check_count, list_items, selected_rows, take_or_null};
+use super::distinct::PlainCall;
 use super::pair_set::{PairSet, Pairs, new_pair_set};
 use super::sort::{GroupedRows, RowOrder};
 use super::value_keys::ValueKeys;
@@ -30,6 +31,8 @@ pub(in crate::aggregate) enum Summary {
         skips_nulls: bool,
     },
     Joined(String),
+    /// Any other aggregate of them.
+    Call(Arc<PlainCall>),
     /// The state also has a list of the counts, which are at most `count_max`.
     Mode {
         count_max: u64,
@@ -50,7 +53,7 @@ impl Summary {
             Summary::Mode { count_max }
             | Summary::Histogram { count_max }
             | Summary::Entropy { count_max } => Some(count_max),
-            Summary::Count | Summary::List { .. } | Summary::Joined(_) => None,
+            Summary::Count | Summary::List { .. } | Summary::Joined(_) | Summary::Call(_) => None,
         }
     }
 
@@ -76,7 +79,7 @@ struct Emitted {
 }
 
 impl ValueCounts {
-    /// Whether values of a type can be counted. Equal intervals can have different bits.
+    /// Whether a DISTINCT call can use this for a type. Equal intervals can have different bits.
     pub(in crate::aggregate) fn supports(value_type: &DataType) -> bool {
         value_type.is_primitive() && !has_intervals(value_type)
             || value_type.is_string()
@@ -132,13 +135,13 @@ fn select(values: &ArrayRef, rows: Vec<u32>) -> Result<ArrayRef> {
 impl Emitted {
     fn sorted(mut self) -> Result<Self> {
         let order = RowOrder::Keys(vec![ASCENDING]);
-        self.grouped.sort(&order, std::slice::from_ref(&self.values), usize::MAX)?;
+        self.grouped.sort(&order, &[equality_key(&self.values)?], usize::MAX)?;
         Ok(self)
     }
 
     /// The most frequent value of each group; the smallest one in a tie.
     fn modes(&self) -> Result<ArrayRef> {
-        let compare = make_comparator(&self.values, &self.values, ASCENDING)?;
+        let compare = comparator(&self.values)?;
         let counts = self.counts.values();
         let mode = |rows: &[u32]| {
             rows.iter().copied().max_by(|left, right| {
@@ -185,7 +188,9 @@ impl GroupsAccumulator for ValueCounts {
         let lists = states[0].as_list::<i32>();
         let (mut rows, mut groups) = list_items(lists, group_indices);
         // DataFusion's state of a distinct count of strings lists NULL too.
-        if let (Summary::Count, Some(nulls)) = (&self.summary, lists.values().logical_nulls()) {
+        if let (Summary::Count | Summary::Call(_), Some(nulls)) =
+            (&self.summary, lists.values().logical_nulls())
+        {
             (rows, groups) = rows
                 .into_iter()
                 .zip(groups)
@@ -221,6 +226,12 @@ impl GroupsAccumulator for ValueCounts {
             Summary::Joined(separator) => {
                 let Emitted { values, grouped, .. } = emitted.sorted()?;
                 grouped.join(&values, separator)
+            }
+            Summary::Call(call) => {
+                // The order of floats affects their rounding.
+                let emitted =
+                    if self.value_type.is_floating() { emitted.sorted()? } else { emitted };
+                call.evaluate(&emitted.values, &emitted.grouped)
             }
             Summary::Mode { .. } => emitted.modes(),
             Summary::Histogram { .. } => emitted.sorted()?.histograms(),

@@ -6,14 +6,16 @@ use datafusion::arrow::array::{
     Array, ArrayData, ArrayRef, AsArray, UInt32Array, make_array, new_empty_array,
 };
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
-use datafusion::arrow::compute::{cast, take};
+use datafusion::arrow::compute::{cast, concat, take};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::Result;
 use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
-use swath_common::comparison_key::equality_key;
+use swath_common::comparison_key::{equality_key, key_rows, needs_equality_key, rows_as_binary};
 
+use super::arrays::take_owned;
+use super::has_equal_bytes;
 use crate::aggregate::string_interner::StringInterner;
 
 /// Dictionaries are created for the first value.
@@ -22,8 +24,25 @@ enum Encoding {
     Bits(usize),
     /// The dictionary code of a string.
     Strings(Option<Box<StringInterner>>),
-    /// The dictionary code of any other value.
+    /// The dictionary code of a value that equals only values with the same bytes.
     Codes(Option<Box<dyn GroupValues>>),
+    /// The dictionary code of the comparison key of any other value, and the first value with each.
+    Compared { keys: Option<Box<dyn GroupValues>>, values: Vec<ArrayRef>, len_bytes: usize },
+}
+
+/// Adds values to a dictionary, which is created if there is none, and returns their codes.
+fn intern(dictionary: &mut Option<Box<dyn GroupValues>>, values: ArrayRef) -> Result<Vec<u32>> {
+    let dictionary = match dictionary {
+        Some(dictionary) => dictionary,
+        None => {
+            let field = Field::new("value", values.data_type().clone(), true);
+            let schema = Arc::new(Schema::new(vec![field]));
+            dictionary.insert(new_group_values(schema, &GroupOrdering::None)?)
+        }
+    };
+    let mut codes = Vec::with_capacity(values.len());
+    dictionary.intern(&[values], &mut codes)?;
+    Ok(codes.into_iter().map(|code| code as u32).collect())
 }
 
 /// Converts the values of one type to keys and back.
@@ -38,6 +57,11 @@ impl ValueKeys {
         use DataType::{Boolean, Decimal128, Float32, Int8, Int16, Int32, UInt8, UInt16, Utf8View};
         let (encoding, key_type) = match (value_type, value_type.primitive_width()) {
             _ if value_type.is_string() => (Encoding::Strings(None), &Utf8View),
+            _ if value_type.is_nested() && needs_equality_key(value_type)
+                || !has_equal_bytes(value_type) =>
+            {
+                (Encoding::Compared { keys: None, values: Vec::new(), len_bytes: 0 }, value_type)
+            }
             _ if has_nulls || *value_type == Float32 => (Encoding::Codes(None), value_type),
             (Boolean | Int8 | Int16 | UInt8 | UInt16, _) => (Encoding::Bits(4), &Int32),
             (Decimal128(..), _) => (Encoding::Bits(16), value_type),
@@ -52,7 +76,7 @@ impl ValueKeys {
     pub(super) fn key_bytes(&self) -> usize {
         match self.encoding {
             Encoding::Bits(width) => width,
-            Encoding::Strings(_) | Encoding::Codes(_) => size_of::<u32>(),
+            _ => size_of::<u32>(),
         }
     }
 
@@ -70,18 +94,24 @@ impl ValueKeys {
                 let codes = strings.get_or_insert_default().intern(values.as_string_view())?;
                 Buffer::from_slice_ref(codes)
             }
-            Encoding::Codes(dictionary) => {
-                let dictionary = match dictionary {
-                    Some(dictionary) => dictionary,
-                    None => {
-                        let field = Field::new("value", self.key_type.clone(), true);
-                        let schema = Arc::new(Schema::new(vec![field]));
-                        dictionary.insert(new_group_values(schema, &GroupOrdering::None)?)
+            Encoding::Codes(dictionary) => Buffer::from_vec(intern(dictionary, values)?),
+            Encoding::Compared { keys, values: firsts, len_bytes } => {
+                let mut next_code = keys.as_ref().map_or(0, |keys| keys.len() as u32);
+                let codes = intern(keys, rows_as_binary(key_rows(&values)?, &values)?)?;
+                // Codes are given in the order of the rows.
+                let mut new_rows = Vec::new();
+                for (row, code) in (0_u32..).zip(&codes) {
+                    if *code == next_code {
+                        new_rows.push(row);
+                        next_code += 1;
                     }
-                };
-                let mut codes = Vec::with_capacity(values.len());
-                dictionary.intern(&[values], &mut codes)?;
-                Buffer::from_vec(codes.into_iter().map(|code| code as u32).collect::<Vec<_>>())
+                }
+                if !new_rows.is_empty() {
+                    let new = take_owned(&values, &new_rows.into())?;
+                    *len_bytes += new.get_array_memory_size();
+                    firsts.push(new);
+                }
+                Buffer::from_vec(codes)
             }
         })
     }
@@ -98,7 +128,10 @@ impl ValueKeys {
                 Arc::clone(strings.finished())
             }
             Encoding::Codes(Some(mut dictionary)) => dictionary.emit(EmitTo::All)?.swap_remove(0),
-            Encoding::Strings(None) | Encoding::Codes(None) => new_empty_array(&self.key_type),
+            Encoding::Compared { values, .. } if !values.is_empty() => {
+                concat(&Vec::from_iter(values.iter().map(AsRef::as_ref)))?
+            }
+            _ => new_empty_array(&self.key_type),
         };
         let codes = UInt32Array::new(ScalarBuffer::new(keys, 0, len), None);
         Ok(cast(&take(&dictionary, &codes, None)?, value_type)?)
@@ -108,6 +141,7 @@ impl ValueKeys {
         match &self.encoding {
             Encoding::Strings(Some(strings)) => strings.size(),
             Encoding::Codes(Some(dictionary)) => dictionary.size(),
+            Encoding::Compared { keys: Some(keys), len_bytes, .. } => keys.size() + len_bytes,
             _ => 0,
         }
     }

@@ -9,7 +9,7 @@
 //! GROUP BY name, address
 //! ```
 //!
-//! Every row is then grouped by an integer, and only one row for each group is joined and grouped
+//! Every row is then grouped by its join key, and only one row for each group is joined and grouped
 //! by strings. No key needs to be unique: a state that is joined twice is merged twice. The first
 //! aggregate also sees rows that the join drops, so its arguments must not be able to fail.
 
@@ -117,13 +117,12 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
         let conditions = join.on.iter().flat_map(|(left, right)| [left, right]).chain(&join.filter);
         needed.extend(conditions.flat_map(Expr::column_refs));
         needed.retain(|column| input.schema().has_column(column));
-        let is_integral = |key: &&Column| {
-            let found = Expr::Column(Column::clone(key)).get_type(input.schema());
-            found.is_ok_and(|found| found.is_integer() || found == DataType::Date32)
+        let is_groupable = |key: &&Column| {
+            Expr::Column(Column::clone(key)).get_type(input.schema()).is_ok_and(|it| is_key(&it))
         };
         if input_estimate.row_count >= ROWS_MIN.get()
             && !needed.is_empty()
-            && needed.iter().all(is_integral)
+            && needed.iter().all(is_groupable)
         {
             let groups = input_estimate.group_count(needed.iter().copied());
             let input_keys = group_keys.iter().copied().filter(|key| needed.contains(key));
@@ -140,6 +139,15 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
         let Some(next) = inner_join(input) else { return best };
         join = next;
     }
+}
+
+/// Whether the first aggregate may group by a type. Its equal values must have equal bits.
+///
+/// A string costs no more than a number here: the join would have looked it up instead.
+fn is_key(data_type: &DataType) -> bool {
+    data_type.is_integer()
+        || data_type.is_string()
+        || matches!(data_type, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..))
 }
 
 /// The inner join that a plan is, or of which it selects columns.

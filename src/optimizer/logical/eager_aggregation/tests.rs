@@ -72,6 +72,14 @@ fn the_aggregate_moves_below_several_joins() {
 }
 
 #[test]
+fn a_string_with_few_values_is_a_key() {
+    let sql = "SELECT label, sum(quantity) FROM sales
+               JOIN products ON code = (products.id + 6)::VARCHAR GROUP BY label";
+    let shown = rewrite(sql);
+    assert!(shown.contains("Aggregate: groupBy=[[sales.code]]"), "{shown}");
+}
+
+#[test]
 fn an_outer_join_keeps_the_aggregate_above_it() {
     for kind in ["LEFT", "RIGHT", "FULL"] {
         check_unchanged(&format!(
