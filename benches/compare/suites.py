@@ -9,6 +9,7 @@ import analyst_held_out
 import bi
 import bi_held_out
 import clickbench
+import demanding
 import everyday
 import everyday_data
 import everyday_held_out
@@ -208,6 +209,7 @@ SUITES = {
     "bi": (bi.questions, bi.make, 6_000_000),
     "bi-held-out": (bi_held_out.questions, bi.make, 6_000_000),
     "clickbench": (clickbench.questions, clickbench.make, 10_000_000),
+    "demanding": (demanding.questions, demanding.make, 5_000_000),
     "everyday": (everyday.questions, everyday_data.make, 5_000_000),
     "everyday-held-out": (everyday_held_out.questions, everyday_data.make, 5_000_000),
     "h2o": (h2o, make_h2o, 10_000_000),
