@@ -12,7 +12,7 @@
 //! # }
 //! ```
 //!
-//! The library prints only for a COPY to stdout and in a cluster executor, and uses the allocator
+//! The library prints only for a COPY to stdout and in a scheduler or an executor, and uses the allocator
 //! of your program. Apart from the temporary directory, HTTP proxies and trusted certificates, it
 //! takes configuration from environment variables only if you ask.
 //!

@@ -1,5 +1,5 @@
 //! Cluster subcommands: `scheduler`, `executor`, `cluster up` (which starts both locally), `cluster
-//! key`, and the job queue clients `submit`, `jobs` and `job`.
+//! key`, `cluster status`, and the job queue clients `submit`, `jobs` and `job`.
 //!
 //! Programs parse the first line that a server prints. Its address is the second word for
 //! `scheduler` and `executor`, and the first for `cluster up`, whose line contains "Ctrl-C".
@@ -26,6 +26,7 @@ use swath_exec::resources::{SpillDirectory, default_memory_bytes, default_thread
 use swath_storage::object_store::Objects;
 use swath_storage::sandbox::Sandbox;
 
+use super::cluster_status;
 use super::network::address;
 use crate::console::print_line;
 
@@ -111,7 +112,7 @@ pub(super) enum Role {
         #[command(flatten)]
         at: At,
     },
-    /// Start a local cluster, or generate a cluster key.
+    /// Start a local cluster, show the status of one, or generate a cluster key.
     Cluster {
         #[command(subcommand)]
         action: ClusterAction,
@@ -135,6 +136,14 @@ pub(super) enum ClusterAction {
         limits: Limits,
         #[command(flatten)]
         key: KeyFile,
+    },
+    /// List the executors and the running statements; fails without executors, or if one does not answer.
+    Status {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        at: At,
     },
     /// Generate a cluster key, with which processes authenticate each other and encrypt traffic.
     Key {
@@ -223,6 +232,10 @@ pub(super) fn run(role: Role, minimize_retained_memory: fn()) -> Result<()> {
                 let _ = std::io::stderr().write_all(note.as_bytes());
             }
         }),
+        Role::Cluster { action: ClusterAction::Status { json, at } } => {
+            let cluster = at.cluster()?;
+            cluster_status::report(cluster.address(), &runtime()?.block_on(cluster.status())?, json)
+        }
         Role::Submit { sql, output, at } => submit(sql, output, &at),
         Role::Jobs { at } => jobs(&at),
         Role::Job { id, wait, cancel, format, at } => job(id, wait, cancel, format, &at),

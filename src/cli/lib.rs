@@ -8,6 +8,8 @@
 mod args;
 #[cfg(feature = "cluster")]
 mod cluster;
+#[cfg(feature = "cluster")]
+mod cluster_status;
 mod compact;
 mod console;
 mod convert;

@@ -20,6 +20,7 @@ mod network;
 mod planning;
 mod scan_codec;
 mod scheduler;
+pub mod status;
 mod work;
 
 use std::sync::Arc;

@@ -39,6 +39,11 @@ const FOOTER_CACHE_PART: usize = 8;
 pub(super) const REPORTED_CONSUMERS: NonZeroUsize =
     NonZeroUsize::new(3).expect("three is not zero");
 
+/// A memory limit plus a margin for the program itself, and for what operators count too late.
+pub fn held_max_bytes(limit: usize) -> usize {
+    limit.saturating_add(limit / 3 + (150 << 20))
+}
+
 /// The default memory limit: a share of what the machine or its control group allows.
 pub fn default_memory_bytes() -> usize {
     (machine_bytes().unwrap_or(MEMORY_FALLBACK_BYTES) as f64 * MEMORY_SHARE) as usize

@@ -230,7 +230,7 @@ impl Passes {
             logical = choose_build_sides(&mut state, logical)?;
         }
         if self.target != PlanTarget::Cluster {
-            return self.create_physical(state, size_checks::add_size_checks(logical)?).await;
+            return self.create_physical(state, logical).await;
         }
         logical = trace::logical("expand_distinct", logical, expand_distinct::expand)?;
         while let Some(small) = semi_join_reduction::find_small_input(&logical)? {
@@ -247,6 +247,7 @@ impl Passes {
     }
 
     async fn create_physical(&self, mut state: SessionState, logical: LogicalPlan) -> Result<Plan> {
+        let logical = size_checks::add_size_checks(logical)?;
         let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
         // The aggregate cache and the codec of a cluster need an entry for each file.

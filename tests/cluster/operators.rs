@@ -304,7 +304,7 @@ fn stages_that_do_not_use_the_cluster_are_marked() {
             "SELECT sum(n) FROM (SELECT rank() OVER (ORDER BY k) AS n FROM 'DIR/a')",
             Some("[not distributed]"),
         ),
-        ("SELECT max(to_timestamp(k)) FROM 'DIR/a'", Some("[on the client]")),
+        ("SELECT max(arrow_metadata(k, 'unit')) FROM 'DIR/a'", Some("[on the client]")),
         ("COPY (FROM 'DIR/a') TO 'DIR/out' (PARTITION_BY (p))", Some("has no --allow-write]")),
         ("SELECT g, median(k) FROM 'DIR/a' GROUP BY g", None),
     ] {
@@ -343,4 +343,27 @@ fn aggregates_that_the_optimizer_divides_run_on_executors() {
             fixture.check(&format!("SELECT {call} {rest}"));
         }
     }
+}
+
+#[test]
+fn a_total_that_statistics_answer_is_a_branch_of_a_union() {
+    let fixture = Fixture::new();
+    for total in ["count(*)", "max(k)", "count(*) + min(k)"] {
+        fixture.check(&format!(
+            "SELECT p, count(*) FROM 'DIR/a' GROUP BY p UNION ALL SELECT NULL, {total} FROM 'DIR/a'
+             ORDER BY 1"
+        ));
+    }
+}
+
+#[test]
+fn the_threads_of_the_client_do_not_decide_the_number_of_tasks() {
+    let fixture = Fixture::new();
+    let sql = fixture.in_dir("EXPLAIN STAGES SELECT g, max(s) FROM 'DIR/a' GROUP BY g");
+    let stages = |threads| {
+        let builder = Engine::builder().threads(threads).cluster(super::statements::address());
+        let engine = builder.expect("an address").build().expect("an engine");
+        engine.query(&sql).expect("stages").to_string()
+    };
+    assert_eq!(stages(1), stages(3));
 }

@@ -176,11 +176,10 @@ impl Report {
     /// Records a note as shown. Notes on what a statement did, or on rows it dropped, always count
     /// as new.
     fn is_new(&self, note: &Note) -> bool {
-        use NoteKind::{Lost, NotKept, NotWritten, RanHere, Rejected, Replaced, Trace, Verified};
-        matches!(
-            note.kind,
-            Rejected | Verified | RanHere | NotWritten | Lost | NotKept | Trace | Replaced
-        ) || self.shown_notes.as_ref().is_none_or(|shown| shown.lock().insert(note.clone()))
+        use NoteKind::{Lost, NotKept, NotWritten, Rejected, Replaced, Trace};
+        note.kind.is_about_the_cluster()
+            || matches!(note.kind, Rejected | NotWritten | Lost | NotKept | Trace | Replaced)
+            || self.shown_notes.as_ref().is_none_or(|shown| shown.lock().insert(note.clone()))
     }
 
     /// Shows an elapsed time, if the timer is on.

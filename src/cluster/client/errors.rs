@@ -84,7 +84,8 @@ pub(super) fn job_error(message: &str) -> Error {
         return decoded;
     }
     if message.contains("Cancelled") || message.contains("cancelled") {
-        return Error::new(ErrorKind::Interrupted, "the job was canceled on the cluster");
+        return Error::new(ErrorKind::Interrupted, "the job was canceled on the cluster")
+            .hint("that happens if this process is suspended or cut off; run the statement again");
     }
     if message.contains("No space left on device") {
         return Error::new(ErrorKind::Limit, "no space left for shuffle files on an executor")

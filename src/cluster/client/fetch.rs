@@ -72,17 +72,17 @@ impl Drop for JobData {
 /// Fetches the partitions sequentially.
 pub(super) fn fetch_in_order(
     locations: Vec<PartitionLocation>,
-    endpoint_override: Option<EndpointOverrideFn>,
+    endpoint_override: EndpointOverrideFn,
 ) -> Rows {
     futures::stream::iter(locations)
-        .flat_map(move |file| fetch_partition(file, endpoint_override.clone()))
+        .flat_map(move |file| fetch_partition(file, Arc::clone(&endpoint_override)))
         .boxed()
 }
 
 /// The output of `merge`, given the sorted partitions of its input.
 pub(super) fn fetch_merged(
     locations: Vec<PartitionLocation>,
-    endpoint_override: Option<EndpointOverrideFn>,
+    endpoint_override: EndpointOverrideFn,
     merge: &SortPreservingMergeExec,
     context: &TaskContext,
 ) -> Result<Rows> {
@@ -90,7 +90,8 @@ pub(super) fn fetch_merged(
         return Ok(futures::stream::empty().boxed());
     }
     let inputs = locations.into_iter().map(|file| {
-        let rows = fetch_partition(file, endpoint_override.clone()).map_err(DataFusionError::from);
+        let rows =
+            fetch_partition(file, Arc::clone(&endpoint_override)).map_err(DataFusionError::from);
         Box::pin(RecordBatchStreamAdapter::new(merge.schema(), rows)) as SendableRecordBatchStream
     });
     let merged = StreamingMergeBuilder::new()
@@ -108,7 +109,7 @@ pub(super) fn fetch_merged(
 /// Fails unless it gets all rows that were written.
 pub(crate) fn fetch_partition(
     location: PartitionLocation,
-    endpoint_override: Option<EndpointOverrideFn>,
+    endpoint_override: EndpointOverrideFn,
 ) -> impl Stream<Item = Result<RecordBatch>> + Send {
     let fetch = async move {
         let layout = location.layout();
@@ -133,9 +134,7 @@ pub(crate) fn fetch_partition(
             port,
             MESSAGE_LEN_MAX,
             false,
-            endpoint_override.map(|endpoint_override| {
-                Arc::new(BallistaConfigGrpcEndpoint::new(endpoint_override))
-            }),
+            Some(Arc::new(BallistaConfigGrpcEndpoint::new(endpoint_override))),
             retries,
             FETCH_RETRY_MS,
             0,

@@ -12,6 +12,7 @@ pub(crate) mod placed_job;
 mod quote_states;
 mod requests;
 pub(crate) mod shuffle_audit;
+mod status;
 pub(crate) mod verify;
 
 use std::fmt;
@@ -27,6 +28,7 @@ use tonic::transport::Channel;
 use self::errors::unexpected_reply;
 pub use self::job::JobClient;
 pub(crate) use self::job::JobOutput;
+use self::status::StatementLabel;
 use super::MESSAGE_LEN_MAX;
 use super::codec::Codec;
 use super::codec::file_version::FileVersion;
@@ -55,6 +57,7 @@ pub struct Cluster {
     inner: Arc<Inner>,
     /// For `--verify-local`: the fraction of a statement's files that also runs locally.
     verify_fraction: Option<f64>,
+    label: Arc<StatementLabel>,
 }
 
 struct Inner {
@@ -109,7 +112,8 @@ impl Cluster {
         if bare.contains(['/', ' ', '@']) {
             return Err(fail());
         }
-        Ok(Cluster { inner: Arc::new(Inner::new(bare, Key::default())), verify_fraction: None })
+        let inner = Arc::new(Inner::new(bare, Key::default()));
+        Ok(Cluster { inner, verify_fraction: None, label: Arc::default() })
     }
 
     /// Sets the cluster key that the client presents.
@@ -214,12 +218,19 @@ impl Cluster {
         members: &[Member],
         request: &ActionRequest,
     ) -> Vec<ActionResponse> {
-        let calls = members.iter().map(|member| async move {
-            let channel = connect(&member.address(), &self.inner.key).await.ok()?;
+        let calls = members
+            .iter()
+            .map(|member| async move { self.ask_executor(&member.address(), request).await });
+        futures::future::join_all(calls).await.into_iter().flatten().collect()
+    }
+
+    /// `None` if it does not answer in time.
+    async fn ask_executor(&self, address: &str, request: &ActionRequest) -> Option<ActionResponse> {
+        let call = async {
+            let channel = connect(address, &self.inner.key).await.ok()?;
             send_action(channel, request).await.ok()
-        });
-        let calls = calls.map(|call| tokio::time::timeout(EXECUTOR_REPLY_TIMEOUT, call));
-        futures::future::join_all(calls).await.into_iter().flatten().flatten().collect()
+        };
+        tokio::time::timeout(EXECUTOR_REPLY_TIMEOUT, call).await.ok()?
     }
 
     async fn ask_scheduler(&self, request: ActionRequest) -> Result<ActionResponse> {

@@ -14,7 +14,8 @@ use swath_exec::progress::RemoteProgress;
 use super::errors::job_error;
 use super::job::Job;
 use super::{Cluster, POLL_INTERVAL_MAX};
-use crate::network::flight_actions::{ActionRequest, ActionResponse, Activity, StageProgress};
+use crate::network::flight_actions::{ActionRequest, ActionResponse, Activity};
+use crate::status::StageProgress;
 
 /// The first interval between two status requests.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(4);
@@ -41,8 +42,11 @@ impl Job {
         let mut detector = StallDetector::new();
         loop {
             let polled = Instant::now();
-            // An older scheduler rejects this request, and is only polled.
-            let _ = self.cluster.ask_scheduler(ActionRequest::AwaitEnd(self.id.clone())).await;
+            let is_long = started.elapsed() > POLL_INTERVAL_MAX;
+            let statement = if is_long { self.cluster.label.text() } else { "" }.to_string();
+            let request = ActionRequest::AwaitEnd { job: self.id.clone(), statement };
+            // If the scheduler cannot be reached, the next request says so.
+            let _ = self.cluster.ask_scheduler(request).await;
             let status = match self.cluster.scheduler().await {
                 Ok(mut scheduler) => {
                     let params = GetJobStatusParams { job_id: self.id.clone() };

@@ -5,13 +5,11 @@ use std::sync::{Arc, LazyLock};
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, not_impl_datafusion_err};
-use datafusion::execution::TaskContext;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
+use datafusion::logical_expr::{AggregateUDF, WindowUDF};
 use datafusion::physical_expr::window::{
     PlainAggregateWindowExpr, SlidingAggregateWindowExpr, StandardWindowExpr, WindowExpr,
 };
-use datafusion::physical_expr::{Partitioning, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::windows::WindowUDFExpr;
@@ -39,52 +37,6 @@ static BUILTINS: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {
 
 pub(crate) fn registry() -> Arc<BallistaFunctionRegistry> {
     Arc::clone(&BUILTINS)
-}
-
-/// Whether a function is built in, as opposed to a UDF, which may have the same name.
-pub(crate) fn is_builtin(function: &ScalarUDF) -> bool {
-    let function = swath_functions::bounds::calls::without_bounds(function);
-    swath_functions::internal_function(function.name()).is_some()
-        || Decomposed::of_finalizer(function).is_some()
-        || BUILTINS
-            .scalar_functions
-            .get(function.name())
-            .is_some_and(|builtin| **builtin == *function)
-}
-
-/// The internal functions in the keys of a partitioning. They are in no registry.
-pub(crate) fn internal_functions_in_keys(partitioning: &Partitioning) -> Vec<String> {
-    let Partitioning::Hash(keys, _) = partitioning else { return Vec::new() };
-    let (mut pending, mut names) = (Vec::from_iter(keys), Vec::new());
-    while let Some(expr) = pending.pop() {
-        if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>()
-            && swath_functions::internal_function(call.name()).is_some()
-        {
-            names.push(call.name().to_string());
-        }
-        pending.extend(expr.children());
-    }
-    names
-}
-
-/// Copies a context, and adds the internal functions with these names to its registry.
-pub(crate) fn with_internal_functions(context: &TaskContext, names: Vec<String>) -> TaskContext {
-    let mut scalars = context.scalar_functions().clone();
-    for name in names {
-        if let Some(function) = swath_functions::internal_function(&name) {
-            scalars.insert(name, Arc::new(function));
-        }
-    }
-    TaskContext::new(
-        context.task_id(),
-        context.session_id(),
-        context.session_config().clone(),
-        scalars,
-        context.higher_order_functions().clone(),
-        context.aggregate_functions().clone(),
-        context.window_functions().clone(),
-        context.runtime_env(),
-    )
 }
 
 /// The options that a window function holds. DataFusion serializes only its name.

@@ -4,6 +4,7 @@
 pub(crate) mod file_version;
 pub(crate) mod functions;
 pub(crate) mod packing;
+pub(crate) mod scalar_functions;
 
 use std::sync::Arc;
 
@@ -32,11 +33,11 @@ use swath_common::traverse::Traverse;
 use swath_exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use swath_exec::property_barrier::PropertyBarrierExec;
 use swath_functions::aggregate::partial_state::Decomposed;
+use swath_functions::bounds::lambdas;
 use swath_functions::list::higher_order;
 
 use self::functions::{
-    decode_origin, encode_origin, filtered_aggregate, internal_functions_in_keys, window_function,
-    window_options, with_internal_functions,
+    decode_origin, encode_origin, filtered_aggregate, window_function, window_options,
 };
 use super::scan_codec;
 use super::work::WorkExec;
@@ -47,9 +48,12 @@ const PARTITIONED_TOP_N: u8 = b'g';
 const PROPERTY_BARRIER: u8 = b'p';
 const WORK: u8 = b'w';
 const BALLISTA: u8 = b'b';
-/// One of Ballista's operators, after the names of the internal functions in its hash keys.
+/// One of Ballista's operators, after the encoded functions of its hash keys.
 /// Ballista decodes these keys without our codec.
 const BALLISTA_WITH_FUNCTIONS: u8 = b'f';
+
+/// The encoding of a function with a lambda that has bounds.
+const WITH_BOUNDS: u8 = b'l';
 
 /// Encodes our operators and functions, and delegates to Ballista's codec for the rest.
 #[derive(Debug, Default)]
@@ -112,11 +116,11 @@ impl PhysicalExtensionCodec for Codec {
             bytes.push(PROPERTY_BARRIER);
             return Ok(());
         }
-        let names = internal_functions_in_keys(node.properties().output_partitioning());
-        if names.is_empty() {
+        let functions = scalar_functions::encode_keys(node.properties().output_partitioning())?;
+        if functions.is_empty() {
             bytes.push(BALLISTA);
         } else {
-            let Ok(encoded) = postcard::to_stdvec(&names) else {
+            let Ok(encoded) = postcard::to_stdvec(&functions) else {
                 return internal_err!("cannot encode the functions of an exchange");
             };
             bytes.push(BALLISTA_WITH_FUNCTIONS);
@@ -169,29 +173,22 @@ impl PhysicalExtensionCodec for Codec {
                 self.ballista.try_decode(rest, inputs, context, converter)
             }
             (Some((&BALLISTA_WITH_FUNCTIONS, rest)), _) => {
-                let Ok((names, rest)) = postcard::take_from_bytes::<Vec<String>>(rest) else {
+                let Ok((functions, rest)) = postcard::take_from_bytes(rest) else {
                     return internal_err!("cannot decode the functions of an exchange");
                 };
-                self.ballista.try_decode(
-                    rest,
-                    inputs,
-                    &with_internal_functions(context, names),
-                    converter,
-                )
+                let context = scalar_functions::with_functions(context, functions)?;
+                self.ballista.try_decode(rest, inputs, &context, converter)
             }
             _ => internal_err!("cannot decode an operator of unknown type"),
         }
     }
 
     fn try_encode_udf(&self, function: &ScalarUDF, bytes: &mut Vec<u8>) -> Result<()> {
-        encode_origin(Decomposed::of_finalizer(function)).map(|origin| bytes.extend(origin))
+        scalar_functions::encode(function).map(|recipe| bytes.extend(recipe))
     }
 
     fn try_decode_udf(&self, name: &str, bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
-        if !bytes.is_empty() {
-            return Ok(Arc::new(decode_origin(bytes)?.finalizer()));
-        }
-        require_function(name, swath_functions::internal_function(name).map(Arc::new))
+        scalar_functions::decode(name, bytes)
     }
 
     fn try_encode_udaf(&self, function: &AggregateUDF, bytes: &mut Vec<u8>) -> Result<()> {
@@ -222,13 +219,26 @@ impl PhysicalExtensionCodec for Codec {
         require_function(name, options.and_then(|options| window_function(name, options)))
     }
 
+    fn try_encode_higher_order_function(
+        &self,
+        function: &HigherOrderUDF,
+        bytes: &mut Vec<u8>,
+    ) -> Result<()> {
+        if lambdas::has_bounds(function) {
+            bytes.push(WITH_BOUNDS);
+        }
+        Ok(())
+    }
+
     fn try_decode_higher_order_function(
         &self,
         name: &str,
-        _bytes: &[u8],
+        bytes: &[u8],
     ) -> Result<Arc<HigherOrderUDF>> {
-        let found = higher_order::functions().into_iter().find(|function| function.name() == name);
-        require_function(name, found.map(Arc::new))
+        let ours = higher_order::functions().into_iter().find(|it| it.name() == name);
+        let registered = functions::registry().higher_order_functions.get(name).cloned();
+        let function = require_function(name, ours.map(Arc::new).or(registered))?;
+        Ok(if bytes == [WITH_BOUNDS] { lambdas::with_bounds(&function) } else { function })
     }
 }
 

@@ -35,6 +35,7 @@ use datafusion::physical_plan::metrics::{
     ExecutionPlanMetricsSet, MetricBuilder, MetricValue, MetricsSet,
 };
 use datafusion::prelude::SessionConfig;
+use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorKind};
 use swath_common::notes::{Notes, Record};
 use swath_exec::resources::RuntimeResources;
@@ -43,6 +44,7 @@ use swath_formats::file_source::READ_BYTES;
 use swath_formats::parquet::InFlight;
 use tokio::sync::watch;
 
+use self::stage_boundary::ShuffleInputs;
 use self::state::{ExecutorState, RunningTask};
 use self::task_errors::{encode_error, root_cause, statement_error};
 use super::work::TaskResources;
@@ -97,8 +99,7 @@ impl TaskEngine {
         options.set(BALLISTA_SHUFFLE_COMPRESSION_CODEC, self.compression)?;
         // Raw blocks are served without being decoded and encoded again.
         options.set(BALLISTA_SHUFFLE_READER_REMOTE_PREFER_FLIGHT, "false")?;
-        // These two buffers are outside the pool. A remote block above the limit is fetched alone,
-        // but in full.
+        // These two buffers are outside the pool.
         let in_flight_bytes = self.shuffle_buffer_bytes().to_string();
         options.set(BALLISTA_SHUFFLE_READER_MAX_BYTES_IN_FLIGHT, &in_flight_bytes)?;
         options.set(BALLISTA_SHUFFLE_WRITER_CHANNEL_CAPACITY, "4")?;
@@ -119,15 +120,21 @@ impl ExecutionEngine for TaskEngine {
     ) -> Result<Arc<dyn QueryStageExecutor>> {
         super::executor::job_ids::check_task(&job_id, &plan)?;
         let (notes, in_flight) = (Notes::default(), InFlight::default());
+        let stop = config.get_extension::<CommitPoint>().unwrap_or_default();
         let running =
-            RunningTask::new(job_id.to_string(), Arc::clone(&self.executor), notes.clone());
+            RunningTask::new(job_id.to_string(), Arc::clone(&self.executor), notes.clone(), stop);
         let is_writer = plan.is::<ShuffleWriterExec>() || plan.is::<SortShuffleWriterExec>();
         let Some(input) = plan.children().pop().filter(|_| is_writer).cloned() else {
             return plan_err!("operator {} is not allowed as the root of a stage", plan.name());
         };
         let input = scan_codec::open_scans(input, &self.executor, &notes, &in_flight)
             .map_err(encode_error)?;
-        let input = dynamic_filters::push_down(stage_boundary::wrap_readers(input, work_dir)?)?;
+        let inputs = ShuffleInputs {
+            work_dir,
+            key: &self.executor.key,
+            buffered_max_bytes: self.shuffle_buffer_bytes() as u64,
+        };
+        let input = dynamic_filters::push_down(inputs.wrap_readers(input)?)?;
         // The rules keep the row order of the root, on which a later stage may rely.
         let input = swath_optimizer::apply_executor_rules(input).map_err(encode_error)?;
         let (output, cancel_on_drop) = stage_boundary::wrap_output(Arc::clone(&input));

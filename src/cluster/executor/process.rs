@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use arrow_flight::flight_service_server::FlightServiceServer;
+use ballista_core::ConfigProducer;
 use ballista_core::config::TaskSchedulingPolicy;
 use ballista_core::error::BallistaError;
 use ballista_core::extension::SessionConfigExt;
@@ -21,11 +22,13 @@ use ballista_executor::flight_service::BallistaFlightService;
 use datafusion::execution::memory_pool::UnboundedMemoryPool;
 use datafusion::prelude::SessionConfig;
 use futures::FutureExt;
+use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::listing::StorageContext;
 use swath_dataset::listing::places::Places;
 use swath_dataset::{REQUESTS_MAX, in_parallel};
-use swath_exec::resources::{self, default_memory_bytes};
+use swath_exec::resources::{self, default_memory_bytes, held_max_bytes};
+use swath_functions::bounds::Bounds;
 use swath_storage::sandbox::Sandbox;
 use tokio::task::spawn_blocking;
 use tonic::Status;
@@ -38,6 +41,7 @@ use crate::codec::functions;
 use crate::network::address::{Running, advertised_host, free_port};
 use crate::network::flight_actions::{ActionRequest, ActionResponse, ActionService, WriteAccess};
 use crate::network::tls::Key;
+use crate::network::version;
 use crate::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX};
 
 /// Where Ballista's task server, which has no TLS, listens if there is a key. It must use the
@@ -160,7 +164,7 @@ pub async fn run_executor_with_writes(
     };
     let config = process_config(&options, &endpoints, task_address, work_dir, engine, flight);
     let started = || started(Running { address: endpoints.data });
-    run_until_stopped(config, &options.scheduler, &has_registered, started, is_stopped).await
+    run_until_stopped(config, &options, &has_registered, started, is_stopped).await
 }
 
 /// The addresses of an executor and of its scheduler.
@@ -245,6 +249,21 @@ fn flight_service(
     )
 }
 
+/// Makes the configuration with which a task is decoded, and which its expressions therefore keep.
+fn config_producer(executor: &ExecutorState) -> ConfigProducer {
+    let base = SessionConfig::new_with_ballista()
+        .with_ballista_override_create_grpc_client_endpoint(executor.key.endpoint_override());
+    let limit = executor.memory_bytes.unwrap_or(usize::MAX);
+    let alive = Arc::new(());
+    Arc::new(move || {
+        let stop = CommitPoint::default();
+        let bounds = Bounds::new(limit, held_max_bytes(limit)).until(stop.clone(), &alive);
+        let mut config = base.clone().with_extension(Arc::new(stop));
+        config.options_mut().extensions.insert(bounds);
+        config
+    })
+}
+
 fn process_config(
     options: &ExecutorOptions,
     endpoints: &Endpoints,
@@ -253,7 +272,7 @@ fn process_config(
     engine: TaskEngine,
     flight: Arc<ArrowFlightServerProvider>,
 ) -> ExecutorProcessConfig {
-    let endpoint_override = options.key.endpoint_override();
+    let configs = config_producer(&engine.executor);
     ExecutorProcessConfig {
         bind_host: match task_address.ip() {
             IpAddr::V4(host) => host.to_string(),
@@ -277,12 +296,8 @@ fn process_config(
         memory_pool_size: Some(0),
         override_execution_engine: Some(Arc::new(engine)),
         override_function_registry: Some(functions::registry()),
-        override_config_producer: Some(Arc::new(move || match &endpoint_override {
-            Some(key) => SessionConfig::new_with_ballista()
-                .with_ballista_override_create_grpc_client_endpoint(Arc::clone(key)),
-            None => SessionConfig::new_with_ballista(),
-        })),
-        override_create_grpc_client_endpoint: options.key.endpoint_override(),
+        override_config_producer: Some(configs),
+        override_create_grpc_client_endpoint: Some(options.key.endpoint_override()),
         override_physical_codec: Some(Arc::new(Codec::default())),
         override_arrow_flight_service: Some(flight),
         ..ExecutorProcessConfig::default()
@@ -292,11 +307,12 @@ fn process_config(
 /// Waits for the scheduler, then runs Ballista's executor and restarts it when it is disconnected.
 async fn run_until_stopped(
     config: ExecutorProcessConfig,
-    scheduler: &str,
+    options: &ExecutorOptions,
     has_registered: &AtomicBool,
     started: impl FnOnce(),
     is_stopped: impl Fn() -> bool,
 ) -> Result<()> {
+    let scheduler = &options.scheduler;
     let stopped = async {
         let mut started = Some(started);
         while !is_stopped() {
@@ -320,6 +336,7 @@ async fn run_until_stopped(
     let config = Arc::new(config);
     let mut ever_registered = false;
     loop {
+        version::check_scheduler(scheduler, &options.key).await?;
         // Ballista sets this process-wide flag when an executor ends.
         TERMINATING.store(false, Ordering::Release);
         let result = tokio::select! {
@@ -383,6 +400,11 @@ async fn handle_action(
         ActionRequest::Activity(job) => {
             return Ok(ActionResponse::Activity(executor.activity(job.as_deref())));
         }
+        ActionRequest::StopKernels(job) => {
+            executor.stop_kernels(&job);
+            return Ok(ActionResponse::Done);
+        }
+        ActionRequest::Describe => return Ok(ActionResponse::Process(executor.describe())),
         _ => return Err(Status::unimplemented("this request must be sent to the scheduler")),
     };
     response.await.map_err(|error| Status::internal(error.to_string()))

@@ -24,6 +24,7 @@ use super::tls::Key;
 use crate::MESSAGE_LEN_MAX;
 use crate::codec::file_version::FileVersion;
 use crate::job_queue::{JobRecord, Submission};
+use crate::status::{ClusterStatus, ExecutorProcess, StageProgress};
 
 /// A request to the scheduler or an executor. The encoding is positional, so new variants go last.
 #[derive(Debug, Serialize, Deserialize)]
@@ -48,10 +49,19 @@ pub(crate) enum ActionRequest {
     ResultChunk(u64, u64),
     /// Checks that an executor sees these file versions: [`ActionResponse::Missing`].
     CheckFiles(Vec<FileVersion>),
-    /// Waits until a Ballista job has finished, or for a short time: [`ActionResponse::Done`].
-    AwaitEnd(String),
+    /// Waits until a Ballista job has finished, or for a short time: [`ActionResponse::Done`]. The
+    /// job is canceled if its client stops asking.
+    AwaitEnd { job: String, statement: String },
     /// Checks that an executor may create files in a directory: [`ActionResponse::WriteAccess`].
     CheckWrite { location: String, must_exist: bool },
+    /// The version of the scheduler: [`ActionResponse::Version`].
+    Version,
+    /// What the scheduler knows about executors and jobs: [`ActionResponse::Status`].
+    Status,
+    /// What an executor says about itself: [`ActionResponse::Process`].
+    Describe,
+    /// Makes an executor stop computing for a job that has ended: [`ActionResponse::Done`].
+    StopKernels(String),
 }
 
 /// The response to an [`ActionRequest`].
@@ -72,6 +82,9 @@ pub(crate) enum ActionResponse {
     /// The error for the first missing or changed file, and the number of such files.
     Missing(Option<(swath_common::error::Error, u64)>),
     WriteAccess(WriteAccess),
+    Version(String),
+    Status(ClusterStatus),
+    Process(ExecutorProcess),
 }
 
 /// Whether executors write to a location, or else why not.
@@ -127,15 +140,6 @@ impl Member {
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
-}
-
-/// The progress of a stage.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StageProgress {
-    pub id: usize,
-    pub partition_count: usize,
-    /// The number of completed partitions.
-    pub done_count: usize,
 }
 
 /// The Flight action type of all our requests.

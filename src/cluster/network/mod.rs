@@ -3,3 +3,4 @@
 pub(crate) mod address;
 pub(crate) mod flight_actions;
 pub(crate) mod tls;
+pub(crate) mod version;

@@ -23,6 +23,8 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
 
+use super::version;
+
 /// The server name in the certificate, which is the same for all hosts.
 const SERVER_NAME: &str = "swath";
 /// This is long because a task on the peer may run for a long time before the response begins.
@@ -30,6 +32,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A request sends a ping after this much silence.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+/// Limit (Cluster): Wait of a request for a peer that does not answer a ping
+const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -104,32 +110,40 @@ impl Key {
         if self.is_set() { "https" } else { "http" }
     }
 
-    /// Makes a client endpoint present the key, and require it of the server.
+    /// Makes a client endpoint name our version, give up on a frozen server, and if there is a key,
+    /// present it and require it of the server.
     pub(crate) fn configure_client(
         &self,
         endpoint: Endpoint,
     ) -> Result<Endpoint, tonic::transport::Error> {
+        let endpoint = endpoint
+            .user_agent(version::user_agent())?
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .keep_alive_timeout(PING_TIMEOUT)
+            .keep_alive_while_idle(false);
         let Some(pem) = &self.0 else { return Ok(endpoint) };
         let config = ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
+            .timeout(HANDSHAKE_TIMEOUT)
             .ca_certificate(Certificate::from_pem(&pem.text))
             .identity(Identity::from_pem(&pem.text, &pem.text));
         endpoint.tls_config(config)
     }
 
-    /// The hook that switches Ballista's client endpoints, which always use `http`, to TLS.
-    pub(crate) fn endpoint_override(&self) -> Option<EndpointOverrideFn> {
-        if !self.is_set() {
-            return None;
-        }
+    /// The hook that configures Ballista's client endpoints, which always use `http`.
+    pub(crate) fn endpoint_override(&self) -> EndpointOverrideFn {
         let key = self.clone();
-        Some(Arc::new(move |endpoint: Endpoint| {
-            let Some(address) = endpoint.uri().authority() else { return Ok(endpoint) };
-            let config = GrpcClientConfig::default();
-            let secure = create_grpc_client_endpoint(format!("https://{address}"), Some(&config))
-                .map_err(|error| -> BoxError { error.to_string().into() })?;
-            Ok(key.configure_client(secure.timeout(REQUEST_TIMEOUT))?)
-        }))
+        Arc::new(move |mut endpoint: Endpoint| {
+            if key.is_set()
+                && let Some(address) = endpoint.uri().authority()
+            {
+                let config = GrpcClientConfig::default();
+                endpoint =
+                    create_grpc_client_endpoint(format!("https://{address}"), Some(&config))?
+                        .timeout(REQUEST_TIMEOUT);
+            }
+            Ok(key.configure_client(endpoint.connect_timeout(HANDSHAKE_TIMEOUT))?)
+        })
     }
 
     /// Makes a server present the key, and require it of clients.

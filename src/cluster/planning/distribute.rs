@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::Schema;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::memory::MemorySourceConfig;
@@ -13,6 +14,7 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::logical_expr::JoinType;
 use datafusion::logical_expr::physical_planning_context::ScalarSubqueryResults;
 use datafusion::physical_expr::expressions::UnKnownColumn;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -41,7 +43,7 @@ use super::equal_keys;
 use super::stage_plan;
 use super::task_size::{self, WriteShape};
 use crate::client::JobClient;
-use crate::codec::functions;
+use crate::codec::{functions, scalar_functions};
 use crate::scan_codec;
 use crate::work::{Work, WorkExec};
 
@@ -83,6 +85,9 @@ const DISTRIBUTABLE_OPERATORS: [&str; 29] = [
 pub(crate) fn is_distributable(name: &str) -> bool {
     DISTRIBUTABLE_OPERATORS.contains(&name)
 }
+
+/// They read the metadata of their argument's field, which datafusion-proto drops from a call.
+const METADATA_FUNCTIONS: [&str; 2] = ["arrow_field", "arrow_metadata"];
 
 /// In-memory tables up to this size are sent with the plan.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
@@ -129,8 +134,8 @@ pub(crate) fn distribute(
             }
         }
         node.apply_expressions(&mut |expr| {
-            if let Some(name) = unknown_function(expr)? {
-                found = Some(format!("function `{name}` is only registered locally"));
+            if let Some(reason) = find_local_function(expr)? {
+                found = Some(reason);
             }
             Ok(TreeNodeRecursion::Continue)
         })?;
@@ -186,6 +191,9 @@ fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Execution
         }
         if let Some(series) = keep_series_column(&node)? {
             return Ok(Transformed::yes(series));
+        }
+        if let Some(constants) = drop_placeholder_columns(&node)? {
+            return Ok(Transformed::yes(constants));
         }
         if node.is::<UnionExec>() {
             return node.map_children(isolate_constant_inputs);
@@ -244,6 +252,24 @@ fn keep_series_column(node: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn Ex
     let Some(batch) = copy.write().generate_next_batch()? else { return Ok(None) };
     let series = LazyMemoryExec::try_new(batch.schema(), vec![Arc::clone(generator)])?;
     Ok(Some(Arc::new(ProjectionExec::try_new(Vec::<ProjectionExpr>::new(), Arc::new(series))?)))
+}
+
+/// The placeholder below an aggregate that statistics have answered declares the columns of that
+/// aggregate, but its row has none of their types, and so cannot be shuffled.
+fn drop_placeholder_columns(
+    node: &Arc<dyn ExecutionPlan>,
+) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return Ok(None) };
+    let input = projection.input();
+    if !input.is::<PlaceholderRowExec>()
+        || input.schema().fields().is_empty()
+        || projection.expr().iter().any(|column| !collect_columns(&column.expr).is_empty())
+    {
+        return Ok(None);
+    }
+    let placeholder = PlaceholderRowExec::new(Arc::new(Schema::empty()))
+        .with_partitions(input.output_partitioning().partition_count());
+    Ok(Some(Arc::new(ProjectionExec::try_new(projection.expr().to_vec(), Arc::new(placeholder))?)))
 }
 
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
@@ -352,19 +378,22 @@ fn display_name(name: &str) -> &str {
     name.strip_suffix("Exec").unwrap_or(name)
 }
 
-/// The name of a function in an expression that executors do not have.
-fn unknown_function(expr: &Arc<dyn PhysicalExpr>) -> Result<Option<String>> {
-    let mut unknown = None;
+/// Why executors cannot evaluate a function of an expression, if there is one.
+fn find_local_function(expr: &Arc<dyn PhysicalExpr>) -> Result<Option<String>> {
+    let mut reason = None;
     expr.apply(|expr| {
-        if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>()
-            && !functions::is_builtin(call.fun())
-        {
-            unknown = Some(call.fun().name().to_string());
-            return Ok(TreeNodeRecursion::Stop);
+        if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>() {
+            let name = call.fun().name();
+            if !scalar_functions::is_builtin(call.fun())? {
+                reason = Some(format!("function `{name}` is only registered locally"));
+            } else if METADATA_FUNCTIONS.contains(&name) {
+                reason =
+                    Some(format!("function `{name}` reads metadata that a plan does not send"));
+            }
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
-    Ok(unknown)
+    Ok(reason)
 }
 
 /// The scalar subqueries of one level of a plan, and the slots for their values.

@@ -87,6 +87,8 @@ pub enum NoteKind {
     Difference,
     /// The number of rows and columns in which `swath diff` found differences.
     Compared,
+    /// A statement on a cluster started again, as after the loss of an executor.
+    Restarted,
 }
 
 impl NoteKind {
@@ -119,6 +121,7 @@ impl NoteKind {
             NoteKind::SharedTransaction => "shared_transaction",
             NoteKind::Difference => "difference",
             NoteKind::Compared => "compared",
+            NoteKind::Restarted => "restarted",
         }
     }
 
@@ -129,7 +132,7 @@ impl NoteKind {
 
     /// Whether the note reports the outcome of `--cluster` or `--verify-local`.
     pub fn is_about_the_cluster(self) -> bool {
-        matches!(self, NoteKind::Verified | NoteKind::RanHere)
+        matches!(self, NoteKind::Verified | NoteKind::RanHere | NoteKind::Restarted)
     }
 }
 

@@ -37,7 +37,7 @@ pub(super) mod rebind;
 pub(super) mod resolve;
 pub(super) mod scope;
 mod session_functions;
-mod single_task;
+pub(crate) mod single_task;
 pub(super) mod statement;
 mod unseen_columns;
 

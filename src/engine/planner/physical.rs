@@ -24,7 +24,7 @@ use swath_sql::statement::Statement as SqlStatement;
 use super::dynamic_pruning::{Pruner, SharedPlans, reads_partitions};
 use super::materialized_view::MaterializedViews;
 use super::rebind::{Need, Planning, Unplanned};
-use super::single_task::prefers_single_task;
+use super::single_task::{as_single_task, is_single_task, prefers_single_task};
 use super::{Planned, Planner};
 use crate::catalog::logical_types::with_embedded_json;
 use crate::runtime::borrowed_state::truncate_start_time;
@@ -120,14 +120,14 @@ impl Planner<'_> {
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
-        let task_count = state.config().target_partitions();
+        let is_single_task = is_single_task(&state);
         let (passes, state) = self.prepare_passes(state).await?;
         let (optimized, ctes) =
             shared_ctes::optimize(logical, &passes, &state).map_err(not_decorrelated)?;
         for SharedCte { table, plan, columns, .. } in ctes {
             let plan = self.prune_partitions(&state, plan, &mut shared).await?;
             shared.add_cte(&table, &plan, &state);
-            let plan = self.plan_subplan(task_count, plan, &mut shared.count).await?;
+            let plan = self.plan_subplan(is_single_task, plan, &mut shared.count).await?;
             shared.count += 1;
             table.set_plan(shared.count, plan, &columns)?;
         }
@@ -138,13 +138,14 @@ impl Planner<'_> {
     /// Plans a part of an optimized plan that runs separately, without the cache of a view.
     pub(super) async fn plan_subplan(
         &self,
-        task_count: usize,
+        is_single_task: bool,
         optimized: LogicalPlan,
         shared_count: &mut usize,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         let mut planner = self.clone();
         planner.views.end_refresh();
-        let state = with_partitions(self.catalog.context().state(), task_count);
+        let state = self.catalog.context().state();
+        let state = if is_single_task { as_single_task(state) } else { state };
         let (passes, state) = planner.prepare_passes(state).await?;
         let plan = planner.plan_optimized(&passes, state.clone(), optimized, shared_count).await?;
         Ok(if self.executor.remote.is_set() { plan } else { order_shared_plan(plan, &state)? })
@@ -213,7 +214,8 @@ impl Planner<'_> {
             state = with_partitions(state, task_count);
         }
         let paused = self.executor.timer.pause();
-        let state = self.executor.remote.planning(state).await?;
+        let is_single_task = is_single_task(&state);
+        let state = self.executor.remote.planning(state, is_single_task).await?;
         drop(paused);
         let mut state = trace::observe(self.executor.bounds.apply(state));
         self.executor.timer.watch(&mut state);
@@ -264,7 +266,7 @@ impl Planner<'_> {
         &self,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let state = with_partitions(self.catalog.context().state(), 1);
+        let state = as_single_task(self.catalog.context().state());
         self.plan_ordered(state, logical, Scope::Everywhere).await
     }
 

@@ -1,14 +1,18 @@
 //! Decides which statements run as a single task: small ones whose row order is visible. That costs
 //! less than restoring the order, and also makes the order after a join repeatable.
 
+use std::sync::Arc;
+
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::MemTable;
 use datafusion::datasource::source_as_provider;
+use datafusion::execution::SessionState;
 use datafusion::functions_table::generate_series::{GenerateSeriesTable, GenericSeriesState};
 use datafusion::logical_expr::{Expr, FetchType, LogicalPlan, SkipType, TableScan};
 use swath_dataset::provider::file_bytes;
 use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
 use swath_functions::registry::{Property, has_property};
+use swath_optimizer::passes::with_partitions;
 use swath_plan::input_order::follows_input_order;
 use swath_plan::inspect::{any_expr, any_node, is_subquery};
 
@@ -16,6 +20,20 @@ use swath_plan::inspect::{any_expr, any_node, is_subquery};
 const ROW_BYTES: u64 = 32;
 /// An expensive function makes its input count as this many times larger.
 const EXPENSIVE_FACTOR: u64 = 32;
+
+/// Marks a configuration whose single task keeps the row order, also on a cluster.
+struct SingleTask;
+
+pub(crate) fn as_single_task(state: SessionState) -> SessionState {
+    let mut state = with_partitions(state, 1);
+    state.config_mut().set_extension(Arc::new(SingleTask));
+    state
+}
+
+/// False for a state that has one task only because the machine has one core.
+pub(super) fn is_single_task(state: &SessionState) -> bool {
+    state.config().get_extension::<SingleTask>().is_some()
+}
 
 pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> bool {
     let has = |is_it: fn(&Expr) -> bool| {

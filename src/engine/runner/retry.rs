@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use swath_common::error::{Detail, Error, ErrorKind, Result};
-use swath_common::notes::{FileNote, Notes};
+use swath_common::notes::{FileNote, NoteKind, Notes};
 use swath_dataset::inspect::file_selection::FileSelection;
 use swath_formats::source_file::OpenStreams;
 use swath_optimizer::logical::tie_break::Ties;
@@ -94,6 +94,8 @@ pub(super) struct Attempts {
     widened: Vec<FileNote>,
     first_mismatch: Option<Error>,
     nanosecond_columns: Vec<String>,
+    /// The messages of the errors that were a [`Cause::Change`].
+    transient_errors: Vec<String>,
 }
 
 impl Attempts {
@@ -109,6 +111,7 @@ impl Attempts {
             widened: Vec::new(),
             first_mismatch: None,
             nanosecond_columns: Vec::new(),
+            transient_errors: Vec::new(),
         }
     }
 
@@ -136,8 +139,12 @@ impl Attempts {
             self.overrides.clear();
             return self.count(Cause::ShortSample);
         }
+        if error.is_transient() && error.is_conflict() {
+            return self.count(Cause::Conflict);
+        }
         if error.is_transient() {
-            return self.count(if error.is_conflict() { Cause::Conflict } else { Cause::Change });
+            self.transient_errors.push(error.message().to_string());
+            return self.count(Cause::Change);
         }
         if let Some(column) = error.late_nanoseconds()
             && !self.nanosecond_columns.iter().any(|known| known == column)
@@ -225,13 +232,19 @@ impl Runner {
         attempts.files.json_samples().begin_attempt();
         let notes = Notes::default();
         attempts.widened.iter().for_each(|note| notes.add_file_note(note));
+        let remote = runtime.remote();
+        if remote.is_set() {
+            for message in &attempts.transient_errors {
+                notes.add(NoteKind::Restarted, format!("the statement started again: {message}"));
+            }
+        }
         let mut executor = Executor {
             bounds: cancellation.attach(runtime.bounds()).with_notes(&notes),
             notes,
             cancellation: cancellation.clone(),
             timer: timer.clone(),
             started: attempts.started,
-            remote: runtime.remote(),
+            remote: remote.for_statement(&attempts.statement.text, attempts.statement.index),
             files: attempts.files.clone(),
             nanosecond_columns: attempts.nanosecond_columns.clone(),
             has_far_timestamps: attempts.counts.contains_key(&Cause::FarTimestamp),

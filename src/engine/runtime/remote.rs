@@ -27,8 +27,17 @@ impl Remote {
         self.cluster.is_some()
     }
 
-    /// The state that plans for the cluster, with a task for each of its cores.
-    pub(crate) async fn planning(&self, state: SessionState) -> Result<SessionState> {
+    /// The same place, for one statement of a script.
+    pub(crate) fn for_statement(self, script: &Arc<str>, index: Option<usize>) -> Self {
+        Remote { cluster: self.cluster.map(|it| it.for_statement(script, index)), ..self }
+    }
+
+    /// The state that plans for the cluster, with a single task or one for each of its cores.
+    pub(crate) async fn planning(
+        &self,
+        state: SessionState,
+        is_single_task: bool,
+    ) -> Result<SessionState> {
         use datafusion::execution::session_state::SessionStateBuilder;
         use swath_common::error::Error;
 
@@ -42,11 +51,7 @@ impl Remote {
                 .with_code(swath_common::error::ErrorCode::ConnectionFailure)
                 .hint(format!("start one: swath executor --scheduler {address}")));
         }
-        // A single task preserves the row order, so it must stay a single one.
-        let task_count = match state.config().target_partitions() {
-            1 => 1,
-            _ => cores as usize,
-        };
+        let task_count = if is_single_task { 1 } else { cores as usize };
         let mut config = state.config().clone().with_target_partitions(task_count);
         swath_cluster::configure(config.options_mut());
         let logical = swath_cluster::optimizer_rules(state.optimizers());
@@ -111,6 +116,10 @@ impl Remote {
         false
     }
 
+    pub(crate) fn for_statement(self, _script: &Arc<str>, _index: Option<usize>) -> Self {
+        self
+    }
+
     pub(crate) fn as_executed(
         &self,
         plan: Arc<dyn ExecutionPlan>,
@@ -118,7 +127,11 @@ impl Remote {
         Ok(plan)
     }
 
-    pub(crate) async fn planning(&self, state: SessionState) -> Result<SessionState> {
+    pub(crate) async fn planning(
+        &self,
+        state: SessionState,
+        _is_single_task: bool,
+    ) -> Result<SessionState> {
         Ok(state)
     }
 

@@ -14,6 +14,7 @@ use swath_common::scan_budget::ScanBudget;
 use swath_common::units::format_bytes;
 use swath_dataset::listing::StorageContext;
 use swath_dataset::transaction::FileTransaction;
+use swath_exec::resources::held_max_bytes;
 use swath_exec::resources::{SpillDirectory, spill_to};
 use swath_exec::spill::LowMemoryMode;
 use swath_functions::bounds::Bounds;
@@ -25,7 +26,6 @@ use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::shared::Inner;
 use super::statement_order::StatementOrder;
-use super::watchdog::held_max_bytes;
 
 pub(crate) struct SessionRuntime {
     /// Dropped before the engine, whose files it may still hold.

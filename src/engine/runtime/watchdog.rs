@@ -7,6 +7,7 @@ use std::time::Duration;
 use swath_common::error::{Error, ErrorCode, ErrorKind};
 use swath_common::platform::usage::resident_bytes;
 use swath_common::units::format_bytes;
+use swath_exec::resources::held_max_bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use super::allocations::{Account, RELEASE_FREE_MEMORY};
@@ -115,9 +116,4 @@ fn blamed_bytes(engine: &Inner, suspect: &Arc<Account>, limit: usize) -> Option<
         }
     }
     (held > held_max_bytes(limit)).then_some(held)
-}
-
-/// A memory limit plus a margin for the program itself, and for what operators count too late.
-pub(crate) fn held_max_bytes(limit: usize) -> usize {
-    limit.saturating_add(limit / 3 + (150 << 20))
 }

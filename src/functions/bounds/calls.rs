@@ -46,7 +46,7 @@ pub fn needs_bounds(expr: &Expr) -> bool {
         && function.as_async().is_none()
         && !function.short_circuits()
         && function.signature().volatility == Volatility::Immutable
-        && !function.inner().is::<Bounded>()
+        && !has_bounds(function)
 }
 
 /// Wraps the calls in an expression. No name or type changes.
@@ -56,13 +56,20 @@ pub fn bound_calls(expr: Expr) -> Result<Transformed<Expr>> {
             return Ok(Transformed::no(expr));
         }
         if let Expr::ScalarFunction(call) = &mut expr {
-            let inner = Arc::clone(&call.func);
-            call.func = Arc::new(ScalarUDF::new_from_impl(Bounded { inner }));
+            call.func = with_bounds(&call.func);
         } else if let Expr::HigherOrderFunction(call) = &mut expr {
             call.func = lambdas::with_bounds(&call.func);
         }
         Ok(Transformed::yes(expr))
     })
+}
+
+pub fn with_bounds(function: &Arc<ScalarUDF>) -> Arc<ScalarUDF> {
+    Arc::new(ScalarUDF::new_from_impl(Bounded { inner: Arc::clone(function) }))
+}
+
+pub fn has_bounds(function: &ScalarUDF) -> bool {
+    function.inner().is::<Bounded>()
 }
 
 /// The function as it is registered.

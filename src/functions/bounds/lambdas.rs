@@ -17,14 +17,18 @@ use crate::list::higher_order::REDUCE;
 use crate::registry::{Property, has_property};
 
 pub(super) fn needs_bounds(function: &HigherOrderUDF) -> bool {
-    let implementation: &dyn std::any::Any = function.inner().as_ref();
     has_property(function.name(), Property::TakesLambda)
         // It takes one element at a time, and checks each step itself.
         && function.name() != REDUCE
-        && !implementation.is::<Bounded>()
+        && !has_bounds(function)
 }
 
-pub(super) fn with_bounds(function: &Arc<HigherOrderUDF>) -> Arc<HigherOrderUDF> {
+pub fn has_bounds(function: &HigherOrderUDF) -> bool {
+    let implementation: &dyn std::any::Any = function.inner().as_ref();
+    implementation.is::<Bounded>()
+}
+
+pub fn with_bounds(function: &Arc<HigherOrderUDF>) -> Arc<HigherOrderUDF> {
     Arc::new(HigherOrderUDF::new_from_impl(Bounded { inner: Arc::clone(function) }))
 }
 

@@ -3,12 +3,12 @@
 //!
 //! A kernel never yields, and a failed allocation ends the process, so kernels must ask. The bounds
 //! are an extension of the configuration, which DataFusion passes to every call, also in lambdas
-//! and in constant folding. They are not serialized: the executors of a cluster have none.
+//! and in constant folding. They are not serialized: an executor has those of its own memory limit.
 
 pub mod calls;
 pub mod estimates;
 pub mod frames;
-mod lambdas;
+pub mod lambdas;
 pub mod size;
 pub mod size_check;
 

@@ -13,10 +13,15 @@ use datafusion::logical_expr::{
 use super::Bounds;
 use super::size::{Views, value_bytes};
 
+pub(crate) const NAME: &str = "swath_sized";
+
+pub(crate) fn function() -> ScalarUDF {
+    ScalarUDF::new_from_impl(SizeCheck { signature: Signature::any(1, Volatility::Immutable) })
+}
+
 /// Puts the check around an expression.
 pub fn add_size_check(value: &mut Expr) {
-    let check = SizeCheck { signature: Signature::any(1, Volatility::Immutable) };
-    *value = ScalarUDF::new_from_impl(check).call(vec![std::mem::take(value)]);
+    *value = function().call(vec![std::mem::take(value)]);
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -26,7 +31,7 @@ struct SizeCheck {
 
 impl ScalarUDFImpl for SizeCheck {
     fn name(&self) -> &str {
-        "swath_sized"
+        NAME
     }
 
     /// Parent nodes refer to an expression by its name.

@@ -42,7 +42,7 @@ pub(super) async fn read_small_inputs(
     let mut plain = planner.clone();
     plain.inherited.reuses_aggregates = false;
     for (idx, input) in inputs.iter().enumerate() {
-        let physical = Box::pin(plain.plan_subplan(1, input.clone(), &mut 0)).await?;
+        let physical = Box::pin(plain.plan_subplan(true, input.clone(), &mut 0)).await?;
         let batches = planner.executor.collect(physical).await?.concat();
         let written =
             batches.first().map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());

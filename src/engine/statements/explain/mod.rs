@@ -16,7 +16,6 @@ use swath_exec::explain::{stage_text, stages};
 use swath_exec::spool::Spool;
 use swath_exec::stage_graph::{Exchange, Placement, Run, StageGraph};
 use swath_optimizer::logical::tie_break;
-use swath_optimizer::passes::with_partitions;
 use swath_sql::binder::change::Role;
 use swath_sql::binder::explain_plan;
 use swath_sql::statement::Statement as SqlStatement;
@@ -26,6 +25,7 @@ use swath_sql::statement::explain::{Explain, ExplainView};
 use super::change::collect::{Collector, nullable};
 use super::open_change::OpenChange;
 use crate::planner::rebind::Unplanned;
+use crate::planner::single_task::as_single_task;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::executor::Executor;
@@ -70,7 +70,7 @@ pub(super) async fn plan_explain(
                 return planner.runnable(&explain_plan(logical, explain, &state)?, false).await;
             }
             if tie_break::needs_single_task(&logical, planner.ties) {
-                state = with_partitions(state, 1);
+                state = as_single_task(state);
             }
             planner.physical(state, &logical).await
         })

@@ -1,9 +1,11 @@
 //! The scheduler process: Ballista's scheduler, our Flight actions and the job queue on one port.
 
+mod supervisor;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use arrow_flight::flight_service_server::FlightServiceServer;
 use ballista_core::JobId;
@@ -20,6 +22,7 @@ use ballista_scheduler::scheduler_process::create_scheduler;
 use ballista_scheduler::scheduler_server::SchedulerServer;
 use ballista_scheduler::state::execution_graph::ExecutionGraphBox;
 use ballista_scheduler::state::execution_stage::ExecutionStage;
+use datafusion::common::runtime::SpawnedTask;
 use datafusion::physical_plan::metrics::{MetricValue, MetricsSet};
 use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
 use futures::FutureExt;
@@ -31,19 +34,25 @@ use swath_exec::stage_graph::Measured;
 use swath_storage::sandbox::Sandbox;
 use tonic::Status;
 use tonic::service::RoutesBuilder;
+use tonic::service::interceptor::InterceptedService;
 
-use super::client::shuffle_audit;
-use super::codec::Codec;
-use super::codec::functions;
-use super::executor::note_from_metric_name;
-use super::job_queue::{JobEnvironment, JobQueue};
-use super::network::address::{Running, advertised_host};
-use super::network::flight_actions::{
-    ActionRequest, ActionResponse, ActionService, Activity, JobSummary, Member, StageProgress,
-    connect, send_action,
+use self::supervisor::AwaitedJobs;
+use crate::client::shuffle_audit;
+use crate::codec::Codec;
+use crate::codec::functions;
+use crate::executor::note_from_metric_name;
+use crate::job_queue::{JobEnvironment, JobQueue};
+use crate::network::address::{Running, advertised_host};
+use crate::network::flight_actions::{
+    ActionRequest, ActionResponse, ActionService, Activity, JobSummary, Member, connect,
+    send_action,
 };
-use super::network::tls::Key;
-use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX};
+use crate::network::tls::Key;
+use crate::network::version::{self, VERSION};
+use crate::status::{self, ClusterStatus, ExecutorStatus, StageProgress};
+use crate::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX};
+
+type Scheduler = SchedulerServer<LogicalPlanNode, PhysicalPlanNode>;
 
 /// An executor without a heartbeat for this long is considered dead.
 const EXECUTOR_TIMEOUT_SECONDS: u64 = 12;
@@ -112,12 +121,21 @@ pub async fn serve_scheduler(
     let grpc = SchedulerGrpcServer::new(scheduler.clone())
         .max_encoding_message_size(MESSAGE_LEN_MAX)
         .max_decoding_message_size(MESSAGE_LEN_MAX);
-    let endpoint_override =
-        options.key.endpoint_override().map(|key| Arc::new(BallistaConfigGrpcEndpoint::new(key)));
+    let grpc = InterceptedService::new(grpc, version::check_request);
+    let endpoint = Arc::new(BallistaConfigGrpcEndpoint::new(options.key.endpoint_override()));
     let proxy =
-        BallistaFlightProxyService::new(MESSAGE_LEN_MAX, MESSAGE_LEN_MAX, false, endpoint_override);
-    let handler =
-        Arc::new(ActionHandler { scheduler, jobs, queue: queue.clone(), key: options.key.clone() });
+        BallistaFlightProxyService::new(MESSAGE_LEN_MAX, MESSAGE_LEN_MAX, false, Some(endpoint));
+    let awaited = Arc::<AwaitedJobs>::default();
+    let supervision =
+        supervisor::supervise(scheduler.clone(), Arc::clone(&awaited), options.key.clone());
+    let _supervisor = SpawnedTask::spawn(supervision);
+    let handler = Arc::new(ActionHandler {
+        scheduler,
+        jobs,
+        awaited,
+        queue: queue.clone(),
+        key: options.key.clone(),
+    });
     let service = ActionService::new(proxy, move |request| {
         let handler = Arc::clone(&handler);
         async move { handler.handle(request).await }.boxed()
@@ -171,15 +189,16 @@ fn scheduler_config(host: String, address: SocketAddr, key: &Key) -> SchedulerCo
         no_executors_grace_period_seconds: NO_EXECUTORS_GRACE_SECONDS,
         override_physical_codec: Some(Arc::new(Codec::default())),
         override_session_builder: Some(Arc::new(|config| Ok(functions::session_state(config)))),
-        override_create_grpc_client_endpoint: key.endpoint_override(),
+        override_create_grpc_client_endpoint: Some(key.endpoint_override()),
         ..SchedulerConfig::default()
     }
 }
 
 /// Handles our Flight actions on the scheduler.
 struct ActionHandler {
-    scheduler: SchedulerServer<LogicalPlanNode, PhysicalPlanNode>,
+    scheduler: Scheduler,
     jobs: Arc<dyn JobState>,
+    awaited: Arc<AwaitedJobs>,
     queue: Option<Arc<JobQueue>>,
     key: Key,
 }
@@ -208,28 +227,32 @@ impl ActionHandler {
                 let Some(job) = jobs.get(job.as_str()) else {
                     return Ok(ActionResponse::Progress(Vec::new()));
                 };
-                let graph = job.execution_graph.read().await;
-                let mut stages: Vec<StageProgress> =
-                    graph.stages().iter().map(|(id, stage)| stage_progress(*id, stage)).collect();
-                stages.sort_by_key(|stage| stage.id);
-                Ok(ActionResponse::Progress(stages))
+                Ok(ActionResponse::Progress(job_progress(&*job.execution_graph.read().await)))
             }
             ActionRequest::Ended(job) => {
                 let graph = await_execution_graph(jobs, &job).await?;
                 let mut stages: Vec<_> = graph.stages().iter().collect();
                 stages.sort_by_key(|(id, _)| **id);
+                let fault = shuffle_audit::find_inconsistency(&graph);
+                if let Some(fault) = &fault {
+                    supervisor::log(&format!("job {job} must start again: {fault}"));
+                }
                 Ok(ActionResponse::Ended(JobSummary {
                     notes: stages.iter().flat_map(|(_, stage)| stage_notes(stage)).collect(),
-                    fault: shuffle_audit::find_inconsistency(&graph),
+                    fault,
                     stages: stages.iter().filter_map(|(_, stage)| stage_metrics(stage)).collect(),
                     has_retries: stages.last().is_none_or(|(_, stage)| has_retries(stage)),
                 }))
             }
-            ActionRequest::AwaitEnd(job) => {
+            ActionRequest::AwaitEnd { job, statement } => {
+                self.awaited.record_poll(&job, statement);
                 let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, await_end(jobs, &job.into())).await;
                 Ok(ActionResponse::Done)
             }
+            ActionRequest::Version => Ok(ActionResponse::Version(VERSION.to_string())),
+            ActionRequest::Status => self.status().await.map(ActionResponse::Status),
             ActionRequest::Recount => {
+                supervisor::log("a job has stalled and must start again; idle executors reconnect");
                 self.reregister_idle_executors().await;
                 Ok(ActionResponse::Done)
             }
@@ -239,10 +262,40 @@ impl ActionHandler {
             | ActionRequest::ResultChunk(..) => handle_queue_action(self.queue.as_deref(), request),
             ActionRequest::CheckFiles(_)
             | ActionRequest::Activity(_)
+            | ActionRequest::Describe
+            | ActionRequest::StopKernels(_)
             | ActionRequest::CheckWrite { .. } => {
                 Err(Status::unimplemented("this request must be sent to an executor"))
             }
         }
+    }
+
+    async fn status(&self) -> Result<ClusterStatus, Status> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let states = self.scheduler.state.executor_manager.get_executors_state().await;
+        let mut executors = Vec::new();
+        for (executor, heartbeat, _) in states.map_err(|it| Status::internal(it.to_string()))? {
+            executors.push(ExecutorStatus {
+                address: format!("{}:{}", executor.host, executor.port),
+                cores: executor.specification.vcores,
+                heartbeat_age_seconds: heartbeat.map(|at| now.saturating_sub(at).as_secs()),
+                process: None,
+            });
+        }
+        executors.sort_by(|a, b| a.address.cmp(&b.address));
+        let mut jobs = Vec::new();
+        for (id, job) in self.scheduler.state.task_manager.get_running_job_cache().iter() {
+            let graph = job.execution_graph.read().await;
+            let elapsed = now.saturating_sub(Duration::from_millis(graph.start_time()));
+            jobs.push(status::JobStatus {
+                id: id.to_string(),
+                statement: self.awaited.statement(id.as_str()).unwrap_or_default(),
+                elapsed_seconds: elapsed.as_secs_f64(),
+                stages: job_progress(&graph),
+            });
+        }
+        jobs.sort_by(|a, b| b.elapsed_seconds.total_cmp(&a.elapsed_seconds));
+        Ok(ClusterStatus { version: VERSION.to_string(), executors, jobs })
     }
 
     /// Removes idle executors, so that they register again with all their cores.
@@ -283,6 +336,13 @@ fn handle_queue_action(
         _ => Ok(ActionResponse::Jobs(queue.list())),
     };
     response.map_err(|error| Status::failed_precondition(error.to_token()))
+}
+
+fn job_progress(graph: &ExecutionGraphBox) -> Vec<StageProgress> {
+    let stages = graph.stages().iter().map(|(id, stage)| stage_progress(*id, stage));
+    let mut stages = Vec::from_iter(stages);
+    stages.sort_by_key(|stage| stage.id);
+    stages
 }
 
 fn stage_progress(id: usize, stage: &ExecutionStage) -> StageProgress {
