@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicIsize};
 
 use mimalloc::MiMalloc;
-use swath_engine::{RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted};
+use swath_common::platform::usage::RELEASE_FREE_MEMORY;
+use swath_engine::{count_allocation, follow_tasks, granted};
 
 /// Freed memory is kept for the next statement, because the kernel would zero each page again.
 const KEPT_MS: std::ffi::c_long = 10_000;

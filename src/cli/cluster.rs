@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use clap::Subcommand;
 use swath_cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
-    Submission, run_executor_with_writes, serve_scheduler,
+    Submission, serve_executor, serve_scheduler,
 };
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
@@ -67,7 +67,7 @@ pub(super) enum Role {
         /// Port for serving shuffle data and results [default: any free port]
         #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
         port: u16,
-        /// Port for receiving tasks [default: any free port]
+        /// Has no effect: an executor fetches its tasks from the scheduler
         #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
         task_port: u16,
         /// Host name that other processes connect to [default: the listen address]
@@ -337,8 +337,7 @@ fn serve(role: Role) -> Result<()> {
                 heard.store(true, Ordering::Relaxed);
             }));
             let is_stopped = || is_stopped.load(Ordering::Relaxed);
-            let work =
-                run_executor_with_writes(options, &limits.writable_dirs, started, is_stopped);
+            let work = serve_executor(options, &limits.writable_dirs, true, started, is_stopped);
             let parent_gone = stdin_ended(common.until_stdin_ends);
             let done = runtime.block_on(async {
                 tokio::select! {

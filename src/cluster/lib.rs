@@ -37,7 +37,9 @@ pub use network::tls::Key;
 use swath_exec::spill::LowMemoryMode;
 
 pub use self::client::{Cluster, JobClient};
-pub use self::executor::process::{ExecutorOptions, run_executor, run_executor_with_writes};
+pub use self::executor::process::{
+    ExecutorOptions, run_executor, run_executor_with_writes, serve_executor,
+};
 pub use self::job_queue::{JobRecord, JobState, Submission};
 pub use self::network::address::Running;
 pub use self::planning::broadcast::physical_rules;
@@ -54,8 +56,6 @@ pub const PORT_DEFAULT: u16 = 50050;
 const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// Operators size their buffers by the target, which a scan with many tasks must not set.
 const TARGET_PARTITIONS_MAX: usize = 256;
-/// The interval at which executors send heartbeats.
-const HEARTBEAT_SECONDS: u64 = 2;
 /// The name of a job that runs with [`LowMemoryMode`]. A scheduler forwards only the settings that
 /// it knows, and every release knows the job name.
 const LOW_MEMORY_JOB_NAME: &str = "swath-frugal";

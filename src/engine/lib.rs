@@ -53,9 +53,7 @@ pub use self::results::answer::{Answer, AnswerKind, AnswerStream};
 pub use self::results::export::{AnswerReader, WriteReport};
 pub use self::results::restart::Restart;
 pub use self::results::rows::{ColumnIndex, FromSql, Row, ValueRef};
-pub use self::runtime::allocations::{
-    RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted,
-};
+pub use self::runtime::allocations::{count_allocation, follow_tasks, granted};
 pub use self::runtime::builder::EngineBuilder;
 #[doc(hidden)]
 pub use self::runtime::builder::OpenOutput;

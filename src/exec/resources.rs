@@ -18,7 +18,7 @@ use datafusion::execution::memory_pool::{
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use object_store::memory::InMemory;
-use swath_common::error::{Error, Result};
+use swath_common::error::{self, Error, ErrorCode, Result};
 use swath_common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
 use swath_common::platform::usage::machine_bytes;
 use swath_formats::column_cache::ColumnCache;
@@ -42,6 +42,19 @@ pub(super) const REPORTED_CONSUMERS: NonZeroUsize =
 /// A memory limit plus a margin for the program itself, and for what operators count too late.
 pub fn held_max_bytes(limit: usize) -> usize {
     limit.saturating_add(limit / 3 + (150 << 20))
+}
+
+/// How often a watchdog checks the memory of the process.
+pub const WATCHDOG_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
+/// Failing a statement that holds less would not relieve the process.
+pub const SMALL_BYTES: usize = 32 << 20;
+
+/// The error of a statement that a watchdog stops.
+pub fn uncounted_memory_error(cause: &str) -> Error {
+    Error::new(error::ErrorKind::Limit, format!("out of memory: {cause}"))
+        .with_code(ErrorCode::OutOfMemory)
+        .hint("long strings and lists use more memory than operators account for; use shorter or fewer values")
+        .hint("raise the limit with --memory 8GB")
 }
 
 /// The default memory limit: a share of what the machine or its control group allows.

@@ -10,7 +10,7 @@ use tonic::Code;
 use super::Cluster;
 
 /// The hint for a server that accepts the TCP connection but then fails the handshake.
-const KEY_HINT: &str =
+pub(crate) const KEY_HINT: &str =
     "if the cluster uses a key, pass the same one with --cluster-key FILE or SWATH_CLUSTER_KEY";
 
 impl Cluster {
@@ -87,12 +87,5 @@ pub(super) fn job_error(message: &str) -> Error {
         return Error::new(ErrorKind::Interrupted, "the job was canceled on the cluster")
             .hint("that happens if this process is suspended or cut off; run the statement again");
     }
-    if message.contains("No space left on device") {
-        return Error::new(ErrorKind::Limit, "no space left for shuffle files on an executor")
-            .with_code(ErrorCode::DiskFull)
-            .hint("start executors with --work-dir on a larger disk");
-    }
-    let error = Error::data(format!("the statement failed on the cluster: {message}"));
-    // A disk failure will recur, whereas the next attempt avoids lost executors.
-    if message.contains("IO error") { error } else { error.transient() }
+    Error::data(format!("the statement failed on the cluster: {message}")).transient()
 }

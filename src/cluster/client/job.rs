@@ -198,6 +198,7 @@ impl Job {
         let mut locations = self.wait_until_finished(progress).await?;
         locations.sort_by_key(|file| file.partition_id.as_ref().map(|id| id.partition_id));
         let summary = self.fetch_summary().await?;
+        locations.retain(|file| summary.result_files.contains(&file.file_id));
         let mut records: BTreeMap<Record, u64> = BTreeMap::new();
         for (record, count) in summary.notes {
             *records.entry(record).or_default() += count;

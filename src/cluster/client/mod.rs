@@ -2,7 +2,7 @@
 //!
 //! This file holds the connection and the requests to the scheduler and the executors.
 
-mod errors;
+pub(crate) mod errors;
 pub(crate) mod fetch;
 mod job;
 mod job_queue;
@@ -11,7 +11,6 @@ pub(crate) mod operator;
 pub(crate) mod placed_job;
 mod quote_states;
 mod requests;
-pub(crate) mod shuffle_audit;
 mod status;
 pub(crate) mod verify;
 

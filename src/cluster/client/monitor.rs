@@ -1,6 +1,6 @@
 //! Job monitoring: status polling, progress, and stall detection.
 //!
-//! Ballista can lose a task together with its executor and then never finish the job. A job that
+//! Ballista loses a task or its status if a poll fails, and then never finishes the job. A job that
 //! makes no progress while no executor works on it fails with a transient error, unless it is
 //! waiting for other jobs.
 
@@ -23,8 +23,6 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(4);
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time without progress after which the client checks whether any task is running.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long executors may take to register again.
-const RECOUNT_WAIT: Duration = Duration::from_secs(3);
 /// The interval between two requests for the scan progress of the executors.
 const SCAN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a statement waits for executors when all of them are gone.
@@ -106,11 +104,9 @@ impl Job {
             return Ok(());
         };
         if detector.is_stalled(&self.cluster, &self.id, &stages).await? {
-            self.cluster.ask_scheduler(ActionRequest::Recount).await?;
-            tokio::time::sleep(RECOUNT_WAIT).await;
             return Err(Error::data("the job has stalled on the cluster")
                 .with_code(ErrorCode::ConnectionFailure)
-                .hint("executors were lost; run the statement again")
+                .hint("a connection of an executor was lost; run the statement again")
                 .transient());
         }
         progress.set(stages.iter().map(|stage| (stage.done_count, stage.partition_count)));
@@ -132,7 +128,7 @@ impl Job {
     }
 }
 
-/// Detects a job that no executor works on. Ballista may lose a task together with its executor.
+/// Detects a job that no executor works on.
 struct StallDetector {
     stages: Vec<StageProgress>,
     since: Instant,

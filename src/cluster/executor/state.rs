@@ -1,4 +1,4 @@
-//! The state that outlives a task on an executor: storage, cached footers and the progress of jobs.
+//! The state that outlives a task on an executor: storage, cached footers and the running tasks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,8 +11,10 @@ use swath_common::notes::Notes;
 use swath_common::platform::usage::resident_bytes;
 use swath_dataset::listing::StorageContext;
 use swath_formats::parquet::FooterCache;
+use tokio::sync::{Notify, watch};
 
-use crate::network::flight_actions::Activity;
+use super::task_errors::Stop;
+use crate::network::flight_actions::{Activity, TaskName};
 use crate::network::tls::Key;
 use crate::network::version::VERSION;
 use crate::status::ExecutorProcess;
@@ -35,6 +37,8 @@ pub(crate) struct ExecutorState {
     pub(crate) memory_bytes: Option<usize>,
     /// The progress of each job, by job ID.
     pub(crate) jobs: Mutex<BTreeMap<String, JobProgress>>,
+    /// Makes the executor report its finished tasks and ask for new ones.
+    pub(crate) poll_now: Arc<Notify>,
 }
 
 impl ExecutorState {
@@ -64,10 +68,21 @@ impl ExecutorState {
         }
     }
 
-    /// Ends the long kernels of a job. Ballista cancels a task only between two batches.
-    pub(crate) fn stop_kernels(&self, job: &str) {
-        for task in self.jobs.lock().get(job).into_iter().flat_map(|job| &job.running) {
-            task.stop.close_if_open();
+    /// The running tasks that have not been told to stop, each with the ID of its files.
+    pub(crate) fn tasks(&self) -> Vec<(u64, TaskName)> {
+        let jobs = self.jobs.lock();
+        let tasks = jobs.values().flat_map(|job| &job.running);
+        let tasks = tasks.filter(|task| task.stop.borrow().is_none());
+        tasks.map(|task| (task.file_id, task.name.clone())).collect()
+    }
+
+    /// Stops the tasks that are selected by the ID of their files.
+    pub(crate) fn stop_tasks(&self, is_selected: impl Fn(u64) -> bool, reason: &Stop) {
+        let jobs = self.jobs.lock();
+        for task in jobs.values().flat_map(|job| &job.running) {
+            if is_selected(task.file_id) {
+                task.request_stop(reason);
+            }
         }
     }
 
@@ -95,54 +110,76 @@ fn load(count: &AtomicU64) -> u64 {
 /// The progress of one job on this executor.
 #[derive(Debug, Default)]
 pub(crate) struct JobProgress {
-    running: Vec<TaskHandles>,
+    running: Vec<Arc<TaskHandles>>,
     /// The totals of the finished tasks.
     rows_read: u64,
     bytes_read: u64,
 }
 
 #[derive(Debug)]
-struct TaskHandles {
+pub(crate) struct TaskHandles {
+    pub(crate) name: TaskName,
+    /// Names its shuffle files. It is random, so no two attempts of a stage have a file in common.
+    pub(crate) file_id: u64,
     /// They hold its scan counters.
-    notes: Notes,
-    /// Its kernels fail once this is closed.
-    stop: Arc<CommitPoint>,
+    pub(crate) notes: Notes,
+    /// Its long kernels fail once this is closed.
+    kernels: Arc<CommitPoint>,
+    pub(crate) stop: watch::Sender<Option<Stop>>,
+}
+
+impl TaskHandles {
+    fn request_stop(&self, reason: &Stop) {
+        self.stop.send_modify(|first| {
+            first.get_or_insert_with(|| reason.clone());
+        });
+        self.kernels.close_if_open();
+    }
 }
 
 /// Counts a task as running until it is dropped.
 #[derive(Debug)]
 pub(crate) struct RunningTask {
-    job: String,
-    pub(crate) executor: Arc<ExecutorState>,
-    notes: Notes,
+    pub(crate) handles: Arc<TaskHandles>,
+    executor: Arc<ExecutorState>,
 }
 
 impl RunningTask {
     pub(crate) fn new(
-        job: String,
+        name: TaskName,
         executor: Arc<ExecutorState>,
-        notes: Notes,
-        stop: Arc<CommitPoint>,
+        kernels: Arc<CommitPoint>,
     ) -> Self {
+        let handles = Arc::new(TaskHandles {
+            name,
+            file_id: rand::random::<u64>() as usize as u64,
+            notes: Notes::default(),
+            kernels,
+            stop: watch::Sender::default(),
+        });
         let mut jobs = executor.jobs.lock();
         if jobs.len() >= TRACKED_JOBS_MAX {
             jobs.retain(|_, job| !job.running.is_empty());
         }
-        jobs.entry(job.clone())
-            .or_default()
-            .running
-            .push(TaskHandles { notes: notes.clone(), stop });
+        let running = &mut jobs.entry(handles.name.job.clone()).or_default().running;
+        // The scheduler cannot tell a task of an earlier attempt from this one.
+        for earlier in running.iter().filter(|task| task.name == handles.name) {
+            earlier.request_stop(&Stop::Canceled);
+        }
+        running.push(Arc::clone(&handles));
         drop(jobs);
-        RunningTask { job, executor, notes }
+        RunningTask { handles, executor }
     }
 }
 
 impl Drop for RunningTask {
     fn drop(&mut self) {
-        if let Some(job) = self.executor.jobs.lock().get_mut(&self.job) {
-            job.running.retain(|running| !running.notes.is_same(&self.notes));
-            job.rows_read += load(&self.notes.counts().rows_read);
-            job.bytes_read += load(&self.notes.counts().bytes_passed);
+        let task = &self.handles;
+        if let Some(job) = self.executor.jobs.lock().get_mut(&task.name.job) {
+            job.running.retain(|running| !Arc::ptr_eq(running, task));
+            job.rows_read += load(&task.notes.counts().rows_read);
+            job.bytes_read += load(&task.notes.counts().bytes_passed);
         }
+        self.executor.poll_now.notify_one();
     }
 }

@@ -1,6 +1,6 @@
 //! Listen and advertise addresses, shared by the scheduler and the executor process.
 
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr};
 
 use swath_common::error::{Error, Result};
 
@@ -22,14 +22,4 @@ pub(crate) fn advertised_host(advertise: Option<&str>, listen: IpAddr) -> Result
         }
         None => Ok(listen.to_string()),
     }
-}
-
-/// Checks that a port is free, or picks one for 0. Ballista advertises the port before it binds it.
-pub(crate) fn free_port(host: IpAddr, port: u16) -> Result<u16> {
-    let listen_error = |error: std::io::Error| {
-        Error::usage(format!("cannot listen on {host}:{port}: {error}"))
-            .hint("use an address of this machine and a free port; port 0 picks one")
-    };
-    let listener = TcpListener::bind((host, port)).map_err(listen_error)?;
-    Ok(listener.local_addr().map_err(listen_error)?.port())
 }

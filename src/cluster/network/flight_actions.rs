@@ -1,6 +1,7 @@
 //! Custom Arrow Flight actions: requests between cluster processes that Ballista's protocol lacks,
 //! served alongside its own.
 
+use std::collections::HashSet;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,8 +38,8 @@ pub(crate) enum ActionRequest {
     Ended(String),
     /// The activity of an executor, for one job or for all: [`ActionResponse::Activity`].
     Activity(Option<String>),
-    /// Makes the scheduler recount the free cores of idle executors, after a job has stalled.
-    Recount,
+    /// Keeps the positions of the requests for the job queue, which any release may send.
+    Unused,
     /// Adds a job to the queue: [`ActionResponse::Submitted`].
     Submit(Submission),
     /// Lists the job queue: [`ActionResponse::Jobs`].
@@ -60,8 +61,8 @@ pub(crate) enum ActionRequest {
     Status,
     /// What an executor says about itself: [`ActionResponse::Process`].
     Describe,
-    /// Makes an executor stop computing for a job that has ended: [`ActionResponse::Done`].
-    StopKernels(String),
+    /// Waits until an executor has something to do, or for a second: [`ActionResponse::Changes`].
+    Watch(Watch),
 }
 
 /// The response to an [`ActionRequest`].
@@ -85,6 +86,35 @@ pub(crate) enum ActionResponse {
     Version(String),
     Status(ClusterStatus),
     Process(ExecutorProcess),
+    Changes(Changes),
+}
+
+/// A task as the scheduler names it. A later attempt of its stage uses the name again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TaskName {
+    pub(crate) job: String,
+    pub(crate) stage: usize,
+    pub(crate) task: usize,
+}
+
+/// The heartbeat of an executor.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Watch {
+    pub(crate) executor: String,
+    /// That of the last response.
+    pub(crate) event_count: u64,
+    /// Its running tasks, each with the ID of its files.
+    pub(crate) tasks: Vec<(u64, TaskName)>,
+}
+
+/// What an executor must know.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Changes {
+    pub(crate) is_registered: bool,
+    /// There may be new tasks if this has changed.
+    pub(crate) event_count: u64,
+    /// The file IDs of the tasks to cancel.
+    pub(crate) obsolete: Vec<u64>,
 }
 
 /// Whether executors write to a location, or else why not.
@@ -105,6 +135,8 @@ pub(crate) struct JobSummary {
     pub(crate) notes: Vec<(Record, u64)>,
     /// Why the shuffle consistency check failed, if it did.
     pub(crate) fault: Option<String>,
+    /// The IDs of the files with its result. Its status also lists those of earlier attempts.
+    pub(crate) result_files: HashSet<Option<u64>>,
     /// The metrics of its stages, ordered by stage ID.
     pub(crate) stages: Vec<Measured>,
     /// Whether a task of its last stage may have run more than once.

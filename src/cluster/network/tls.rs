@@ -5,7 +5,6 @@
 //! Both ends of a connection present that certificate and trust no other, regardless of host names.
 
 use std::io::{ErrorKind, Write};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +14,6 @@ use ballista_core::utils::{GrpcClientConfig, create_grpc_client_endpoint};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::files::{create_private_file, sync_file};
 use swath_common::platform::paths::canonicalize;
-use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
-use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
 
 use super::version;
@@ -29,15 +22,11 @@ use super::version;
 const SERVER_NAME: &str = "swath";
 /// This is long because a task on the peer may run for a long time before the response begins.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
-/// The delay after a failed `accept`.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A request sends a ping after this much silence.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// Limit (Cluster): Wait of a request for a peer that does not answer a ping
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
-
-type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A cluster key for mutual TLS. The default is no key: no authentication and no encryption.
 #[derive(Debug, Clone, Default)]
@@ -90,8 +79,14 @@ impl Key {
                     "to generate one: swath cluster key FILE; all processes must use the same key",
                 )
         })?;
+        let shown = path.display().to_string();
         let key = Key(Some(Arc::new(Pem { path, text })));
-        key.acceptor()?;
+        key.configure_server(Server::builder()).map_err(|error| {
+            let cause = std::error::Error::source(&error).unwrap_or(&error);
+            Error::usage(format!("{shown} is not a valid cluster key: {cause}"))
+                .with_code(ErrorCode::BadFileFormat)
+                .hint("to generate one: swath cluster key FILE")
+        })?;
         Ok(key)
     }
 
@@ -156,64 +151,5 @@ impl Key {
             .identity(Identity::from_pem(&pem.text, &pem.text))
             .client_ca_root(Certificate::from_pem(&pem.text));
         server.tls_config(config)
-    }
-
-    fn acceptor(&self) -> Result<Option<TlsAcceptor>> {
-        let Some(pem) = &self.0 else { return Ok(None) };
-        let config = || -> Result<ServerConfig, BoxError> {
-            let certificate = CertificateDer::from_pem_slice(&pem.text)?;
-            let private = PrivateKeyDer::from_pem_slice(&pem.text)?;
-            let provider = Arc::new(crypto::ring::default_provider());
-            let mut trusted = RootCertStore::empty();
-            trusted.add(certificate.clone())?;
-            let verifier = WebPkiClientVerifier::builder_with_provider(
-                Arc::new(trusted),
-                Arc::clone(&provider),
-            );
-            let mut config = ServerConfig::builder_with_provider(provider)
-                .with_safe_default_protocol_versions()?
-                .with_client_cert_verifier(verifier.build()?)
-                .with_single_cert(vec![certificate], private)?;
-            config.alpn_protocols = vec![b"h2".to_vec()];
-            Ok(config)
-        };
-        let config = config().map_err(|error| {
-            Error::usage(format!("{} is not a valid cluster key: {error}", pem.path.display()))
-                .with_code(ErrorCode::BadFileFormat)
-                .hint("to generate one: swath cluster key FILE")
-        })?;
-        Ok(Some(TlsAcceptor::from(Arc::new(config))))
-    }
-
-    /// Starts a TLS-terminating proxy on `address` that forwards clients with the key to the
-    /// plaintext address `inner`. Does nothing without a key.
-    ///
-    /// # Errors
-    /// When it cannot listen.
-    pub(crate) async fn spawn_proxy(&self, address: SocketAddr, inner: SocketAddr) -> Result<()> {
-        let Some(acceptor) = self.acceptor()? else { return Ok(()) };
-        let listener = TcpListener::bind(address).await.map_err(|error| {
-            Error::usage(format!("cannot listen on {address}: {error}"))
-                .hint("check that the port is free and that the address belongs to this machine")
-        })?;
-        drop(tokio::spawn(async move {
-            loop {
-                let Ok((stream, _)) = listener.accept().await else {
-                    // The process may be out of file descriptors.
-                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-                    continue;
-                };
-                let acceptor = acceptor.clone();
-                drop(tokio::spawn(async move {
-                    let handshake =
-                        tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
-                    let mut outer = handshake.map_err(std::io::Error::from)??;
-                    let mut inner = TcpStream::connect(inner).await?;
-                    inner.set_nodelay(true)?;
-                    tokio::io::copy_bidirectional(&mut outer, &mut inner).await
-                }));
-            }
-        }));
-        Ok(())
     }
 }

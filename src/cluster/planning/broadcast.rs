@@ -1,7 +1,7 @@
 //! Broadcast join selection: a small build side goes to every task, and neither input is shuffled.
 //!
 //! Ballista makes the same choice, but only after the exchanges have been planned, and then keeps
-//! both of them. This rule anticipates it with Ballista's limit and size estimate.
+//! both of them. This rule anticipates it for either input, with Ballista's limit and size estimate.
 
 use std::sync::Arc;
 
@@ -45,23 +45,33 @@ impl PhysicalOptimizerRule for BroadcastJoins {
     }
 
     fn optimize(&self, plan: Plan, _: &ConfigOptions) -> Result<Plan> {
-        plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
-            Some(join) if should_broadcast(join) => {
+        plan.transform_up(|node| {
+            let Some(join) = node.downcast_ref::<HashJoinExec>() else {
+                return Ok(Transformed::no(node));
+            };
+            let join_type = *join.join_type();
+            if *join.partition_mode() != PartitionMode::Partitioned {
+                Ok(Transformed::no(node))
+            } else if can_broadcast(join.left(), join_type) {
                 let join = join.builder().with_partition_mode(PartitionMode::CollectLeft);
                 join.build_exec().map(Transformed::yes)
+            } else if !join.null_aware && can_broadcast(join.right(), join_type.swap()) {
+                join.swap_inputs(PartitionMode::CollectLeft).map(Transformed::yes)
+            } else {
+                Ok(Transformed::no(node))
             }
-            _ => Ok(Transformed::no(node)),
         })
         .data()
     }
 }
 
-fn should_broadcast(join: &HashJoinExec) -> bool {
+/// Whether an input is small, and the result of a join with it on the left does not depend on which
+/// of its rows have a match.
+fn can_broadcast(input: &Plan, join_type: JoinType) -> bool {
     use JoinType::{Inner, Right, RightAnti, RightMark, RightSemi};
     let limit = BallistaConfig::default().broadcast_join_threshold_bytes();
-    *join.partition_mode() == PartitionMode::Partitioned
-        && matches!(join.join_type(), Inner | Right | RightSemi | RightAnti | RightMark)
-        && estimate_bytes(join.left()).is_some_and(|bytes| (1..limit).contains(&bytes))
+    matches!(join_type, Inner | Right | RightSemi | RightAnti | RightMark)
+        && estimate_bytes(input).is_some_and(|bytes| (1..limit).contains(&bytes))
 }
 
 pub(crate) fn estimate_bytes(plan: &Plan) -> Option<usize> {

@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
-use datafusion::common::Result;
+use datafusion::arrow::datatypes::DataType::{Date32, Int64};
+use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
+use datafusion::common::{Result, ScalarValue};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{
     FileGroup, FileScanConfig, FileScanConfigBuilder, ParquetSource,
@@ -19,7 +21,8 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{
-    ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
+    ExecutionPlan, ExecutionPlanProperties, StatisticsArgs, StatisticsContext,
+    replace_children_if_necessary,
 };
 use swath_common::traverse::Traverse;
 use swath_dataset::provider::distribute_files;
@@ -35,6 +38,10 @@ const TASK_LEN_BYTES: u64 = 128 << 20;
 const TASK_LEN_MIN_BYTES: u64 = 16 << 10;
 /// A task that writes reads at least this part of that, since each starts its own files.
 const WRITER_SHARE: u64 = 8;
+/// A file with less than this part of what a task reads is small.
+const SMALL_FILE_SHARE: u64 = 32;
+/// A task may get this many times its usual bytes, if all rows turn out to have one partition key.
+const SKEWED_TASK_FACTOR: u64 = 8;
 /// A task reads this many times the bytes of a hash table that it builds for itself.
 const PROBE_FACTOR: u64 = 16;
 /// A shuffle has at most this many partitions for each core.
@@ -61,7 +68,14 @@ pub(crate) fn resize(plan: &Plan, write: Option<&WriteShape>, divisor: u32) -> R
         Some(WriteShape::Compaction(len_bytes)) => {
             return group_small_files(plan, writer_bytes, *len_bytes);
         }
-        Some(WriteShape::Rows(keys)) => sort_within_partitions(plan, keys)?,
+        Some(WriteShape::Rows(keys)) => {
+            let plan = sort_within_partitions(plan, keys)?;
+            if makes_small_files(&plan, keys, task_bytes)? {
+                shuffle_by(&plan, keys)?
+            } else {
+                plan
+            }
+        }
         None => Arc::clone(plan),
     };
     let (plan, reducer_count) = resize_shuffles(plan, task_bytes)?;
@@ -122,13 +136,56 @@ fn sort_within_partitions(plan: &Plan, keys: &[usize]) -> Result<Plan> {
         return Ok(Arc::clone(plan));
     };
     let sort = merge.input().downcast_ref::<SortExec>().filter(|sort| sort.fetch().is_none());
-    let (input, schema) = (sort.map_or(merge.input(), SortExec::input), plan.schema());
+    let exchange = shuffle_by(sort.map_or(merge.input(), SortExec::input), keys)?;
+    Ok(Arc::new(SortExec::new(merge.expr().clone(), exchange).with_preserve_partitioning(true)))
+}
+
+fn shuffle_by(plan: &Plan, keys: &[usize]) -> Result<Plan> {
+    let schema = plan.schema();
     let keys = keys
         .iter()
         .map(|at| Arc::new(Column::new(schema.field(*at).name(), *at)) as Arc<dyn PhysicalExpr>);
-    let partitioning = Partitioning::Hash(keys.collect(), partition_count(input));
-    let exchange = Arc::new(RepartitionExec::try_new(Arc::clone(input), partitioning)?);
-    Ok(Arc::new(SortExec::new(merge.expr().clone(), exchange).with_preserve_partitioning(true)))
+    let partitioning = Partitioning::Hash(keys.collect(), partition_count(plan));
+    Ok(Arc::new(RepartitionExec::try_new(Arc::clone(plan), partitioning)?))
+}
+
+/// Whether a shuffle by the keys is better than a file of each task in each partition. It gives a
+/// whole partition to one task, so a large write must be known to have enough partitions.
+fn makes_small_files(plan: &Plan, keys: &[usize], task_bytes: u64) -> Result<bool> {
+    let core_count = partition_count(plan) as u64;
+    if keys.is_empty() || core_count < 2 || plan.output_ordering().is_some() {
+        return Ok(false);
+    }
+    let len_bytes = scanned_bytes(plan)?.or_else(|| Some(estimate_bytes(plan)? as u64));
+    // So few rows go to a single task.
+    let Some(len_bytes) = len_bytes.filter(|len| *len > task_bytes / WRITER_SHARE) else {
+        return Ok(false);
+    };
+    let fits_one_task = len_bytes <= task_bytes * SKEWED_TASK_FACTOR;
+    let Some(key_count) = key_count(plan, keys) else { return Ok(fits_one_task) };
+    let file_bytes = (len_bytes / core_count).min(task_bytes) / key_count;
+    Ok(key_count > 1
+        && file_bytes < task_bytes / SMALL_FILE_SHARE
+        && (fits_one_task || key_count >= core_count))
+}
+
+/// An upper bound on the partitions of a write, if the statistics give one.
+fn key_count(plan: &Plan, keys: &[usize]) -> Option<u64> {
+    let statistics =
+        StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok()?;
+    keys.iter().try_fold(1_u64, |count, key| {
+        let column = statistics.column_statistics.get(*key)?;
+        let range = || {
+            let number = |bound: &Precision<ScalarValue>| {
+                let bound = bound.get_value()?;
+                let is_discrete = bound.data_type().is_integer() || bound.data_type() == Date32;
+                if is_discrete { i64::try_from(bound.cast_to(&Int64).ok()?).ok() } else { None }
+            };
+            number(&column.max_value)?.abs_diff(number(&column.min_value)?).checked_add(1)
+        };
+        let distinct = column.distinct_count.get_value().map(|count| *count as u64);
+        Some(count.saturating_mul(distinct.or_else(range)?.max(1)))
+    })
 }
 
 /// Gives all hash exchanges the same, larger number of partitions if one has many rows, because

@@ -1,5 +1,9 @@
 //! The scheduler process: Ballista's scheduler, our Flight actions and the job queue on one port.
 
+mod dispatch;
+mod grpc;
+mod shuffle_audit;
+mod stale_outputs;
 mod supervisor;
 
 use std::net::SocketAddr;
@@ -36,24 +40,26 @@ use tonic::Status;
 use tonic::service::RoutesBuilder;
 use tonic::service::interceptor::InterceptedService;
 
+use self::dispatch::{Dispatch, Events};
+use self::grpc::SchedulerService;
 use self::supervisor::AwaitedJobs;
-use crate::client::shuffle_audit;
+use crate::MESSAGE_LEN_MAX;
 use crate::codec::Codec;
 use crate::codec::functions;
-use crate::executor::note_from_metric_name;
+use crate::executor::task::note_from_metric_name;
 use crate::job_queue::{JobEnvironment, JobQueue};
 use crate::network::address::{Running, advertised_host};
 use crate::network::flight_actions::{
-    ActionRequest, ActionResponse, ActionService, Activity, JobSummary, Member, connect,
-    send_action,
+    ActionRequest, ActionResponse, ActionService, JobSummary, Member,
 };
 use crate::network::tls::Key;
 use crate::network::version::{self, VERSION};
 use crate::status::{self, ClusterStatus, ExecutorStatus, StageProgress};
-use crate::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX};
 
 type Scheduler = SchedulerServer<LogicalPlanNode, PhysicalPlanNode>;
 
+/// The interval at which the scheduler looks for silent peers.
+const CHECK_SECONDS: u64 = 2;
 /// An executor without a heartbeat for this long is considered dead.
 const EXECUTOR_TIMEOUT_SECONDS: u64 = 12;
 /// How long jobs wait for executors, if there are none.
@@ -110,7 +116,8 @@ pub async fn serve_scheduler(
     let host = advertised_host(options.advertise.as_deref(), address.ip())?;
     let queue = options.jobs_dir.as_deref().map(JobQueue::open).transpose()?.map(Arc::new);
     let external_address = format!("{host}:{}", address.port());
-    let config = Arc::new(scheduler_config(host, address, &options.key));
+    let events = Events::default();
+    let config = Arc::new(scheduler_config(host, address, &options.key, events.clone()));
     let scheduler_error =
         |error: BallistaError| Error::data(format!("the scheduler failed: {error}"));
     let cluster = BallistaCluster::new_from_config(&config).await.map_err(scheduler_error)?;
@@ -118,7 +125,16 @@ pub async fn serve_scheduler(
     let scheduler = create_scheduler::<LogicalPlanNode, PhysicalPlanNode>(cluster, config)
         .await
         .map_err(scheduler_error)?;
-    let grpc = SchedulerGrpcServer::new(scheduler.clone())
+    let mut job_events = jobs.job_state_events().await.map_err(scheduler_error)?;
+    let dispatch = Arc::new(Dispatch::new(scheduler.clone(), events.clone()));
+    // The tasks of a job that has ended are canceled.
+    let _announcer = SpawnedTask::spawn(async move {
+        while job_events.next().await.is_some() {
+            events.announce();
+        }
+    });
+    let grpc = SchedulerService { scheduler: scheduler.clone(), dispatch: Arc::clone(&dispatch) };
+    let grpc = SchedulerGrpcServer::new(grpc)
         .max_encoding_message_size(MESSAGE_LEN_MAX)
         .max_decoding_message_size(MESSAGE_LEN_MAX);
     let grpc = InterceptedService::new(grpc, version::check_request);
@@ -126,16 +142,10 @@ pub async fn serve_scheduler(
     let proxy =
         BallistaFlightProxyService::new(MESSAGE_LEN_MAX, MESSAGE_LEN_MAX, false, Some(endpoint));
     let awaited = Arc::<AwaitedJobs>::default();
-    let supervision =
-        supervisor::supervise(scheduler.clone(), Arc::clone(&awaited), options.key.clone());
+    let supervision = supervisor::supervise(scheduler.clone(), Arc::clone(&awaited));
     let _supervisor = SpawnedTask::spawn(supervision);
-    let handler = Arc::new(ActionHandler {
-        scheduler,
-        jobs,
-        awaited,
-        queue: queue.clone(),
-        key: options.key.clone(),
-    });
+    let handler =
+        Arc::new(ActionHandler { scheduler, dispatch, jobs, awaited, queue: queue.clone() });
     let service = ActionService::new(proxy, move |request| {
         let handler = Arc::clone(&handler);
         async move { handler.handle(request).await }.boxed()
@@ -170,12 +180,18 @@ pub async fn serve_scheduler(
     })
 }
 
-fn scheduler_config(host: String, address: SocketAddr, key: &Key) -> SchedulerConfig {
+fn scheduler_config(
+    host: String,
+    address: SocketAddr,
+    key: &Key,
+    events: Events,
+) -> SchedulerConfig {
     SchedulerConfig {
         external_host: host,
         bind_host: address.ip().to_string(),
         bind_port: address.port(),
-        scheduling_policy: TaskSchedulingPolicy::PushStaged,
+        scheduling_policy: TaskSchedulingPolicy::PullStaged,
+        on_work_available: Some(Arc::new(move |_| events.announce())),
         task_distribution: TaskDistributionPolicy::RoundRobin,
         // Zero disables the timer, which would delete a result even while it is being fetched. The
         // client deletes its result, and executors sweep those of clients that died.
@@ -185,7 +201,8 @@ fn scheduler_config(host: String, address: SocketAddr, key: &Key) -> SchedulerCo
         grpc_server_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
         grpc_client_max_message_size: MESSAGE_LEN_MAX as u32,
         executor_timeout_seconds: EXECUTOR_TIMEOUT_SECONDS,
-        expire_dead_executor_interval_seconds: HEARTBEAT_SECONDS,
+        executor_termination_grace_period: 0,
+        expire_dead_executor_interval_seconds: CHECK_SECONDS,
         no_executors_grace_period_seconds: NO_EXECUTORS_GRACE_SECONDS,
         override_physical_codec: Some(Arc::new(Codec::default())),
         override_session_builder: Some(Arc::new(|config| Ok(functions::session_state(config)))),
@@ -197,10 +214,10 @@ fn scheduler_config(host: String, address: SocketAddr, key: &Key) -> SchedulerCo
 /// Handles our Flight actions on the scheduler.
 struct ActionHandler {
     scheduler: Scheduler,
+    dispatch: Arc<Dispatch>,
     jobs: Arc<dyn JobState>,
     awaited: Arc<AwaitedJobs>,
     queue: Option<Arc<JobQueue>>,
-    key: Key,
 }
 
 impl ActionHandler {
@@ -240,6 +257,7 @@ impl ActionHandler {
                 Ok(ActionResponse::Ended(JobSummary {
                     notes: stages.iter().flat_map(|(_, stage)| stage_notes(stage)).collect(),
                     fault,
+                    result_files: stale_outputs::result_files(&graph),
                     stages: stages.iter().filter_map(|(_, stage)| stage_metrics(stage)).collect(),
                     has_retries: stages.last().is_none_or(|(_, stage)| has_retries(stage)),
                 }))
@@ -249,12 +267,11 @@ impl ActionHandler {
                 let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, await_end(jobs, &job.into())).await;
                 Ok(ActionResponse::Done)
             }
+            ActionRequest::Unused => Err(Status::unimplemented("this request is not used")),
             ActionRequest::Version => Ok(ActionResponse::Version(VERSION.to_string())),
             ActionRequest::Status => self.status().await.map(ActionResponse::Status),
-            ActionRequest::Recount => {
-                supervisor::log("a job has stalled and must start again; idle executors reconnect");
-                self.reregister_idle_executors().await;
-                Ok(ActionResponse::Done)
+            ActionRequest::Watch(watch) => {
+                Ok(ActionResponse::Changes(self.dispatch.watch(watch).await))
             }
             ActionRequest::Submit(_)
             | ActionRequest::Jobs
@@ -263,7 +280,6 @@ impl ActionHandler {
             ActionRequest::CheckFiles(_)
             | ActionRequest::Activity(_)
             | ActionRequest::Describe
-            | ActionRequest::StopKernels(_)
             | ActionRequest::CheckWrite { .. } => {
                 Err(Status::unimplemented("this request must be sent to an executor"))
             }
@@ -296,22 +312,6 @@ impl ActionHandler {
         }
         jobs.sort_by(|a, b| b.elapsed_seconds.total_cmp(&a.elapsed_seconds));
         Ok(ClusterStatus { version: VERSION.to_string(), executors, jobs })
-    }
-
-    /// Removes idle executors, so that they register again with all their cores.
-    ///
-    /// After executors are lost, Ballista may fail to release the cores of finished tasks.
-    async fn reregister_idle_executors(&self) {
-        let manager = &self.scheduler.state.executor_manager;
-        for (executor, ..) in manager.get_executors_state().await.unwrap_or_default() {
-            let address = format!("{}:{}", executor.host, executor.port);
-            let Ok(channel) = connect(&address, &self.key).await else { continue };
-            let activity = send_action(channel, &ActionRequest::Activity(None)).await;
-            if matches!(activity, Ok(ActionResponse::Activity(Activity { task_count: 0, .. }))) {
-                let reason = Some("re-registering to reset its free core count".to_string());
-                let _ = manager.remove_executor(&executor.id, reason).await;
-            }
-        }
     }
 }
 
@@ -438,7 +438,8 @@ mod tests {
     #[test]
     fn job_state_expires_but_results_do_not() {
         let address = SocketAddr::from(([127, 0, 0, 1], 0));
-        let config = scheduler_config("localhost".into(), address, &Key::default());
+        let config =
+            scheduler_config("localhost".into(), address, &Key::default(), Events::default());
         assert_eq!(config.finished_job_data_clean_up_interval_seconds, 0);
         assert_ne!(config.finished_job_state_clean_up_interval_seconds, 0);
     }

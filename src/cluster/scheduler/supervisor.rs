@@ -1,5 +1,5 @@
 //! What the scheduler does about silent peers: it cancels the jobs of lost clients, and logs lost
-//! executors. It also tells executors when a job has ended, which one in a long kernel would miss.
+//! executors.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
@@ -8,10 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::Scheduler;
-use crate::HEARTBEAT_SECONDS;
-use crate::network::flight_actions::{ActionRequest, connect, send_action};
-use crate::network::tls::Key;
+use super::{CHECK_SECONDS, Scheduler};
 
 /// Limit (Cluster): Silence of a client after which its job is canceled
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -49,25 +46,12 @@ impl AwaitedJobs {
 }
 
 /// Runs until it is dropped.
-pub(super) async fn supervise(scheduler: Scheduler, awaited: Arc<AwaitedJobs>, key: Key) {
-    let (mut executors, mut jobs) = (BTreeMap::new(), Vec::new());
+pub(super) async fn supervise(scheduler: Scheduler, awaited: Arc<AwaitedJobs>) {
+    let mut executors = BTreeMap::new();
     loop {
-        tokio::time::sleep(Duration::from_secs(HEARTBEAT_SECONDS)).await;
+        tokio::time::sleep(Duration::from_secs(CHECK_SECONDS)).await;
         cancel_abandoned_jobs(&scheduler, &awaited).await;
         log_lost_executors(&scheduler, &mut executors).await;
-        let running = scheduler.state.task_manager.get_running_job_cache();
-        let earlier = std::mem::replace(&mut jobs, running.keys().cloned().collect());
-        for job in earlier.iter().filter(|job| !running.contains_key(*job)) {
-            for address in executors.values() {
-                drop(tokio::spawn(stop_kernels(address.clone(), job.to_string(), key.clone())));
-            }
-        }
-    }
-}
-
-async fn stop_kernels(executor: String, job: String, key: Key) {
-    if let Ok(channel) = connect(&executor, &key).await {
-        let _ = send_action(channel, &ActionRequest::StopKernels(job)).await;
     }
 }
 

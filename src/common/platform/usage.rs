@@ -2,6 +2,10 @@
 
 pub use self::system::{cpu_time, resident_bytes};
 
+/// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit,
+/// and when the engine is idle.
+pub static RELEASE_FREE_MEMORY: std::sync::OnceLock<fn()> = std::sync::OnceLock::new();
+
 /// The memory of the machine or of its control group.
 pub fn machine_bytes() -> Option<usize> {
     static BYTES: std::sync::OnceLock<Option<usize>> = std::sync::OnceLock::new();

@@ -16,10 +16,6 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit,
-/// and when the engine is idle.
-pub static RELEASE_FREE_MEMORY: OnceLock<fn()> = OnceLock::new();
-
 thread_local! {
     static CURRENT: RefCell<Option<Arc<Account>>> = const { RefCell::new(None) };
 }

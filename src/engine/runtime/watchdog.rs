@@ -2,29 +2,25 @@
 //! process. It runs on a runtime that never computes.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use swath_common::error::{Error, ErrorCode, ErrorKind};
-use swath_common::platform::usage::resident_bytes;
+use swath_common::error::Error;
+use swath_common::platform::usage::{RELEASE_FREE_MEMORY, resident_bytes};
 use swath_common::units::format_bytes;
-use swath_exec::resources::held_max_bytes;
+use swath_exec::resources::{
+    SMALL_BYTES, WATCHDOG_INTERVAL, held_max_bytes, uncounted_memory_error,
+};
 use tokio::sync::{mpsc, oneshot};
 
-use super::allocations::{Account, RELEASE_FREE_MEMORY};
+use super::allocations::Account;
 use super::batches::Message;
 use super::cancel::Cancellation;
 use super::shared::Inner;
 use super::workers::Lease;
 
-/// How often the memory of the process is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
 /// How many checks to wait for freed memory to leave the process, before another statement fails.
 const RELEASE_POLLS: usize = 10;
 /// After this many checks, growth that no account explains is blamed on a statement that computes.
 const UNCOUNTED_POLLS: usize = 100;
-/// Failing a statement that holds less would not relieve the process.
-const SMALL_BYTES: usize = 32 << 20;
 
 /// Sends an error to the reader of a result if its statement does not stop when it should.
 pub(crate) async fn run_watchdog(
@@ -56,17 +52,13 @@ pub(crate) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
             format!("a single allocation of {} exceeds the limit", format_bytes(bytes as u64))
         }
     };
-    let error = Error::new(ErrorKind::Limit, format!("out of memory: {message}"))
-        .with_code(ErrorCode::OutOfMemory)
-        .hint("long strings and lists use more memory than operators account for; use shorter or fewer values")
-        .hint("raise the limit with --memory 8GB");
-    lease.fail(error)
+    lease.fail(uncounted_memory_error(&message))
 }
 
 /// Waits until the process holds far more than its limit, and this statement is the cause.
 async fn resident_memory_exceeded(engine: &Inner, account: &Arc<Account>) -> String {
     // Most statements end before the first check.
-    tokio::time::sleep(POLL_INTERVAL).await;
+    tokio::time::sleep(WATCHDOG_INTERVAL).await;
     let Some(limit) = engine.options.process_bytes() else { return std::future::pending().await };
     let is_alone = engine.workers.pool_count_max == 1;
     // How many checks in a row have blamed it, and what the process held at the first.
@@ -88,7 +80,7 @@ async fn resident_memory_exceeded(engine: &Inner, account: &Arc<Account>) -> Str
         } else {
             blamed = None;
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(WATCHDOG_INTERVAL).await;
     }
 }
 

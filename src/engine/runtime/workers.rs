@@ -12,10 +12,11 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::platform::threads::shut_down_runtime;
+use swath_common::platform::usage::RELEASE_FREE_MEMORY;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
-use super::allocations::{Account, RELEASE_FREE_MEMORY, charge_task, follow_tasks};
+use super::allocations::{Account, charge_task, follow_tasks};
 use super::planning_timeout::GRACE;
 
 /// The stack size of each thread. Planning is recursive.

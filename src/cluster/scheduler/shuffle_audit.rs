@@ -1,9 +1,7 @@
 //! Shuffle consistency check: verifies that a finished job read every shuffle output exactly once.
 //!
-//! When an executor is lost, Ballista retries tasks and rolls stages back. Version 55 can then
-//! leave the output of an earlier attempt among the inputs of the next stage, which yields
-//! duplicate rows and no error. So before the result is fetched, the inputs of each stage must
-//! equal the outputs of the successful tasks. If they do not, the statement runs again.
+//! Before the result is fetched, the inputs of each stage must equal the outputs of the successful
+//! tasks. If [`super::stale_outputs`] could not ensure that, the statement runs again.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +9,13 @@ use ballista_core::serde::protobuf::task_status::Status;
 use ballista_scheduler::state::execution_graph::ExecutionGraphBox;
 use ballista_scheduler::state::execution_stage::{ExecutionStage, SuccessfulStage};
 
+use super::stale_outputs::current_files;
+
 /// One output of a task: its partition ID, task ID and file ID.
 type TaskOutput = (usize, usize, Option<u64>);
 
 /// Describes the first inconsistency in the execution graph of a job, if there is one.
-pub(crate) fn find_inconsistency(graph: &ExecutionGraphBox) -> Option<String> {
+pub(super) fn find_inconsistency(graph: &ExecutionGraphBox) -> Option<String> {
     let stages: Option<Vec<&SuccessfulStage>> = graph
         .stages()
         .values()
@@ -32,8 +32,10 @@ pub(crate) fn find_inconsistency(graph: &ExecutionGraphBox) -> Option<String> {
             Err(fault) => return Some(format!("stage {id}: {fault}")),
         };
         let read_by_client = stage.output_links.is_empty().then(|| {
-            let locations = graph.output_locations().into_iter();
-            locations.filter(|location| location.partition_id.stage_id == id).collect::<Vec<_>>()
+            let files = current_files(stage);
+            let mut locations = graph.output_locations();
+            locations.retain(|location| files.contains(&location.file_id));
+            locations
         });
         let read_by_stages = stages.iter().filter_map(|reader| {
             let input = reader.inputs.get(&id)?;
