@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorKind, Result, nearest};
 use swath_common::notes::NoteTag;
@@ -11,12 +12,13 @@ use swath_common::platform::paths::canonicalize;
 use swath_common::units::quote_literal;
 use swath_engine::Session;
 use swath_formats::compression::Compression;
-use swath_formats::{InputFormat, database_error};
+use swath_formats::source_file::SourceFile;
+use swath_formats::{InputFormat, database_error, sqlite};
 use swath_sql::locations::sources::stem;
 use swath_storage::object_store::is_url;
 
 use crate::console::{Interrupt, Report, Settings, query_with_notes, query_with_progress};
-use crate::shell::{self, OpenedTable, Part, to_identifier};
+use crate::shell::{self, OpenedTable, Part, PartKind, to_identifier};
 use crate::subcommands;
 
 /// More are most likely a pattern that the system shell has expanded.
@@ -101,6 +103,10 @@ impl Opener<'_> {
         check_not_database(path, self.session)?;
         let name = choose_name(path, &self.session.table_names());
         let location = quote_literal(path);
+        let parts = self.find_database_tables(path)?;
+        if !parts.is_empty() {
+            return Ok(OpenedTable { name, location, parts, failure: None });
+        }
         let sql = format!("CREATE TEMP VIEW {} AS FROM {location}", to_identifier(&name));
         let created = query_with_notes(self.session, &sql, self.report, self.interrupt);
         let mut table = OpenedTable { name, location, parts: Vec::new(), failure: None };
@@ -130,9 +136,26 @@ impl Opener<'_> {
     fn find_entries(&self, path: &str) -> Vec<Part> {
         let Ok(directory) = std::path::absolute(path) else { return Vec::new() };
         let entries = self.session.tables_in(&directory).into_iter().filter_map(|(name, path)| {
-            Some(Part { name, source: quote_literal(path.to_str()?), is_sheet: false })
+            Some(Part { name, source: quote_literal(path.to_str()?), kind: PartKind::Entry })
         });
         several(entries.collect())
+    }
+
+    /// The tables of an SQLite file. The file as a whole is none.
+    fn find_database_tables(&self, path: &str) -> Result<Vec<Part>> {
+        let Ok(absolute) = std::path::absolute(path) else { return Ok(Vec::new()) };
+        let Ok(metadata) = absolute.metadata() else { return Ok(Vec::new()) };
+        let location = quote_literal(&absolute.to_string_lossy());
+        let file = Arc::new(SourceFile::within(self.session.sandbox().clone(), path, absolute, &metadata));
+        if !metadata.is_file() || !sqlite::is_local_database(&file) {
+            return Ok(Vec::new());
+        }
+        let parts = sqlite::list_tables(&file)?.into_iter().map(|table| Part {
+            name: table.to_lowercase(),
+            source: format!("sqlite_scan({location}, {})", quote_literal(&table)),
+            kind: PartKind::DatabaseTable,
+        });
+        Ok(parts.collect())
     }
 
     /// The sheets of a workbook, if several are visible and have values.
@@ -150,7 +173,7 @@ impl Opener<'_> {
         let parts = sheets.deserialize::<(String,)>()?.into_iter().map(|(sheet,)| Part {
             name: easy_to_type(&sheet).to_lowercase(),
             source: format!("read_xlsx({location}, sheet => {})", quote_literal(&sheet)),
-            is_sheet: true,
+            kind: PartKind::Sheet,
         });
         Ok(several(parts.collect()))
     }

@@ -20,14 +20,18 @@ const SETTING: &str = concat!(
     r"\w*(?:(?:secret|token|passw|credential|connection_string)\w*|_key|key_id)\b)",
 );
 /// The options of CREATE SECRET whose values are shown. Any other may be a mistyped credential.
-const PUBLIC_OPTIONS: [&str; 11] = [
+const PUBLIC_OPTIONS: [&str; 15] = [
     "account_name",
     "chain",
+    "database",
     "endpoint",
+    "host",
+    "port",
     "profile",
     "provider",
     "region",
     "scope",
+    "sslmode",
     "type",
     "url_style",
     "use_ssl",
@@ -53,6 +57,37 @@ static URL_SECRET: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!("{password}|{parameter}")).expect("a valid pattern")
 });
 
+/// A function or an ATTACH that may have a connection string of PostgreSQL.
+static CONNECTS: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"(?i)\b(?:attach|postgres_scan)").expect("a valid pattern"));
+/// The password in such a string. Its own quotes are doubled, unless the string has dollar quotes.
+static CONNECTION_PASSWORD: LazyLock<Regex> = LazyLock::new(|| {
+    let quoted = r"''(?:\\''|\\.|[^'])*(?:'')?|'(?:\\.|[^'\s,)])(?:\\.|[^'])*'";
+    let plain = r"(?:\\''|\\.|''|[^\s'])+";
+    // A URL is malformed if its password has one of / ? or a space, and is then shown in an error.
+    let url = r"postgres(?:ql)?://[^\s/:@']*:((?:''|[^'])+)@";
+    Regex::new(&format!(r"(?i)password\s*=\s*({quoted}|{plain})|{url}")).expect("a valid pattern")
+});
+
+/// Masks the passwords in connection strings of PostgreSQL.
+pub fn mask_connection_passwords(sql: &str) -> Cow<'_, str> {
+    let Some(start) = CONNECTS.find(sql).map(|found| found.start()) else { return sql.into() };
+    let mut masked = String::new();
+    let mut end = 0;
+    let found = CONNECTION_PASSWORD.captures_iter(&sql[start..]);
+    for password in found.filter_map(|it| it.get(1).or(it.get(2))) {
+        let position = start + password.start();
+        // A column may have that name.
+        let before = &sql[start..position];
+        if before.matches('\'').count() % 2 == 1 || before.contains('$') {
+            masked.push_str(&sql[end..position]);
+            masked.push_str(&hide(password.as_str()));
+            end = start + password.end();
+        }
+    }
+    if end == 0 { sql.into() } else { (masked + &sql[end..]).into() }
+}
+
 /// Replaces all secrets by asterisks, preserving lines and columns.
 pub fn mask_secrets(sql: &str) -> Cow<'_, str> {
     let masked = mask_option_secrets(sql);
@@ -75,6 +110,13 @@ pub fn mask_url_secrets(text: String) -> String {
 
 /// Masks the values of the options and settings that hold credentials.
 pub fn mask_option_secrets(sql: &str) -> Cow<'_, str> {
+    match mask_connection_passwords(sql) {
+        Cow::Borrowed(sql) => mask_options(sql),
+        Cow::Owned(sql) => mask_options(&sql).into_owned().into(),
+    }
+}
+
+fn mask_options(sql: &str) -> Cow<'_, str> {
     let Some((before, rest)) = START.find(sql).map(|found| sql.split_at(found.start())) else {
         return sql.into();
     };
@@ -193,6 +235,15 @@ mod tests {
                 "SET s3_region='a'; SET s3_session_token TO '*'",
             ),
             (".set s3_secret_access_key a/b+c", ".set s3_secret_access_key *****"),
+            ("ATTACH 'user=a password=b@c port=1'", "ATTACH 'user=a password=*** port=1'"),
+            ("attach 'password = ''a b'' port=1'", "attach 'password = ''***'' port=1'"),
+            ("ATTACH $$password='a b' port=1$$", "ATTACH $$password='***' port=1$$"),
+            ("ATTACH 'postgres://a:b/c d@h/e'", "ATTACH 'postgres://a:*****@h/e'"),
+            (
+                "FROM postgres_scan('password=a', 's', 't') WHERE password = 'b'",
+                "FROM postgres_scan('password=*', 's', 't') WHERE password = 'b'",
+            ),
+            ("SELECT 'password=a'", "SELECT 'password=a'"),
             ("SELECT a, secret 'b' FROM t", "SELECT a, secret 'b' FROM t"),
             ("SELECT attach, token 'b'", "SELECT attach, token 'b'"),
             ("SELECT a, token 'b' FROM attached", "SELECT a, token 'b' FROM attached"),

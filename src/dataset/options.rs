@@ -344,6 +344,7 @@ pub const OPTIONS: [OptionDoc; 59] = [
         "TEXT",
         "Name of the sheet, its position from 1, a list of names, or * for all, with a column sheet [the first with values]",
     ),
+    some("table", "NAME", "Table or view of an SQLite file [its only one]"),
     some("sheet_column", "NAME", "Add a column of this name for the name of the sheet"),
     some("range", "TEXT", "Cells to read, such as B3:F100, B:F or B3 [all]"),
     some(
@@ -757,6 +758,7 @@ impl ReadOptions {
                     _ => return Err(wrong(name, "a name or a position from 1", value)),
                 });
             }
+            "table" => self.format.table = Some(text(name, value)?.to_string()),
             "sheet_column" => self.format.excel.sheet_column = Some(text(name, value)?.to_string()),
             "range" => {
                 let invalid = || wrong(name, "a range of cells such as 'B3:F100'", value);

@@ -97,6 +97,18 @@ impl Session {
         tables.into_iter().map(|table| (table.schema, table.name)).collect()
     }
 
+    /// The database, the schema and the name of each table that an attached database had when it
+    /// was last listed.
+    #[doc(hidden)]
+    pub fn attached_tables(&self) -> Vec<[String; 3]> {
+        let mut found = Vec::new();
+        for (database, _, tables) in self.runtime.storage().attachments.list() {
+            let full = |(schema, name): &(String, String)| [&database, schema, name].map(String::clone);
+            found.extend(tables.iter().map(full));
+        }
+        found
+    }
+
     /// Whether a name without quotes, such as `s.t`, refers to a table or a view.
     #[doc(hidden)]
     pub fn has_relation(&self, name: &str) -> bool {

@@ -4,29 +4,24 @@
 //! lengths are checked first and panics become errors that name the file.
 
 use std::io::{Cursor, Read};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    ArrayRef, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
-};
+use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::buffer::{Buffer, MutableBuffer};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc;
 use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_length};
-use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::error::{Error, Result};
 use swath_common::logical_type::{LogicalType, marked_type};
-use swath_common::notes::Counts;
-use swath_common::values::canonical_nan::one_nan;
 
 use super::compression::Compression;
-use super::convert::convert_named;
 use super::csv::Depth;
 use super::source_file::{OpenFile, SourceFile};
+use super::typed_batches::{catch_panic, file_error, select_columns};
 use super::{
     Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
-    FormatOptions, Found, InputFormat, ReadRequest, Rows, Wanted,
+    FormatOptions, Found, InputFormat, ReadRequest, Rows,
 };
 
 type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
@@ -101,7 +96,7 @@ fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayou
         format: InputFormat::Arrow,
         compression,
         columns,
-        details: FormatDetails::Arrow(logical_types.collect()),
+        details: FormatDetails::Typed(logical_types.collect()),
         notes: Vec::new(),
     })
 }
@@ -127,23 +122,6 @@ fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRe
         Blocks::InMemory(Buffer::from_vec(all))
     };
     catch_panic(|| blocks.batches()).map_err(fail)
-}
-
-/// The decoder panics on some invalid lengths and types.
-fn catch_panic<T>(decode: impl FnOnce() -> Result<T, ArrowError>) -> Result<T, ArrowError> {
-    catch_unwind(AssertUnwindSafe(decode))
-        .unwrap_or_else(|_| Err(ArrowError::IpcError("malformed data".into())))
-}
-
-/// Adds the file name to an error of the decoder. A swath error passes through unchanged.
-fn file_error(name: &str, before: &str, error: &ArrowError) -> Error {
-    let swath_error =
-        std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Error>());
-    swath_error.cloned().unwrap_or_else(|| {
-        Error::data(format!("{before}{error}"))
-            .with_code(ErrorCode::BadFileFormat)
-            .at(Place::file(name))
-    })
 }
 
 /// The file format, whose footer locates its messages. No allocation exceeds the file length.
@@ -307,44 +285,6 @@ fn open(file: &Arc<SourceFile>, layout: &FileLayout, request: &Arc<ReadRequest>)
     let (_, mut batches) = batches(file, layout.compression)?;
     let batches =
         std::iter::from_fn(move || catch_panic(|| batches.next().transpose()).transpose());
-    let sources: Vec<_> = request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
-    let (name, request) = (file.name.clone(), Arc::clone(request));
-    let mut rows_before = 0;
-    Ok(Box::new(batches.map(move |batch| {
-        let fail = |error: ArrowError| file_error(&name, "", &error);
-        let batch = batch.map_err(fail)?;
-        let start = rows_before;
-        rows_before += batch.num_rows() as i64;
-        Counts::bump(&request.notes.counts().rows_read, batch.num_rows() as u64);
-        map_columns(&batch, &request, &sources, start)
-            .map_err(|error| fail(error).at(Place::file(&name)))
-    })))
-}
-
-/// Selects the requested columns of a batch and casts them to the requested types.
-fn map_columns(
-    batch: &RecordBatch,
-    request: &ReadRequest,
-    sources: &[Option<usize>],
-    rows_before: i64,
-) -> Result<RecordBatch, ArrowError> {
-    let row_count = batch.num_rows();
-    let arrays = request
-        .columns
-        .iter()
-        .zip(sources)
-        .zip(request.schema.fields())
-        .map(|((wanted, source), field)| match (wanted, source) {
-            (Wanted::RowNumber, _) => {
-                let numbers = rows_before..rows_before + row_count as i64;
-                Ok(Arc::new(Int64Array::from_iter_values(numbers)) as ArrayRef)
-            }
-            (Wanted::Column(_), None) => Ok(new_null_array(field.data_type(), row_count)),
-            (Wanted::Column(_), Some(idx)) => {
-                convert_named(field.name(), &one_nan(batch.column(*idx)), field)
-            }
-        })
-        .collect::<Result<Vec<_>, _>>()?;
-    let options = RecordBatchOptions::new().with_row_count(Some(row_count));
-    RecordBatch::try_new_with_options(Arc::clone(&request.schema), arrays, &options)
+    let sources = request.columns.iter().map(|wanted| layout.source_of(wanted)).collect();
+    Ok(select_columns(batches, &file.name, sources, request))
 }

@@ -12,7 +12,7 @@ use super::csv::Depth;
 use super::csv::dialect::{CsvOptions, Ragged};
 use super::csv::reject::OnError;
 use super::source_file::SourceFile;
-use super::{Detection, FileLayout, FormatOptions, InputFormat};
+use super::{Detection, FileLayout, FormatOptions, InputFormat, sqlite};
 
 /// Detects the format and compression of a file, and inspects it with that format.
 ///
@@ -29,6 +29,12 @@ pub fn inspect(
         && let Ok(layout) = format.reader().inspect(file, Compression::None, options, depth)
     {
         return Ok(layout);
+    }
+    // Another process may be writing to a database, and reading its head would then fail.
+    if options.format.is_none_or(|wanted| wanted == InputFormat::Sqlite)
+        && sqlite::is_local_database(file)
+    {
+        return InputFormat::Sqlite.reader().inspect(file, Compression::None, options, depth);
     }
     let head = file.head(4096)?;
     if head.starts_with(b"version https://git-lfs") {
@@ -123,30 +129,21 @@ fn decompress_head(file: &Arc<SourceFile>, compression: Compression) -> Result<V
     }
 }
 
-/// The error for a DuckDB or SQLite database, if `head` is the start of one.
+/// The error for a DuckDB database, if `head` is the start of one.
 pub fn database_error(head: &[u8], name: &str) -> Option<Error> {
+    // DuckDB writes a checksum, its signature and a 64-bit version number.
+    if !matches!(head.get(8..16), Some([b'D', b'U', b'C', b'K', _, _, 0, 0])) {
+        return None;
+    }
     let is_plain = name.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
     let argument =
         if is_plain { name.to_string() } else { format!("'{}'", name.replace('\'', r"'\''")) };
-    // DuckDB writes a checksum, its signature and a 64-bit version number.
-    let (what, export, query) =
-        if matches!(head.get(8..16), Some([b'D', b'U', b'C', b'K', _, _, 0, 0])) {
-            let export =
-                format!("duckdb {argument} \"EXPORT DATABASE 'exported' (FORMAT parquet)\"");
-            ("a DuckDB", export, "exported/my_table.parquet")
-        } else if head.starts_with(b"SQLite format 3\0") {
-            let export = format!(
-                "sqlite3 -header -csv {argument} \"SELECT * FROM my_table\" > my_table.csv"
-            );
-            ("an SQLite", export, "my_table.csv")
-        } else {
-            return None;
-        };
-    let error = Error::data(format!("unsupported file format: the file is {what} database"))
+    let export = format!("duckdb {argument} \"EXPORT DATABASE 'exported' (FORMAT parquet)\"");
+    let error = Error::data("unsupported file format: the file is a DuckDB database")
         .with_code(ErrorCode::BadFileFormat)
         .at(Place::file(name))
         .hint(format!("export the data: {export}"))
-        .hint(format!("then query a table: FROM '{query}'"));
+        .hint("then query a table with FROM 'exported/my_table.parquet', or load all with IMPORT DATABASE 'exported'");
     Some(error)
 }
 
@@ -199,10 +196,9 @@ fn markup_kind(head: &[u8], allows_fragment: bool) -> Option<&'static str> {
 
 /// The kind of a binary file that starts with a well-known signature of something else.
 fn unsupported_kind(head: &[u8]) -> Option<&'static str> {
-    const KINDS: [(&[u8], &str); 11] = [
+    const KINDS: [(&[u8], &str); 10] = [
         (b"PK\x03\x04", "a ZIP archive whose name does not end in .zip"),
         (b"FEA1", "a Feather version 1 file"),
-        (b"Obj\x01", "an Avro file"),
         (b"ORC", "an ORC file"),
         (b"%PDF", "a PDF"),
         (b"\x89HDF", "an HDF5 file"),

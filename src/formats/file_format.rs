@@ -10,7 +10,7 @@ use swath_common::error::Result;
 
 use super::compression::Compression;
 use super::csv::zone_map::ZoneMapBuilder;
-use super::csv::{Depth, Split};
+use super::csv::{Depth, Split, Splits};
 use super::source_file::SourceFile;
 use super::{FileLayout, FormatOptions, ReadRequest, Rows};
 
@@ -83,6 +83,11 @@ pub trait FileFormat: Sync {
     /// Whether an uncompressed file with this layout can be split into byte ranges.
     fn is_splittable(&self, _layout: &FileLayout) -> bool {
         false
+    }
+
+    /// The splits of such a file, of about `split_len` bytes each, or `None` if it has only one.
+    fn splits(&self, _file: &Arc<SourceFile>, _layout: &FileLayout, _split_len: u64) -> Option<Splits> {
+        None
     }
 
     /// The error message for a file without columns, if the format has a specific one.

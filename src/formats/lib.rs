@@ -9,6 +9,7 @@
 
 pub mod archive;
 mod arrow_ipc;
+mod avro;
 pub mod column_cache;
 pub mod compression;
 pub mod convert;
@@ -26,7 +27,9 @@ pub mod parquet;
 pub mod part_names;
 mod prefetch;
 pub mod source_file;
+pub mod sqlite;
 pub mod text;
+mod typed_batches;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -66,16 +69,22 @@ pub enum InputFormat {
     Arrow,
     /// An Excel or OpenDocument workbook.
     Excel,
+    /// An Avro object container file.
+    Avro,
+    /// One table of an SQLite database.
+    Sqlite,
 }
 
 /// All input formats, each with its table function and its implementation, in the order of the
 /// function names. A new format needs a module, a variant of [`InputFormat`] and a line here.
-pub const FORMATS: [(InputFormat, &str, &dyn FileFormat); 5] = [
+pub const FORMATS: [(InputFormat, &str, &dyn FileFormat); 7] = [
     (InputFormat::Arrow, "read_arrow", &arrow_ipc::ArrowFormat),
+    (InputFormat::Avro, "read_avro", &avro::AvroFormat),
     (InputFormat::Csv, "read_csv", &csv::CsvFormat),
     (InputFormat::Json, "read_json", &json::JsonFormat),
     (InputFormat::Parquet, "read_parquet", &parquet::ParquetFormat),
     (InputFormat::Excel, "read_xlsx", &excel::ExcelFormat),
+    (InputFormat::Sqlite, "sqlite_scan", &sqlite::SqliteFormat),
 ];
 
 impl InputFormat {
@@ -154,14 +163,16 @@ pub struct FileLayout {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[expect(clippy::large_enum_variant, reason = "a layout is on the heap, and files share it")]
 pub enum FormatDetails {
-    /// The logical types that the file records, by column name.
-    Arrow(BTreeMap<String, LogicalType>),
+    /// The logical types that an Arrow or Avro file records, by column name.
+    Typed(BTreeMap<String, LogicalType>),
     /// The cells that hold the table.
     Excel(excel::SheetLayout),
     /// The dialect and the start of the data.
     Csv(CsvLayout),
     /// The shapes of the columns and the positions at which the file can be split.
     Json(JsonLayout),
+    /// The name of the table.
+    Sqlite(String),
     /// The schema, which is never serialized. Skipped variants must come last, because postcard
     /// numbers only the others when it deserializes.
     #[serde(skip)]
@@ -201,7 +212,7 @@ impl FileLayout {
     /// The logical types that the file records, by column name. `None` if its format has none.
     pub fn logical_types(&self) -> Option<&BTreeMap<String, LogicalType>> {
         match &self.details {
-            FormatDetails::Arrow(types) => Some(types),
+            FormatDetails::Typed(types) => Some(types),
             FormatDetails::Parquet(parquet) => Some(parquet.logical_types()),
             _ => None,
         }
@@ -214,8 +225,9 @@ impl FileLayout {
             FormatDetails::Csv(csv) => format!("{csv:?}"),
             FormatDetails::Excel(sheet) => format!("{sheet:?}"),
             FormatDetails::Json(json) => json.reading_key(),
+            FormatDetails::Sqlite(table) => table.clone(),
             FormatDetails::Parquet(ParquetLayout { view: Some(view), .. }) => view.key(),
-            FormatDetails::Arrow(_) | FormatDetails::Parquet(_) => String::new(),
+            FormatDetails::Typed(_) | FormatDetails::Parquet(_) => String::new(),
         }
     }
 
@@ -247,6 +259,11 @@ impl FileLayout {
     /// Whether tasks may start reading in the middle.
     pub fn is_splittable(&self) -> bool {
         self.compression == Compression::None && self.format.reader().is_splittable(self)
+    }
+
+    /// Divides a splittable file that is not CSV into splits of about `split_len` bytes.
+    pub fn splits(&self, file: &Arc<source_file::SourceFile>, split_len: u64) -> Option<csv::Splits> {
+        self.format.reader().splits(file, self, split_len)
     }
 
     /// The type that a column has if this file is read alone.
@@ -341,6 +358,8 @@ pub struct FormatOptions {
     pub csv: CsvOptions,
     /// Options of workbooks.
     pub excel: excel::ExcelOptions,
+    /// The table to read from an SQLite file.
+    pub table: Option<String>,
     /// Whether binary Parquet columns without a logical type are read as VARCHAR.
     pub binary_as_string: bool,
     /// Whether inspection may return a provisional layout. The engine sets this, not the user.

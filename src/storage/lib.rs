@@ -4,6 +4,7 @@
 #![expect(missing_docs, reason = "most exports are for the other crates of swath")]
 
 pub mod archive;
+pub mod attachments;
 pub mod catalog;
 pub mod column_mapping;
 #[cfg(feature = "delta")]

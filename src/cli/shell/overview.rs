@@ -36,7 +36,15 @@ pub(crate) struct Part {
     pub name: String,
     /// What follows FROM in its view.
     pub source: String,
-    pub is_sheet: bool,
+    pub kind: PartKind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PartKind {
+    /// A file or a directory within a directory.
+    Entry,
+    Sheet,
+    DatabaseTable,
 }
 
 /// A partition key, with the number of its values and their range.
@@ -139,14 +147,14 @@ impl Shell<'_> {
 
     /// Shows a line for each part. Returns a statement to try.
     fn show_parts(&self, table: &OpenedTable) -> Result<String> {
-        let kind = if table.parts[0].is_sheet { "sheet" } else { "table" };
+        let kind = if table.parts[0].kind == PartKind::Sheet { "sheet" } else { "table" };
         let count = format_counted(table.parts.len() as u64, kind);
         print_line(&format!("{} has {count}:", escape_control(&table.name, &[])));
         let shown = &table.parts[..table.parts.len().min(list_height())];
         let mut rows = Vec::new();
         for part in shown {
             let name = escape_control(&to_identifier(&part.name), &[]).into_owned();
-            let files = if part.is_sheet { None } else { self.describe_files(&part.source).ok() };
+            let files = if part.kind == PartKind::Entry { self.describe_files(&part.source).ok() } else { None };
             rows.push((name, files.map(|files| files + "  ").unwrap_or_default()));
         }
         let name_width = rows.iter().map(|(name, _)| name.width()).max().unwrap_or(0);

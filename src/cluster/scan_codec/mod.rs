@@ -264,6 +264,10 @@ struct Describer {
 
 impl Describer {
     fn describe(&mut self, entry: &PartitionedFile, plan: &FilePlan) -> Option<SplitDescriptor> {
+        // The locks of SQLite do not reach other machines.
+        if plan.layout.format == InputFormat::Sqlite {
+            return None;
+        }
         let splits = plan.split.as_ref().map(|split| &split.splits);
         let key = (Arc::as_ptr(&plan.file).addr(), splits.map(|it| Arc::as_ptr(it).addr()));
         let known = self.files.get(&key).cloned();

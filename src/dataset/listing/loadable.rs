@@ -57,9 +57,8 @@ pub fn list_loadable(
     let (mut files, mut directories) = (Vec::new(), HashMap::new());
     // One by one, because an empty location must not hide the files of the others.
     for location in locations.chunks(1) {
-        #[cfg(feature = "iceberg")]
-        if storage.attachments.find_table(&location[0])?.is_some() {
-            return Err(not_loadable(LOGGED_TABLE));
+        if swath_storage::attachments::is_attached_location(&location[0]) {
+            return Err(not_loadable("a table of an attached database"));
         }
         let is_table =
             |path: String| TableFormat::from_root(Path::new(&path), &storage.sandbox).is_some();
@@ -96,6 +95,11 @@ pub fn list_loadable(
             PathKeys::new(options, (location, storage), names, &Notes::default())?.with_hive();
         let mut entries = None;
         for file in listing.files {
+            if file.has_log {
+                return Err(Error::data("cannot load an SQLite file that is in use")
+                    .at(swath_common::error::Place::file(&file.name))
+                    .hint("a load knows a file by its bytes, which lack the changes in its -wal file; load it once it is closed, or use INSERT"));
+            }
             let name = Path::new(&file.name);
             let address = match listing.staged.find_staged(name).and_then(|_| resolve_links(name)) {
                 Some(after_commit) => after_commit,

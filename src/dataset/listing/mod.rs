@@ -305,9 +305,8 @@ pub struct StorageContext {
     pub objects: Objects,
     /// The transaction of the statement, if it has one.
     pub transaction: Option<Arc<FileTransaction>>,
-    /// The Iceberg catalogs of the session.
-    #[cfg(feature = "iceberg")]
-    pub attachments: swath_storage::iceberg::Attachments,
+    /// The attached databases of the session.
+    pub attachments: swath_storage::attachments::Attachments,
 }
 
 impl StorageContext {

@@ -52,6 +52,9 @@ impl Listing {
             Verdict::Skip(SkipReason::Log) if named != Named::ByDirectory => {
                 self.undecided.push((file, SkipReason::Log));
             }
+            Verdict::Skip(SkipReason::Database) => {
+                self.undecided.push((file, SkipReason::Database));
+            }
             Verdict::Skip(reason) => self.skip(file.name.clone(), reason),
             Verdict::Ambiguous => self.undecided.push((file, SkipReason::SideFile)),
             Verdict::Read
@@ -134,8 +137,13 @@ impl Listing {
         let has_tables = samples.keys().any(|known| InputFormat::is_known_extension(known));
         let is_alone =
             samples.is_empty() && undecided.iter().all(|(_, reason)| *reason != SkipReason::Log);
+        let has_only_databases =
+            samples.is_empty() && undecided.iter().all(|(_, it)| *it == SkipReason::Database);
         let is_data = |idx: usize| match &undecided[idx] {
             (_, SkipReason::Log) => !has_tables,
+            (_, SkipReason::Database) => {
+                has_only_databases
+            }
             _ if is_alone => true,
             (file, _) => samples.get(&extension(&file.name)).is_some_and(|sample| {
                 first_name(file).is_some_and(|name| Some(name) == first_name(sample))

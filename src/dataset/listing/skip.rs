@@ -5,7 +5,7 @@
 //!
 //! Invariant: a skipped file that may hold data has a reason that is reported.
 
-use swath_formats::InputFormat;
+use swath_formats::{InputFormat, sqlite};
 use swath_formats::compression::Compression;
 use swath_storage::archive::is_archive_name;
 
@@ -36,6 +36,8 @@ pub enum SkipReason {
     Backup,
     /// A format that may hold tables but is not supported.
     UnsupportedFormat,
+    /// A file that may be an SQLite database, beside other data.
+    Database,
     /// A part that a later Databricks job has replaced.
     Replaced,
     /// A workbook, a JSON file or a member of an archive that the table function cannot read.
@@ -68,6 +70,7 @@ impl SkipReason {
             SkipReason::Unfinished => "unfinished or temporary file",
             SkipReason::Backup => "backup copy",
             SkipReason::UnsupportedFormat => "unsupported format",
+            SkipReason::Database => "database beside other files",
             SkipReason::Replaced => "replaced by a later Databricks job",
             SkipReason::OtherFormat => "not the format that the function reads",
             SkipReason::Log => "log file",
@@ -99,9 +102,9 @@ const TEXT: &str = "dat psv tab txt";
 const UNFINISHED: &str = "!qb !ut _copying_ crdownload download filepart gstmp in-progress \
     incomplete inprogress opdownload part partial temp tmp uploading";
 const BACKUP: &str = "backup bak old orig";
-/// Avro and ORC are not here: a table with some files in these formats must be an error.
-const UNSUPPORTED: &str = "7z accdb db dbf dta duckdb h5 hdf5 mat mdb nc npy npz numbers ods \
-    pickle pkl rar rdata rds sas7bdat sav shp sqlite sqlite3 tar tbz tbz2 tgz txz tzst xls xlsb \
+/// ORC is not here: a table with some files in that format must be an error.
+const UNSUPPORTED: &str = "7z accdb dbf dta duckdb h5 hdf5 mat mdb nc npy npz numbers ods \
+    pickle pkl rar rdata rds sas7bdat sav shp tar tbz tbz2 tgz txz tzst xls xlsb \
     xlsm xlsx xml";
 const SIDE: &str = "avsc csvt ctl fmt manifest meta metadata schema";
 const NOT_DATA: &str = "aria2 asc bat bib bmp cff cfg checksum cksum class conf cpg crc crc32 css \
@@ -226,12 +229,19 @@ pub(super) fn classify(name: &str) -> Verdict {
         _ if is_known => return read_unless_ambiguous(stem, extension),
         _ if is_unfinished(stem, extension) => SkipReason::Unfinished,
         _ if is_in(BACKUP, extension) => SkipReason::Backup,
+        _ if sqlite::EXTENSIONS.contains(&extension) => SkipReason::Database,
+        _ if is_journal(extension) => SkipReason::NotData,
         _ if is_in(UNSUPPORTED, extension) => SkipReason::UnsupportedFormat,
         _ if is_in(SIDE, extension) => SkipReason::SideFile,
         _ if is_in(NOT_DATA, extension) => SkipReason::NotData,
         "log" => SkipReason::Log,
         _ => return read_unless_ambiguous(stem, extension),
     })
+}
+
+/// The files that SQLite keeps beside a database while it is in use.
+fn is_journal(extension: &str) -> bool {
+    extension.rsplit_once('-').is_some_and(|(_, end)| is_in("journal shm wal", end))
 }
 
 fn is_unfinished(stem: &str, extension: &str) -> bool {

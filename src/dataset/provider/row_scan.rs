@@ -142,7 +142,7 @@ impl DatasetTable {
                 Some(splits).filter(|splits| splits.split_count() > 1)
             }
             (None, _) if self.is_split(file, &layout) => {
-                layout.json().and_then(|json| json.splits(&file.source, split_len))
+                layout.splits(&file.source, split_len)
             }
             _ => None,
         };

@@ -37,7 +37,7 @@ impl Fingerprint {
         is_recorded: impl Fn(u64) -> bool,
         commit_point: &CommitPoint,
     ) -> Result<Self> {
-        let sheet = find_sheet(file, options).unwrap_or_default();
+        let sheet = options.table.clone().or_else(|| find_sheet(file, options)).unwrap_or_default();
         // Equal files in different partitions have different rows.
         let mut hasher = XxHash64::with_seed(hash(&sheet));
         for (key, value) in path_keys.pairs(&file.name) {

@@ -98,6 +98,11 @@ fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns
     names.sort();
     names.insert(0, DATABASE.to_string());
     let options = runtime.options();
+    let mut kinds = vec!["swath"; names.len()];
+    for (name, kind, _) in runtime.storage().attachments.list() {
+        names.push(name);
+        kinds.push(kind);
+    }
     // The clients of a server must not learn the paths of its files.
     let directory = catalog.catalog_directory().filter(|_| !options.is_restricted);
     let mut paths = vec![directory.map(|path| path.display().to_string())];
@@ -107,8 +112,8 @@ fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns
         ("path", Arc::new(StringArray::from(paths)) as ArrayRef),
         ("comment", no_comments(names.len())),
         ("internal", booleans(names.iter().map(|_| false))),
-        ("type", strings(names.iter().map(|_| "swath"))),
-        ("readonly", booleans(names.iter().map(|_| options.is_read_only))),
+        ("type", strings(kinds.iter())),
+        ("readonly", booleans(kinds.iter().map(|kind| options.is_read_only || *kind != "swath"))),
     ]
 }
 

@@ -167,6 +167,7 @@ impl<'a> Planner<'a> {
             let table = match source.purpose {
                 Purpose::Answer => self.open_nested_statement(&source, request).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
+                Purpose::Postgres => self.open_postgres(&source).await?,
                 Purpose::Read => {
                     self.open_source(mentioned, &source, &spelling, scan_hints).await?
                 }
@@ -219,6 +220,20 @@ impl<'a> Planner<'a> {
         };
         self.catalog.default_schema().logical_types.set(&table.provider, logical_types);
         Ok(table)
+    }
+
+    #[cfg(feature = "databases")]
+    async fn open_postgres(&self, source: &Source) -> Result<OpenTable> {
+        let table = crate::runtime::postgres::open_table(&self.executor, &source.locations).await?;
+        let logical_types = table.logical_types();
+        let provider: Arc<dyn TableProvider> = Arc::new(table);
+        self.catalog.default_schema().logical_types.set(&provider, logical_types);
+        Ok(OpenTable { name: source.table.clone(), provider, hidden: Vec::new() })
+    }
+
+    #[cfg(not(feature = "databases"))]
+    async fn open_postgres(&self, _: &Source) -> Result<OpenTable> {
+        Err(crate::runtime::databases::missing_postgres(&self.executor))
     }
 
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.

@@ -304,7 +304,7 @@ fn dataset_table(
 ) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
     let stored = dataset.columns.iter().map(|column| column.name.clone()).collect();
     let description = match purpose {
-        Purpose::Read | Purpose::Answer | Purpose::MaterializedView => {
+        Purpose::Read | Purpose::Answer | Purpose::MaterializedView | Purpose::Postgres => {
             return Ok((Arc::new(DatasetTable::new(dataset)), stored));
         }
         Purpose::Listed(_) => {

@@ -10,6 +10,7 @@ use swath_common::notes::{NoteKind, Notes};
 use swath_dataset::listing;
 use swath_functions::bounds::Bounds;
 use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
+use swath_sql::binder::identifiers::{name_parts, normalize};
 use swath_sql::desugar::derived_tables::expand_table_names;
 use swath_sql::error_span::StatementCasts;
 use swath_sql::locations::relative::{anchor_locations, is_relative};
@@ -29,6 +30,7 @@ use super::opener::DatasetOpener;
 use super::statement::{Mode, Statement};
 use super::{Planner, Request};
 use crate::catalog::session_catalog::{SessionCatalog, View};
+use crate::runtime::databases;
 use crate::runtime::session_runtime::SessionRuntime;
 
 /// Rewrites syntax with the definitions and settings of a session. It opens no dataset.
@@ -190,7 +192,7 @@ impl Resolver<'_> {
                     reads_materialized
                         && self.catalog.find_view(name).is_some_and(|view| view.is_materialized)
                 },
-                attached: &|name| self.attached_location(name),
+                attached: &|name| self.attached_source(name),
                 has_search_path: !self.catalog.search_path().is_empty(),
                 rejecting: &|locations| self.opener.reject_options(locations),
                 defaults: &engine.options.csv_options,
@@ -220,17 +222,14 @@ impl Resolver<'_> {
         }
     }
 
-    /// The location of a table in an attached database.
-    #[cfg(feature = "iceberg")]
-    fn attached_location(&self, name: &ObjectName) -> Option<String> {
-        use swath_sql::binder::identifiers::{name_parts, normalize};
-        let parts = Vec::from_iter(name_parts(name).iter().map(normalize));
-        self.runtime.storage().attachments.location_of(&parts)
-    }
-
-    #[cfg(not(feature = "iceberg"))]
-    fn attached_location(&self, _name: &ObjectName) -> Option<String> {
-        None
+    /// What to read for a table in an attached database. A schema of the session takes precedence
+    /// over a database of the same name.
+    pub(crate) fn attached_source(&self, name: &ObjectName) -> Option<Source> {
+        let parts = name_parts(name);
+        let names = Vec::from_iter(parts.iter().map(normalize));
+        let source = databases::find_source(&self.runtime.storage().attachments, &names)?;
+        let is_local = parts.len() == 2 && self.catalog.find_schema(&parts[..1]).is_some();
+        (!is_local).then_some(source)
     }
 
     /// Parses the name of a SQL type, which may be one that `named` defines.

@@ -56,6 +56,8 @@ pub(crate) struct Executor {
     /// Which files are inspected, and whether scans have confirmed their layouts.
     pub(crate) files: FileSelection,
     pub(crate) in_flight: InFlight,
+    #[cfg(feature = "databases")]
+    pub(crate) snapshots: swath_postgres::Snapshots,
     /// Set once rows have been written to a pipe, after which the statement cannot run again.
     pub(crate) has_emitted_rows: Arc<AtomicBool>,
     /// The written columns in which an earlier attempt has met nanoseconds too late.
@@ -90,6 +92,8 @@ impl Executor {
             notes: Notes::default(),
             files: FileSelection::default(),
             in_flight: InFlight::default(),
+            #[cfg(feature = "databases")]
+            snapshots: swath_postgres::Snapshots::default(),
             has_emitted_rows: Arc::default(),
             nanosecond_columns: Vec::new(),
             has_far_timestamps: false,

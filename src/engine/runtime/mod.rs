@@ -8,7 +8,10 @@ pub(super) mod borrowed_state;
 pub(super) mod builder;
 pub(super) mod cancel;
 pub(super) mod config;
+pub(super) mod databases;
 pub(super) mod executor;
+#[cfg(feature = "databases")]
+pub(super) mod postgres;
 pub(super) mod handle;
 pub(super) mod planning_timeout;
 pub(super) mod read_set;

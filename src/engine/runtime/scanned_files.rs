@@ -34,9 +34,7 @@ pub(super) fn find_unfinished_inputs(
 /// Whether the plan may return rows before it has read a value that does not fit an inferred type.
 pub(super) fn has_unproven_types(plan: &Arc<dyn ExecutionPlan>) -> bool {
     find_scans(plan).into_iter().any(|(scan, consumption)| {
-        let is_typed = |file: &FilePlan| {
-            matches!(file.layout.format, InputFormat::Parquet | InputFormat::Arrow)
-        };
+        let is_typed = |file: &FilePlan| file.layout.format.capabilities().is_typed;
         consumption != Consumption::Blocking && !files_of(scan).all(is_typed)
     })
 }

@@ -61,7 +61,6 @@ impl SessionRuntime {
         let context = SessionContext::new_with_state(session_state(&engine, &options));
         let remote = Mutex::new(engine.options.remote.clone());
         let storage = StorageContext {
-            #[cfg(feature = "iceberg")]
             attachments: Default::default(),
             objects: engine.options.storage.objects.for_session(),
             ..engine.options.storage.clone()

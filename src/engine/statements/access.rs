@@ -93,7 +93,6 @@ impl Access {
                 .with_code(ErrorCode::ReadOnlySession)
                 .hint("to name a query for this session, use CREATE TEMP VIEW"));
         }
-        #[cfg(feature = "iceberg")]
         super::attach::check_not_attached(planner, classify(statement))?;
         planner.catalog.resolve_names(statement)?;
         let (action, names) = classify(statement);

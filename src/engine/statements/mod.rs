@@ -2,7 +2,6 @@
 
 mod access;
 mod alter;
-#[cfg(feature = "iceberg")]
 mod attach;
 mod change;
 mod client_checks;
@@ -169,12 +168,7 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         SqlStatement::ShowCreate(name) => Box::pin(show::show_create(planner, name, request)).await,
         SqlStatement::ShowTables => show::show_tables(catalog),
         SqlStatement::ShowTablesIn(name) => Box::pin(show::show_tables_in(planner, name)).await,
-        #[cfg(feature = "iceberg")]
         SqlStatement::Attachment(action) => Box::pin(attach::run_attachment(planner, action)).await,
-        #[cfg(not(feature = "iceberg"))]
-        SqlStatement::Attachment(_) => Err(swath_dataset::snapshot::missing_feature(
-            swath_storage::table_format::TableFormat::Iceberg,
-        )),
         SqlStatement::Prepared(action) => Box::pin(plan_prepared(planner, action, request)).await,
         // Statistics are read when a query is planned, so this only checks the names.
         SqlStatement::Analyze(query) => {

@@ -23,7 +23,6 @@ pub(super) fn show_tables(catalog: &SessionCatalog) -> Result<Planned> {
 }
 
 pub(super) async fn show_tables_in(planner: &Planner<'_>, name: &ObjectName) -> Result<Planned> {
-    #[cfg(feature = "iceberg")]
     if let Some(tables) = super::attach::show_attached_tables(planner, name).await? {
         return Ok(tables);
     }

@@ -2,6 +2,7 @@
 
 use swath_common::error::Result;
 use swath_common::notes::Notes;
+use swath_common::secrets::mask_connection_passwords;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::has;
 use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
@@ -92,6 +93,11 @@ fn definition_text(
         SqlStatement::CreateView(view) => view.to_string(),
         _ => return Err(not_storable(kind)),
     };
+    if mask_connection_passwords(&printed) != printed {
+        return Err(Error::sql("cannot store a password in the catalog").hint(
+            "take it out of the connection string, and give it with CREATE SECRET (TYPE postgres, ...) or PGPASSWORD",
+        ));
+    }
     // Without a search path, names such as `main.t` resolve the same way in every session.
     let resolves_to_it = |stored: &SqlStatement| {
         let mut stored = stored.clone();

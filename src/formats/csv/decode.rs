@@ -395,6 +395,48 @@ impl ColumnBuilder {
         }
     }
 
+    /// Appends a number that a file stores as one, if it needs no conversion or check.
+    #[cfg(feature = "sqlite")]
+    #[inline]
+    pub(crate) fn push_integer(&mut self, number: i64) -> bool {
+        match &mut self.values {
+            Values::Integer(builder) if !self.has_rules => builder.append_value(number),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Like [`ColumnBuilder::push_integer`].
+    #[cfg(feature = "sqlite")]
+    #[inline]
+    pub(crate) fn push_double(&mut self, number: f64) -> bool {
+        match &mut self.values {
+            Values::Double(builder) if !self.has_rules => builder.append_value(number),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Reports the words that were read as NULL and the numbers that lost digits, for a file that
+    /// has no lines.
+    #[cfg(any(feature = "excel", feature = "sqlite"))]
+    pub(crate) fn report_changed_values(&mut self, file: &str, notes: &swath_common::notes::Notes) {
+        use swath_common::notes::NoteKind;
+        let name = &self.spec.name;
+        if let Some((count, word)) = self.null_words_seen.take() {
+            let subject = format!("treated '{word}' and similar values as NULL");
+            notes.tally(NoteKind::NullWord, &subject, count, || format!("{file}, `{name}`"));
+        }
+        let count = std::mem::take(&mut self.rounded_count);
+        if count > 0 {
+            let type_name = self.spec.type_name();
+            let subject = format!(
+                "rounded values in `{name}` that have more digits than {type_name} can hold"
+            );
+            notes.tally(NoteKind::Rounded, &subject, count, || file.to_string());
+        }
+    }
+
     /// Appends one value. An empty field is NULL, and so is `""` except as a VARCHAR or BLOB.
     #[inline]
     pub fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), ValueIssue> {

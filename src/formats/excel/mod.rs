@@ -166,7 +166,7 @@ impl FileFormat for ExcelFormat {
     fn takes_option(&self, name: &str) -> bool {
         const OF_DELIMITED_TEXT: [&str; 8] =
             ["delim", "quote", "escape", "comment", "encoding", "ragged", "strict", "null_padding"];
-        !matches!(name, "format" | "records" | "new_line")
+        !matches!(name, "format" | "records" | "new_line" | "table")
             && !matches!(name, "binary_as_string" | "maximum_depth" | "maximum_object_size")
             && !OF_DELIMITED_TEXT.contains(&name)
     }

@@ -280,18 +280,8 @@ impl Decoder {
     fn report(&mut self, sheet: &Sheet, notes: &Notes) {
         let (file, spec) = (&sheet.file_name, self.text.spec().clone());
         let (name, type_name) = (&spec.name, spec.type_name());
-        if let Some((count, word)) = self.text.null_words_seen.take() {
-            let subject = format!("treated '{word}' and similar values as NULL");
-            notes.tally(NoteKind::NullWord, &subject, count, || format!("{file}, `{name}`"));
-        }
-        let count = std::mem::take(&mut self.text.rounded_count)
-            + std::mem::take(&mut self.typed.rounded_count);
-        if count > 0 {
-            let subject = format!(
-                "rounded values in `{name}` that have more digits than {type_name} can hold"
-            );
-            notes.tally(NoteKind::Rounded, &subject, count, || file.clone());
-        }
+        self.text.report_changed_values(file, notes);
+        self.typed.report_changed_values(file, notes);
         let count = std::mem::take(&mut self.text.assignment_rounded_count)
             + std::mem::take(&mut self.typed.assignment_rounded_count);
         if let Some(cell) = self.rounded.filter(|_| count > 0) {

@@ -137,6 +137,10 @@ impl FileFormat for JsonFormat {
         reader::open(file, layout.compression, json, part.split, request)
     }
 
+    fn splits(&self, file: &Arc<SourceFile>, layout: &FileLayout, split_len: u64) -> Option<Splits> {
+        layout.json()?.splits(file, split_len)
+    }
+
     fn is_splittable(&self, layout: &FileLayout) -> bool {
         layout.json().is_some_and(|json| !json.checkpoints.is_empty())
     }

@@ -41,6 +41,8 @@ pub struct SourceFile {
     /// Its identity when it was listed. For a stream, this is only a placeholder.
     pub identity: Identity,
     bytes: Backing,
+    /// Whether an SQLite write-ahead log lies beside it. Its rows then change without its identity.
+    pub has_log: bool,
     /// The status change time (ctime), which also advances when the other times are set. It is 0 if
     /// the system does not report it.
     changed_ns: i128,
@@ -77,11 +79,13 @@ impl SourceFile {
         metadata: &Metadata,
     ) -> Self {
         let inode = Inode::from_path(&path, metadata);
+        let log_changed_ns = crate::sqlite::find_log_change(&path);
         SourceFile {
             name: name.into(),
             identity: Identity::new(metadata, inode),
+            has_log: log_changed_ns.is_some(),
             bytes: Backing::Local(path, sandbox),
-            changed_ns: inode.changed_ns,
+            changed_ns: log_changed_ns.unwrap_or(0).max(inode.changed_ns),
             listed_ns: now_ns(),
             small: OnceLock::new(),
             decompressed: OnceLock::new(),
@@ -100,6 +104,7 @@ impl SourceFile {
                 inode: object.state(),
             },
             bytes: Backing::Object(Arc::new(object)),
+            has_log: false,
             changed_ns: 0,
             listed_ns: now_ns(),
             small: OnceLock::new(),
@@ -115,6 +120,7 @@ impl SourceFile {
             name: name.into(),
             identity: Identity::default(),
             bytes: Backing::Stream(stream),
+            has_log: false,
             changed_ns: 0,
             listed_ns: 0,
             small: OnceLock::new(),
@@ -139,6 +145,7 @@ impl SourceFile {
             name,
             identity: Identity { len, ..Identity::default() },
             bytes: Backing::PrivateCopy(bytes),
+            has_log: false,
             changed_ns: 0,
             listed_ns: 0,
             small: OnceLock::new(),
@@ -156,6 +163,7 @@ impl SourceFile {
         SourceFile {
             name,
             identity: Identity { len: entry.len, inode, ..archive.identity },
+            has_log: false,
             changed_ns: archive.changed_ns,
             listed_ns: archive.listed_ns,
             bytes: Backing::Member(Box::new(Member::new(archive, entry))),
@@ -201,6 +209,16 @@ impl SourceFile {
             Backing::Local(path, _) => Some(path),
             _ => None,
         }
+    }
+
+    /// The absolute path of a local file, for a library that opens it without the sandbox.
+    #[cfg(feature = "sqlite")]
+    pub(crate) fn checked_path(&self) -> swath_common::error::Result<Option<PathBuf>> {
+        let Backing::Local(path, sandbox) = &self.bytes else { return Ok(None) };
+        let resolved = swath_common::platform::paths::canonicalize(path)
+            .map_err(|error| swath_common::error::Error::io("open file", &self.name, &error))?;
+        sandbox.check(&resolved)?;
+        Ok(Some(resolved))
     }
 
     /// The object, if it is one.

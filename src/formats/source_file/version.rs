@@ -77,7 +77,7 @@ impl SourceFile {
     /// [`SourceFile::state_key`].
     pub fn has_state(&self) -> bool {
         match &self.bytes {
-            Backing::Local(path, _) => path.to_str().is_some(),
+            Backing::Local(path, _) => path.to_str().is_some() && !self.has_log,
             Backing::Object(object) => object.has_state() && self.address().is_some(),
             Backing::Member(member) => member.archive.has_state(),
             Backing::Stream(_) | Backing::PrivateCopy(_) => false,

@@ -69,7 +69,7 @@ pub static TABLE_FUNCTIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let readers = FORMATS.iter().map(|format| format.1);
     BEFORE_READ_FUNCTIONS.into_iter().chain(readers).chain(AFTER_READ_FUNCTIONS).collect()
 });
-const BEFORE_READ_FUNCTIONS: [&str; 15] = [
+const BEFORE_READ_FUNCTIONS: [&str; 17] = [
     "check",
     "delta_scan",
     "diff",
@@ -85,9 +85,14 @@ const BEFORE_READ_FUNCTIONS: [&str; 15] = [
     "parquet_metadata",
     "parquet_schema",
     "partitions",
+    "postgres_query",
+    "postgres_scan",
 ];
 const AFTER_READ_FUNCTIONS: [&str; 6] =
     ["read_blob", "read_json_objects", "read_text", "rejects", SHEETS, "sniff"];
+
+/// A table function of the program takes precedence over these, which the first release lacked.
+const YIELDING_FUNCTIONS: [&str; 3] = ["read_avro", SHEETS, "sqlite_scan"];
 
 /// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,12 +122,15 @@ pub enum Purpose {
     /// The result of a nested statement, as in `FROM (DESCRIBE t)`. The locations are its SQL text
     /// and, in a stored definition, its base directory.
     Answer,
+    /// A table of PostgreSQL. The locations are that of an attached table, or the arguments of
+    /// `postgres_scan`, or those of `postgres_query`.
+    Postgres,
 }
 
 impl Purpose {
     /// Whether the locations of its source are those of files.
     pub fn has_locations(self) -> bool {
-        !matches!(self, Purpose::MaterializedView | Purpose::Answer)
+        !matches!(self, Purpose::MaterializedView | Purpose::Answer | Purpose::Postgres)
     }
 
     /// The purpose of a function that is about files and not their rows.
@@ -163,8 +171,8 @@ pub struct Context<'a> {
     pub view: &'a dyn Fn(&str) -> Result<Option<Query>>,
     /// Whether a view is read from its stored rows instead of being replaced by its query.
     pub is_materialized: &'a dyn Fn(&str) -> bool,
-    /// The location of a table in an attached database.
-    pub attached: &'a dyn Fn(&ObjectName) -> Option<String>,
+    /// What to read for a table in an attached database. It has no ID or table name yet.
+    pub attached: &'a dyn Fn(&ObjectName) -> Option<Source>,
     /// Whether USE or `SET search_path` is in effect.
     pub has_search_path: bool,
     /// The options under which locations have had rows rejected.
@@ -258,7 +266,12 @@ impl Binder<'_> {
     }
 
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
-        super::view_location::inline_location(table, self.context.attached, &|name| {
+        let attached = |name: &ObjectName| {
+            let source = (self.context.attached)(name)?;
+            let is_iceberg = source.purpose == Purpose::Read && source.options.format.table.is_none();
+            is_iceberg.then(|| source.locations.concat())
+        };
+        super::view_location::inline_location(table, &attached, &|name| {
             let is_other =
                 self.ctes.contains(&Ident::new(name)) || (self.context.is_materialized)(name);
             (self.context.view)(name).ok()?.filter(|_| !is_other)
@@ -269,9 +282,15 @@ impl Binder<'_> {
         let TableFactor::Table { name, alias, args, .. } = table else { return Ok(()) };
         let (mut purpose, mut call) = (Purpose::Read, None);
         let (locations, options) = match args {
+            Some(args) if let Some(arguments) = self.postgres_arguments(name, &args.args)? => {
+                let default_alias = arguments.get(2).cloned().unwrap_or_else(|| name.to_string());
+                *alias = alias.take().or_else(|| Some(build::alias(build::name(default_alias))));
+                purpose = Purpose::Postgres;
+                (arguments, ReadOptions::default())
+            }
             Some(args) => {
                 let function = name.to_string().to_lowercase();
-                if function == SHEETS && (self.context.is_registered)(&function) {
+                if YIELDING_FUNCTIONS.contains(&function.as_str()) && (self.context.is_registered)(&function) {
                     return Ok(());
                 }
                 let options = if let Some(found) = Purpose::from_function(&function) {
@@ -302,9 +321,12 @@ impl Binder<'_> {
                 call = Some((function, args.args[1..].to_vec()));
                 (locations, earlier.unwrap_or(options))
             }
-            None if let Some(location) = (self.context.attached)(name) => {
+            None if let Some(source) = (self.context.attached)(name) => {
                 *alias = alias.take().or_else(|| name_parts(name).pop().map(build::alias));
-                (vec![location], ReadOptions::default())
+                purpose = source.purpose;
+                // The tables of an SQLite file have one location.
+                call = source.options.format.table.clone().map(|table| (table, Vec::new()));
+                (source.locations, source.options)
             }
             None => match self.location_of(name)? {
                 Some(location) => (vec![location], self.defaults(ReadOptions::default())?),
@@ -314,13 +336,36 @@ impl Binder<'_> {
         if alias.is_none() {
             let default_alias = match purpose {
                 Purpose::Listed(_) => name.to_string().to_lowercase(),
-                _ => stem(&locations[0]),
+                _ => options.format.table.clone().unwrap_or_else(|| stem(&locations[0])),
             };
             *alias = Some(build::alias(build::name(default_alias)));
         }
         *name = ObjectName::from(vec![build::name(self.add(locations, options, purpose, call))]);
         *args = None;
         Ok(())
+    }
+
+    /// The arguments of `postgres_scan` or `postgres_query`; `None` for another function. The error
+    /// quotes none, because one may have a password.
+    fn postgres_arguments(
+        &self,
+        function: &ObjectName,
+        args: &[FunctionArg],
+    ) -> Result<Option<Vec<String>>> {
+        let function = function.to_string().to_lowercase();
+        let (count, usage) = match function.as_str() {
+            _ if (self.context.is_registered)(&function) => return Ok(None),
+            "postgres_query" => (2, "'attached database', 'SELECT ...'"),
+            "postgres_scan" | "postgres_scan_pushdown" => {
+                (3, "'postgresql://user@host/database', 'schema', 'table'")
+            }
+            _ => return Ok(None),
+        };
+        match args.iter().map(|arg| text_of(positional(arg)?)).collect::<Option<Vec<_>>>() {
+            Some(arguments) if arguments.len() == count => Ok(Some(arguments)),
+            _ => Err(Error::sql(format!("{function} requires {count} constant strings"))
+                .hint(format!("use {function}({usage})"))),
+        }
     }
 
     /// Rejects a nested statement that would change something, or that names an enclosing CTE,
@@ -375,8 +420,12 @@ impl Binder<'_> {
         let id = (self.context.next_id)();
         let table = format!("__swath_{id}");
         let written = call.iter().flat_map(|(_, args)| args).filter_map(as_option);
-        let written_options =
-            written.map(|(name, value)| (name.to_lowercase(), value.to_string())).collect();
+        let mut written_options =
+            Vec::from_iter(written.map(|(name, value)| (name.to_lowercase(), value.to_string())));
+        if let Some(table) = &options.format.table {
+            written_options.retain(|(name, _)| name != "table");
+            written_options.insert(0, ("table".into(), build::text(table).to_string()));
+        }
         let source =
             Source { id, table: table.clone(), locations, options, written_options, purpose };
         self.sources.push((source, call));
@@ -440,6 +489,11 @@ impl Binder<'_> {
                     };
                 }
                 option if let Some((name, value)) = as_option(option) => set(&name, value)?,
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(table))
+                    if idx == 1 && InputFormat::for_function(function) == Some(InputFormat::Sqlite) =>
+                {
+                    set("table", table)?;
+                }
                 other => {
                     return Err(Error::sql(format!("invalid argument to {function}: {other}"))
                         .hint(format!(

@@ -124,8 +124,9 @@ pub fn substitute(statement: &mut Statement, lookup: Lookup<'_>) -> Result<()> {
     let options = match statement.innermost_mut() {
         Statement::CopyTo(copy) => values.replace(&mut copy.target).map(|()| &mut copy.options)?,
         Statement::CopyInto(copy) => &mut copy.options,
-        Statement::Attachment(Attachment::Attach { options, .. }) => {
-            return options.0.iter_mut().try_for_each(|(_, value)| values.replace(value));
+        Statement::Attachment(Attachment::Attach(attach)) => {
+            values.replace(&mut attach.target)?;
+            return attach.options.0.iter_mut().try_for_each(|(_, value)| values.replace(value));
         }
         Statement::Set(_, Some(value)) => return values.replace(value),
         Statement::Secret(secret) => {

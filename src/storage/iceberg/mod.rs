@@ -36,7 +36,7 @@ pub use self::literal::Literal;
 pub use self::manifest::{Content, ContentFile, Manifest};
 use self::metadata::TableMetadata;
 pub use self::metadata::{PartitionField, Snapshot, SnapshotChoice};
-pub use self::rest::Attachments;
+pub use self::rest::RestCatalog;
 pub use self::schema::{Field, NameMapping, Primitive, Type, map_columns};
 pub use self::source::{PinnedTables, TableSource};
 pub use self::transform::{Transform, find_bucket};

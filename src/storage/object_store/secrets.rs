@@ -31,6 +31,18 @@ const OPTIONS: [(&str, &str, &str, bool); 9] = [
     ("azure", "endpoint", "azure_storage_endpoint", false),
 ];
 
+const POSTGRES: &str = "postgres";
+/// The options of a secret for PostgreSQL, and their connection parameters.
+const POSTGRES_OPTIONS: [(&str, &str); 7] = [
+    ("database", "dbname"),
+    ("dbname", "dbname"),
+    ("host", "host"),
+    ("password", "password"),
+    ("port", "port"),
+    ("sslmode", "sslmode"),
+    ("user", "user"),
+];
+
 /// By name. Sessions can share the inner map.
 pub(super) type Secrets = Mutex<Arc<Mutex<BTreeMap<String, Secret>>>>;
 
@@ -55,7 +67,11 @@ impl Secret {
     /// The length of its scope, if a URL is in it.
     fn match_len(&self, url: &str) -> Option<usize> {
         let is_s3 = url.starts_with("s3://") || url.starts_with("s3a://");
-        let is_own = if self.kind() == "s3" { is_s3 } else { connect::is_azure(url) };
+        let is_own = match self.kind() {
+            "s3" => is_s3,
+            "azure" => connect::is_azure(url),
+            _ => false,
+        };
         let scope = self.options.get("scope").map_or("", String::as_str);
         let is_in_scope = url.starts_with(scope) || scope.strip_suffix('/') == Some(url);
         (is_own && is_in_scope).then_some(scope.len())
@@ -99,6 +115,16 @@ impl Objects {
                 (name.clone(), it.kind().to_string(), it.options.get("scope").cloned())
             })
             .collect()
+    }
+
+    /// The connection parameters in a secret for PostgreSQL, by default the one without a name.
+    pub fn postgres_secret(&self, name: Option<&str>) -> Option<BTreeMap<String, String>> {
+        let name = name.map_or_else(|| format!("__default_{POSTGRES}"), str::to_lowercase);
+        let secret = self.secrets().lock().get(&name).filter(|it| it.kind() == POSTGRES)?.clone();
+        let given = POSTGRES_OPTIONS.iter().filter_map(|(option, parameter)| {
+            Some((parameter.to_string(), secret.options.get(*option)?.clone()))
+        });
+        Some(given.collect())
     }
 
     /// Whether there is a secret of this name.
@@ -155,8 +181,11 @@ impl Objects {
 /// The settings of the stores for the options of a secret.
 fn translate(options: &Settings, is_confined: bool) -> Result<Settings> {
     let kind = options.get("type").map_or("", String::as_str);
+    if kind == POSTGRES {
+        return check_postgres_options(options).map(|()| Settings::new());
+    }
     if !["s3", "azure"].contains(&kind) {
-        return Err(invalid("the TYPE of a secret must be s3 or azure")
+        return Err(invalid("the TYPE of a secret must be s3, azure or postgres")
             .hint("for Google Cloud Storage, set GOOGLE_APPLICATION_CREDENTIALS"));
     }
     let denied = |name: &str| {
@@ -199,6 +228,20 @@ fn translate(options: &Settings, is_confined: bool) -> Result<Settings> {
         *endpoint = format!("{scheme}://{endpoint}");
     }
     Ok(settings)
+}
+
+fn check_postgres_options(options: &Settings) -> Result<()> {
+    for (name, value) in options.iter().filter(|(name, _)| *name != "type") {
+        if value.len() > VALUE_LEN_MAX_BYTES {
+            return Err(invalid(format!("the value of `{name}` is too long")));
+        }
+        if !POSTGRES_OPTIONS.iter().any(|(known, _)| known == name) {
+            let names = POSTGRES_OPTIONS.map(|(name, _)| name.to_uppercase()).join(", ");
+            return Err(invalid(format!("unknown option `{name}` for a secret of type postgres"))
+                .hint(format!("valid options: {names}")));
+        }
+    }
+    Ok(())
 }
 
 fn invalid(message: impl Into<String>) -> Error {

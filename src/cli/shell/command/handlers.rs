@@ -163,6 +163,9 @@ impl Shell<'_> {
             let sql = format!("{}.{}", quote(&schema), quote(&name));
             tables.push((format!("{schema}.{name}"), sql));
         }
+        for parts in self.session.attached_tables() {
+            tables.push((parts.join("."), parts.map(|part| quote(&part)).join(".")));
+        }
         tables.sort();
         tables
     }

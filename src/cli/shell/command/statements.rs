@@ -96,7 +96,7 @@ pub(super) const STATEMENTS: &[StatementHelp] = &[
     StatementHelp { names: "restore", syntax: "RESTORE TABLE table TO VERSION AS OF n",
         help: "Makes an earlier version the current one.",
         example: "RESTORE TABLE 'lake' TO VERSION AS OF 3", page: "reference/table-formats" },
-    StatementHelp { names: "attach", syntax: "ATTACH 'warehouse' AS name (TYPE iceberg, ENDPOINT 'url', ...)",
+    StatementHelp { names: "attach", syntax: "ATTACH 'target' AS name [(TYPE postgres | sqlite | iceberg, ...)]",
         help: "Reads the tables of an Iceberg REST catalog.",
         example: "ATTACH 'warehouse' AS lake (TYPE iceberg, ENDPOINT 'https://catalog.example/api')", page: "reference/table-formats" },
 ];

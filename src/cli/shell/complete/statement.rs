@@ -65,6 +65,12 @@ impl<'a> Cursor<'a> {
         names
     }
 
+    /// Whether a name with this many qualifiers stands where a table does.
+    fn follows_table_keyword(&self, qualifier_count: usize) -> bool {
+        let before = self.head.iter().rev().nth(2 * qualifier_count);
+        before.is_some_and(|it| BEFORE_TABLE.contains(&self.text_of(it).to_lowercase().as_str()))
+    }
+
     fn text_of(&self, token: &Lexeme) -> &'a str {
         &self.text[token.range.clone()]
     }
@@ -157,6 +163,10 @@ impl Completion {
         let previous = at.previous().to_lowercase();
         let qualifiers = at.qualifiers();
         if let Some((first, rest)) = qualifiers.split_first() {
+            let attached = self.attached_names(&qualifiers);
+            if !attached.is_empty() && at.follows_table_keyword(qualifiers.len()) {
+                return Some(rank(matching_names(&attached, at.word), at.word));
+            }
             // A table alias hides a struct column of the same name.
             let aliased = at.sources.iter().find(|source| source.names.contains(first));
             let names = match aliased {
@@ -170,6 +180,7 @@ impl Completion {
         if BEFORE_TABLE.contains(&previous.as_str()) {
             let mut tables = self.session.table_names();
             tables.extend(ctes(at.text).into_iter().map(|(name, _)| name));
+            tables.extend(self.attached_names(&[]));
             let mut found = matching_names(&tables, at.word);
             // All but one take a path as their first argument.
             let functions = TABLE_FUNCTIONS.iter().copied().map(|name| match name {
@@ -186,6 +197,22 @@ impl Completion {
         ["execute", "deallocate"]
             .contains(&previous.as_str())
             .then(|| matching_names(&self.session.prepared_names(), at.word))
+    }
+
+    /// What can follow the start of the name of an attached table: a database, a schema or a table.
+    /// The tables of a default schema also follow their database.
+    fn attached_names(&self, qualifiers: &[String]) -> Vec<String> {
+        let mut names = std::collections::BTreeSet::new();
+        for parts in self.session.attached_tables() {
+            if !parts.iter().zip(qualifiers).all(|(part, typed)| part.to_lowercase() == *typed) {
+                continue;
+            }
+            if qualifiers.len() == 1 && ["main", "public"].contains(&parts[1].as_str()) {
+                names.insert(parts[2].clone());
+            }
+            names.extend(parts.into_iter().nth(qualifiers.len()));
+        }
+        names.into_iter().collect()
     }
 
     /// Completes the literal that a partition key is compared with.

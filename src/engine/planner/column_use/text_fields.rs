@@ -26,9 +26,7 @@ use crate::planner::lineage::{Basis, Meeting, Origin, Partner, Usage, Use};
 /// The positions of the columns of a dataset that are parsed from text.
 pub(super) fn find_fields(dataset: &Dataset) -> std::ops::Range<usize> {
     let mut layouts = dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
-    let has_text = layouts.any(|layout| {
-        matches!(layout.format, InputFormat::Csv | InputFormat::Json | InputFormat::Excel)
-    });
+    let has_text = layouts.any(|layout| !layout.format.capabilities().is_typed);
     let count = dataset.columns.len();
     (if has_text { 0 } else { count })..count + dataset.partitions.fields.len()
 }

@@ -74,7 +74,7 @@ pub(crate) fn find_files(
     }
     #[cfg(feature = "iceberg")]
     if source.options.table_format == Some(TableFormat::Iceberg)
-        || storage.attachments.find_table(location)?.is_some()
+        || swath_storage::attachments::is_attached_location(location)
     {
         return Err(read_only_iceberg(&shown));
     }

@@ -9,17 +9,21 @@ use super::{Checked, position, refuse};
 use crate::parser::cursor::Cursor;
 use crate::parser::location_parameters::marked;
 use crate::statement::Statement;
-use crate::statement::attach::{Attachment, SecretOptions};
+use crate::statement::attach::{Attach, Attachment, DatabaseKind, SecretOptions};
 
-const USAGE: &str = "ATTACH 'warehouse' AS name (TYPE iceberg, ENDPOINT 'https://host/path')";
+const USAGE: &str = "ATTACH 'postgresql://user@host/database' AS name, ATTACH 'file.sqlite' AS name, \
+    or ATTACH 'warehouse' AS name (TYPE iceberg, ENDPOINT 'https://host/path')";
 
-/// `ATTACH [DATABASE] [IF NOT EXISTS] 'warehouse' [AS name] (option [value], ...)`
+/// `ATTACH [DATABASE] [IF NOT EXISTS] 'target' [AS name] [(option [value], ...)]`
 pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
     let start = position(parser);
     parser.advance_token();
     let _ = parser.parse_keyword(DATABASE);
     let if_not_exists = parser.parse_keywords(&[IF, NOT, EXISTS]);
-    let warehouse = parser.parse_literal_string()?;
+    let target = match parser.ahead(0) {
+        Token::Placeholder(_) => parse_value(parser).unwrap_or_default(),
+        _ => parser.parse_literal_string()?,
+    };
     let name = parser.after(&[AS], Parser::parse_identifier)?.map(|name| name.value);
     let mut options =
         if parser.consume_token(&Token::LParen) { parse_options(parser, USAGE)? } else { vec![] };
@@ -27,16 +31,36 @@ pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
         let taken = options.extract_if(.., |(key, _)| key == name).last();
         taken.map(|(_, value)| value.to_lowercase())
     };
-    if take("type").as_deref() != Some("iceberg") {
-        let error = Error::unsupported("ATTACH of anything but an Iceberg catalog");
-        return refuse(error.hint(format!("use {USAGE}, or read a file: FROM 'path'")), start);
+    let (prefix, target) = split_prefix(&target);
+    let kind = match take("type").as_deref().or(prefix) {
+        Some("iceberg") => DatabaseKind::Iceberg,
+        Some("postgres" | "postgresql" | "postgres_scanner") => DatabaseKind::Postgres,
+        Some("sqlite" | "sqlite3" | "sqlite_scanner") | None => DatabaseKind::Sqlite,
+        Some(_) => {
+            let error = Error::unsupported("ATTACH of this type of database");
+            return refuse(error.hint(format!("use {USAGE}")), start);
+        }
+    };
+    if take("read_only").is_some_and(|value| value != "true") || take("read_write").is_some() {
+        return refuse(Error::unsupported("writing to an attached database"), start);
     }
-    if take("read_only").is_some_and(|value| value != "true") {
-        return refuse(Error::unsupported("writing to an Iceberg catalog"), start);
-    }
-    let name = name.unwrap_or_else(|| warehouse.clone());
+    let target = target.to_string();
     let options = SecretOptions(options);
-    Ok(Statement::Attachment(Attachment::Attach { name, warehouse, options, if_not_exists }))
+    let attach = Attach { kind, target, name, options, if_not_exists };
+    Ok(Statement::Attachment(Attachment::Attach(attach)))
+}
+
+/// The type that a target names, as in `sqlite:app.db`, and the rest. A URL stays whole.
+fn split_prefix(target: &str) -> (Option<&str>, &str) {
+    match target.split_once(':') {
+        Some((kind @ ("postgres" | "postgresql"), rest)) if rest.starts_with("//") => {
+            (Some(kind), target)
+        }
+        Some((kind @ ("postgres" | "sqlite" | "mysql" | "md" | "ducklake"), rest)) => {
+            (Some(kind), rest)
+        }
+        _ => (None, target),
+    }
 }
 
 /// A syntax error that does not quote the token.

@@ -36,7 +36,7 @@ const SAS_TOKEN_PREFIX: &str = "adls.sas-token.";
 
 type Properties = BTreeMap<String, Value>;
 
-pub(super) struct RestCatalog {
+pub struct RestCatalog {
     /// The name of the database.
     name: String,
     /// The URL above `namespaces`.
@@ -185,7 +185,7 @@ impl RestCatalog {
     }
 
     /// The namespaces and names of the tables in a namespace, or in all if that is empty. Sorted.
-    pub(super) fn list_tables(&self, namespace: &[String]) -> Result<Vec<(String, String)>> {
+    pub fn list_tables(&self, namespace: &[String]) -> Result<Vec<(String, String)>> {
         #[derive(Deserialize)]
         struct Identifier {
             name: String,

@@ -65,20 +65,6 @@ impl Objects {
         })
     }
 
-    /// The settings that have one of these names after a prefix, without it. They all come from the
-    /// options, or all from the environment.
-    pub(crate) fn service_settings(
-        &self,
-        prefix: &str,
-        names: &[&str],
-    ) -> BTreeMap<String, String> {
-        let settings = Settings::new(&self.0, prefix, |_| true);
-        let find = |name: &&str| {
-            Some((name.to_string(), settings.get(&format!("{prefix}{name}"))?.into()))
-        };
-        names.iter().filter_map(find).collect()
-    }
-
     /// A configured endpoint as a URL.
     pub(crate) fn endpoint_url(endpoint: &str) -> Result<String> {
         endpoint_url(endpoint)

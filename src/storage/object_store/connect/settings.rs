@@ -71,6 +71,22 @@ impl Settings {
     }
 }
 
+impl crate::object_store::Objects {
+    /// The settings that have one of these names after a prefix, without it. They all come from the
+    /// options, or all from the environment.
+    pub fn service_settings(
+        &self,
+        prefix: &str,
+        names: &[&str],
+    ) -> BTreeMap<String, String> {
+        let settings = Settings::new(&self.0, prefix, |_| true);
+        let find = |name: &&str| {
+            Some((name.to_string(), settings.get(&format!("{prefix}{name}"))?.into()))
+        };
+        names.iter().filter_map(find).collect()
+    }
+}
+
 /// Turns a configured endpoint into a URL. Without a scheme it uses HTTPS, or HTTP on loopback.
 pub(super) fn endpoint_url(endpoint: &str) -> Result<String> {
     let invalid = || {
