@@ -164,3 +164,21 @@ def test_to_sql_keeps_values(connect):
             frame.to_sql("t", con)
         cursor = con.cursor().execute('CREATE TABLE "own" (a REAL); FROM own')
         assert cursor.description[0][1] == "FLOAT"
+
+
+@pytest.mark.filterwarnings("ignore:pandas only supports")
+@pytest.mark.parametrize("connect", [swath.connect, swath.dbapi.connect])
+def test_to_sql_keeps_booleans(connect):
+    columns = {
+        "plain": [True, False],
+        'with "NULL"': pd.array([True, None], dtype="boolean"),
+        "objects": [None, False],
+        "n": [1, 0],
+        "chosen": [True, False],
+    }
+    frame = pd.DataFrame(columns)
+    with connect() as con:
+        frame.to_sql("t", con, index=False, dtype={"chosen": "INTEGER"})
+        cursor = con.cursor().execute("FROM t ORDER BY n DESC")
+        assert [column[1] for column in cursor.description] == ["BOOLEAN"] * 3 + ["BIGINT"] * 2
+        assert cursor.fetchall() == [(True, True, None, 1, 1), (False, None, False, 0, 0)]

@@ -51,6 +51,9 @@ pub(super) struct Args {
     /// Run the statements of one message in one transaction, and infer parameter types as PostgreSQL does
     #[arg(long, conflicts_with = "autocommit")]
     strict_postgres: bool,
+    /// Name computed columns as PostgreSQL does, such as count for count(*)
+    #[arg(long)]
+    postgres_names: bool,
     /// Offer the transaction calls of Flight SQL; ADBC clients must then commit their changes
     #[arg(long)]
     flight_transactions: bool,
@@ -170,6 +173,7 @@ fn serve(args: &Args) -> Result<()> {
         .allow_writes(args.allow_writes)
         .autocommit(args.autocommit)
         .strict_postgres(args.strict_postgres)
+        .postgres_names(args.postgres_names)
         .flight_transactions(args.flight_transactions)
         .send_json(args.send_json)
         .allow_plaintext(args.allow_plaintext)

@@ -219,6 +219,14 @@ pub fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
 }
 
+/// Whether this lower-case name or alias is that of a documented function other than an aggregate, a
+/// window function or a table function.
+pub fn is_scalar(name: &str) -> bool {
+    let others =
+        [aggregate::catalog::FUNCTIONS, window::catalog::FUNCTIONS, table::catalog::FUNCTIONS];
+    find_entry(name).is_some_and(Entry::is_listed) && !is_in_catalog(name, &others)
+}
+
 /// The forms of a call of a built-in function, under this lower-case name or alias.
 pub fn usage(name: &str) -> Option<String> {
     Some(find_entry(name).filter(|entry| entry.is_listed())?.document(name, "").syntax)

@@ -72,6 +72,7 @@ pub struct ServerBuilder {
     allows_writes: bool,
     autocommits: bool,
     is_strict_postgres: bool,
+    has_postgres_names: bool,
     has_flight_transactions: bool,
     sends_json: bool,
     allows_plaintext: bool,
@@ -117,6 +118,15 @@ impl ServerBuilder {
     #[must_use]
     pub fn strict_postgres(mut self, is_on: bool) -> Self {
         self.is_strict_postgres = is_on;
+        self
+    }
+
+    /// Names computed columns as PostgreSQL does: `count(*)` is `count`, and `1 + 1` is `?column?`.
+    ///
+    /// It does not affect Flight SQL.
+    #[must_use]
+    pub fn postgres_names(mut self, is_on: bool) -> Self {
+        self.has_postgres_names = is_on;
         self
     }
 
@@ -246,6 +256,7 @@ impl Server {
             allows_writes: false,
             autocommits: false,
             is_strict_postgres: false,
+            has_postgres_names: false,
             has_flight_transactions: false,
             sends_json: false,
             allows_plaintext: false,

@@ -21,6 +21,7 @@ pub mod macros;
 #[warn(missing_docs, reason = "`swath` re-exports from it")]
 pub mod params;
 pub mod parser;
+pub mod postgres_names;
 pub mod statement;
 pub mod types;
 pub mod unsupported;

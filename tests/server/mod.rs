@@ -1,7 +1,8 @@
 mod flight;
 mod postgres;
+mod postgres_tools;
 
-use swath::server::{Access, Server, Users};
+use swath::server::{Access, Server, ServerBuilder, Users};
 use swath::{Engine, EngineBuilder};
 use tokio::runtime::Runtime;
 
@@ -9,6 +10,10 @@ const USER: &str = "swath";
 const PASSWORD: &str = "secret";
 
 fn start(builder: EngineBuilder) -> Server {
+    configure(builder).start().expect("a server")
+}
+
+fn configure(builder: EngineBuilder) -> ServerBuilder {
     let mut users = Users::default();
     users.add(USER, PASSWORD, Access::Write).expect("a user");
     let any_port = ([127, 0, 0, 1], 0).into();
@@ -16,8 +21,6 @@ fn start(builder: EngineBuilder) -> Server {
         .listen(any_port)
         .flight(any_port)
         .allow_writes(true)
-        .start()
-        .expect("a server")
 }
 
 fn runtime() -> Runtime {

@@ -34,7 +34,7 @@ impl Client {
     }
 
     /// The rows of the last statement in the text format, and the count in its command tag.
-    fn query(&self, sql: &str) -> Result<(Vec<Row>, u64), Failed> {
+    pub(super) fn query(&self, sql: &str) -> Result<(Vec<Row>, u64), Failed> {
         let (mut rows, mut last) = (Vec::new(), (Vec::new(), 0));
         for message in self.runtime.block_on(self.client.simple_query(sql)).map_err(failed)? {
             match message {
@@ -48,6 +48,10 @@ impl Client {
             }
         }
         Ok(last)
+    }
+
+    pub(super) fn prepare(&self, sql: &str) -> tokio_postgres::Statement {
+        self.runtime.block_on(self.client.prepare(sql)).expect(sql)
     }
 
     pub(super) fn first_value(&self, sql: &str) -> String {
@@ -226,7 +230,7 @@ fn a_blob_beside_a_system_function_is_sent_as_bytea() {
         ("SELECT 'ab'::bytea, decode('61', 'hex'), current_user", "bytea bytea text"),
         ("SELECT oid, typdelim AS d FROM pg_type", "oid char"),
     ] {
-        let statement = client.runtime.block_on(client.client.prepare(sql)).expect(sql);
+        let statement = client.prepare(sql);
         let types = Vec::from_iter(statement.columns().iter().map(|it| it.type_().name()));
         assert_eq!(types.join(" "), expected, "{sql}");
     }

@@ -8,7 +8,10 @@ pub use swath_common::values::postgres::{
     DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array,
 };
 pub use swath_functions::cast::from_string::cast_input;
+use swath_functions::registry;
+use swath_sql::ast::Query;
 use swath_sql::parser::with_stack;
+use swath_sql::postgres_names;
 use swath_sql::types::postgres_literals::ByteaStrings;
 use swath_sql::types::{postgres_expressions, postgres_type_names};
 
@@ -35,7 +38,35 @@ pub fn adapt_expressions(statement: &mut Statement) -> Result<()> {
     with_stack(|| postgres_expressions::adapt(&mut statement.parsed))
 }
 
+/// Gives the computed columns of a statement the names that they have in PostgreSQL, such as `count`
+/// for `count(*)`. The definition of a view or a macro does not change.
+///
+/// Returns the names of the result's columns, up to the first wildcard. In the result itself, a
+/// repeated name has a number, as in `count_1`.
+pub fn name_columns(statement: &mut Statement) -> Vec<String> {
+    with_stack(|| postgres_names::name_statement_columns(&mut statement.parsed))
+}
+
+/// [`name_columns`] for a query that the server has parsed itself.
+pub fn name_query_columns(query: &mut Query) {
+    with_stack(|| postgres_names::name_query_columns(query));
+}
+
+/// Whether this lower-case name is that of a built-in function that PostgreSQL would accept in FROM,
+/// and swath only in an expression.
+pub fn is_scalar_function(name: &str) -> bool {
+    registry::is_scalar(name) && name != "unnest"
+}
+
 impl Session {
+    /// Whether a macro or a registered table function has this lower-case name.
+    pub fn defines_function(&self, name: &str) -> bool {
+        // The next statement reports a catalog that cannot be read.
+        let _ = self.catalog.refresh_catalog();
+        let state = self.runtime.context().state_ref();
+        self.catalog.has_macro(name) || state.read().table_functions().contains_key(name)
+    }
+
     /// Reads a string that is assigned to a BLOB, or a literal that is compared with one, as
     /// PostgreSQL reads a `bytea`: `'\x4142'` is two bytes. Explicit casts do not change.
     pub fn read_strings_as_bytea(&self) {

@@ -9,12 +9,13 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::common::NullEquality;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::binary::type_union_resolution;
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
-    BinaryExpr, Cast, Distinct, Expr as LogicalExpr, ExprSchemable, LogicalPlan, TryCast,
+    BinaryExpr, Cast, Distinct, Expr as LogicalExpr, ExprSchemable, JoinType, LogicalPlan, TryCast,
 };
 use swath_common::error::Result;
 use swath_common::notes::Notes;
@@ -122,7 +123,7 @@ fn record_common_types(
 ) -> datafusion::common::Result<TreeNodeRecursion> {
     match node {
         LogicalPlan::Filter(it) => record_value(types, &it.predicate, &DataType::Boolean),
-        LogicalPlan::Union(_) | LogicalPlan::Values(_) => {
+        _ if is_set_operation(node) || matches!(node, LogicalPlan::Values(_)) => {
             for (index, field) in node.schema().fields().iter().enumerate() {
                 record_column(types, node, index, field.data_type());
             }
@@ -198,12 +199,32 @@ fn record_column(types: &mut ParameterTypes, plan: &LogicalPlan, index: usize, t
         LogicalPlan::Values(it) => {
             it.values.iter().for_each(|row| record_value(types, &row[index], to))
         }
-        LogicalPlan::Union(_)
-        | LogicalPlan::Distinct(Distinct::All(_))
-        | LogicalPlan::SubqueryAlias(_) => {
+        // With ALL, INTERSECT and EXCEPT number the rows of each side.
+        LogicalPlan::Window(it) if index < it.input.schema().fields().len() => {
+            record_column(types, &it.input, index, to);
+        }
+        _ if is_set_operation(plan)
+            || matches!(
+                plan,
+                LogicalPlan::Distinct(Distinct::All(_)) | LogicalPlan::SubqueryAlias(_)
+            ) =>
+        {
             plan.inputs().into_iter().for_each(|input| record_column(types, input, index, to));
         }
         _ => {}
+    }
+}
+
+/// INTERSECT and EXCEPT are bound as semi and anti joins of equal width in which NULLs are equal.
+fn is_set_operation(plan: &LogicalPlan) -> bool {
+    match plan {
+        LogicalPlan::Union(_) => true,
+        LogicalPlan::Join(join) => {
+            matches!(join.join_type, JoinType::LeftSemi | JoinType::LeftAnti)
+                && join.null_equality == NullEquality::NullEqualsNull
+                && join.left.schema().fields().len() == join.right.schema().fields().len()
+        }
+        _ => false,
     }
 }
 

@@ -212,7 +212,8 @@ impl Connection {
         self.portals.remove("");
         let session = self.client.session.clone();
         let is_from_fdw = self.settings.lock().is_postgres_fdw();
-        let script = Script { session: &session, text, is_from_fdw };
+        let has_postgres_names = self.client.server.has_postgres_names;
+        let script = Script { session: &session, text, is_from_fdw, has_postgres_names };
         let commands = self.client.parse(text, || script.parse()).await?;
         if commands.is_empty() {
             return self.wire.send(&EmptyQueryResponse::new());

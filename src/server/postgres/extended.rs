@@ -61,7 +61,9 @@ impl Connection {
         }
         self.check_room_for_statement(&name, &text)?;
         let is_from_fdw = self.settings.lock().is_postgres_fdw();
-        let script = Script { session: &self.client.session, text: &text, is_from_fdw };
+        let has_postgres_names = self.client.server.has_postgres_names;
+        let script =
+            Script { session: &self.client.session, text: &text, is_from_fdw, has_postgres_names };
         let parse_one = || match script.parse()? {
             commands if commands.len() > 1 => Err(ClientError::new(
                 sqlstate::SYNTAX_ERROR,

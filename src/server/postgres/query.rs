@@ -8,13 +8,13 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use pgwire::api::Type;
-use swath_engine::binding::postgres::{adapt_expressions, adapt_type_names};
+use swath_engine::binding::postgres::{adapt_expressions, adapt_type_names, name_columns};
 use swath_engine::{Session, Statement};
 
 use super::catalog::CatalogQuery;
 use super::command::Command;
 use super::tokens::Tokens;
-use super::values::types::{Column, JSON, VARIANT};
+use super::values::types::{Column, JSON, VARIANT, vector_for};
 use crate::error::{ClientError, Result, sqlstate};
 
 /// The protocol counts parameters in 16 bits.
@@ -28,6 +28,7 @@ pub(super) struct Script<'a> {
     pub session: &'a Session,
     pub text: &'a str,
     pub is_from_fdw: bool,
+    pub has_postgres_names: bool,
 }
 
 #[derive(Debug)]
@@ -44,6 +45,8 @@ pub(super) struct Query {
     pub parameter_keys: Vec<String>,
     /// Sent once it has started.
     pub notices: Vec<&'static str>,
+    /// PostgreSQL's names of its first columns, if the server uses those.
+    postgres_names: Vec<String>,
 }
 
 impl<'a> Script<'a> {
@@ -70,7 +73,7 @@ impl<'a> Script<'a> {
 
     /// Parses a text that holds one statement for the engine.
     pub(super) fn query(&self, text: &str) -> Result<Query> {
-        let catalog = CatalogQuery::recognize(text);
+        let catalog = CatalogQuery::recognize(text, self.session, self.has_postgres_names);
         let offset = self.offset_of(text).filter(|_| catalog.is_none());
         let sql = catalog.as_ref().map_or(text, |catalog| &catalog.sql);
         let keyless = catalog.as_ref().and_then(|catalog| catalog.keyless_sql.as_ref());
@@ -104,6 +107,8 @@ impl<'a> Script<'a> {
         }
         let keys = (1..=count.unwrap_or(0)).map(|number| number.to_string()).chain(names);
         let parameter_keys = keys.collect();
+        let postgres_names =
+            if self.has_postgres_names { name_columns(&mut statement) } else { Vec::new() };
         if self.is_from_fdw && catalog.is_none() {
             adapt_expressions(&mut statement)?;
         }
@@ -116,6 +121,7 @@ impl<'a> Script<'a> {
             offset,
             parameter_keys,
             notices,
+            postgres_names,
         })
     }
 }
@@ -133,6 +139,19 @@ impl Query {
             let mut column = Column::new(field, is_catalog);
             if matches!(logical_types.get(idx).and_then(Option::as_deref), Some(JSON | VARIANT)) {
                 column.wire_type = Type::JSON;
+            }
+            if self.catalog.as_ref().is_some_and(|it| it.may_be_vector(&column.name))
+                && let Some(vector) = vector_for(&column.wire_type)
+            {
+                column.wire_type = vector;
+            }
+            // The engine numbers a repeated name, and PostgreSQL does not.
+            if let Some(name) = self.postgres_names.get(idx)
+                && let Some((stem, number)) = field.name().rsplit_once('_')
+                && stem == name.as_str()
+                && number.parse::<usize>().is_ok()
+            {
+                column.name.truncate(column.name.len() - number.len() - 1);
             }
             // The precision of a decimal can depend on the values of parameters.
             if self.parameter_keys.is_empty() { column } else { Column { modifier: -1, ..column } }

@@ -45,7 +45,7 @@ SELECT oid, name AS conname, server_namespace_oid(schema_name) AS connamespace,
     NULL::SMALLINT[] AS confdelsetcols, NULL::VARCHAR AS conbin
 FROM server_numbered_keys;
 
--- Clients search indkey, so it is a list, but split indoption, so it is the text of an int2vector.
+-- indkey, indcollation and indclass are lists; see vectors.rs. indoption is the text of an int2vector.
 CREATE OR REPLACE TEMP VIEW pg_index AS
 SELECT oid AS indexrelid, relation AS indrelid, len(numbers)::SMALLINT AS indnatts,
     len(numbers)::SMALLINT AS indnkeyatts, true AS indisunique, false AS indnullsnotdistinct,
@@ -193,11 +193,7 @@ CREATE OR REPLACE TEMP MACRO server_json_member(key, value) AS
 CREATE OR REPLACE TEMP MACRO json_build_object(a, b) AS concat('{', server_json_member(a, b), '}');
 CREATE OR REPLACE TEMP MACRO json_build_object(a, b, c, d) AS
     concat('{', server_json_member(a, b), ',', server_json_member(c, d), '}');
-CREATE OR REPLACE TEMP MACRO server_string_to_array(string, separator) AS TABLE
-    SELECT string_to_array(string, separator) AS items;
 CREATE OR REPLACE TEMP MACRO parse_ident(name) AS
     list_transform(regexp_extract_all(name, '"[^"]*"|[^."]+'),
         part -> CASE WHEN part LIKE '"%' THEN replace(part, '"', '') ELSE lower(part) END);
-CREATE OR REPLACE TEMP MACRO quote_ident(name) AS
-    CASE WHEN regexp_like(name, '^[a-z_][a-z0-9_]*$') THEN name
-    ELSE '"' || replace(name, '"', '""') || '"' END;
+CREATE OR REPLACE TEMP MACRO quote_ident(name) AS server_quote_ident(name::VARCHAR);

@@ -1,4 +1,4 @@
-//! PostgreSQL's dialect with a limit on backtracking.
+//! PostgreSQL's dialect with a limit on backtracking, and with queries that start with FROM.
 //!
 //! sqlparser tries some constructs twice, so nested ones that fail take exponential time.
 
@@ -34,6 +34,10 @@ impl Dialect for BoundedDialect {
     fn parse_prefix(&self, _: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
         self.attempts.set(self.attempts.get().saturating_add(1));
         (self.attempts.get() > ATTEMPTS_MAX).then_some(Err(ParserError::RecursionLimitExceeded))
+    }
+
+    fn supports_from_first_select(&self) -> bool {
+        true
     }
 
     forward! {

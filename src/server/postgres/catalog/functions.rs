@@ -6,8 +6,8 @@ use std::sync::Arc;
 use pgwire::api::Type;
 use swath_engine::{Result, Session};
 
-use super::Catalog;
 use super::user_tables::{RELATIONS, SCHEMAS};
+use super::{Catalog, format};
 use crate::client::Client;
 use crate::postgres::settings::{canonical_name, unknown};
 use crate::postgres::values::types;
@@ -64,6 +64,7 @@ pub(super) fn register(session: &Session, catalog: &Catalog, client: &Client) ->
         set.map(|name| settings.get(name).to_string()).map_err(|error| error.message.clone())
     };
     session.register_volatile_function("set_config", set_config)?;
+    format::register(session)?;
     register_lookups(session, catalog)
 }
 

@@ -13,12 +13,15 @@ mod activity;
 mod definitions;
 mod dialect;
 mod empty_tables;
+mod format;
+mod from_clause;
 mod functions;
 mod objects;
 mod recognize;
 mod syntax;
 mod translate;
 mod user_tables;
+mod vectors;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

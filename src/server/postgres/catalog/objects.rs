@@ -7,6 +7,7 @@ use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 use super::definitions::system_table_oid;
+use super::format::quote_ident;
 use super::syntax::{last_part, schema_of};
 use crate::postgres::tokens::Tokens;
 use crate::tables::{Key, Table};
@@ -75,8 +76,8 @@ impl Objects {
     /// The statement for the index of a key, or its clause in CREATE TABLE.
     pub(super) fn key_definition(&self, oid: u32, is_index: bool) -> Option<String> {
         let Key { schema, table, name, is_primary, columns } = self.keys.get(&oid)?;
-        let columns = Vec::from_iter(columns.iter().map(|it| quote(it))).join(", ");
-        let [name, schema, table] = [name, schema, table].map(|it| quote(it));
+        let columns = Vec::from_iter(columns.iter().map(|it| quote_ident(it))).join(", ");
+        let [name, schema, table] = [name, schema, table].map(|it| quote_ident(it));
         Some(match (is_index, is_primary) {
             (true, _) => {
                 format!("CREATE UNIQUE INDEX {name} ON {schema}.{table} USING btree ({columns})")
@@ -99,7 +100,7 @@ impl Objects {
             match schema_of(&parts).as_deref() {
                 None => self.find_in_path(&name).or_else(|| system_table_oid(&name)),
                 Some("pg_catalog") => system_table_oid(&name),
-                Some(schema) => self.find(schema, &name),
+                Some(schema) => self.find(schema, &name).or_else(|| self.find_index(schema, &name)),
             }
         };
         let unquoted = || self.find_in_path(text.strip_prefix("public.").unwrap_or(text));
@@ -124,7 +125,16 @@ impl Objects {
     }
 
     fn find_in_path(&self, name: &str) -> Option<u32> {
-        self.search_path.iter().find_map(|schema| self.find(schema, name))
+        let table = self.search_path.iter().find_map(|schema| self.find(schema, name));
+        table.or_else(|| self.search_path.iter().find_map(|schema| self.find_index(schema, name)))
+    }
+
+    fn find_index(&self, schema: &str, name: &str) -> Option<u32> {
+        let schema = schema.to_lowercase();
+        let name = name.to_lowercase();
+        self.keys.iter().find_map(|(oid, it)| {
+            (it.name.to_lowercase() == name && it.schema.to_lowercase() == schema).then_some(*oid)
+        })
     }
 
     pub(super) fn find(&self, schema: &str, name: &str) -> Option<u32> {
@@ -150,14 +160,6 @@ impl Relation {
         let mut words =
             definition.split_whitespace().take_while(|word| !word.eq_ignore_ascii_case("view"));
         if words.any(|word| word.eq_ignore_ascii_case("materialized")) { "m" } else { "v" }
-    }
-}
-
-fn quote(name: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
-    match name.chars().all(is_plain) && !name.starts_with(|first: char| first.is_ascii_digit()) {
-        true => name.to_string(),
-        false => format!("\"{}\"", name.replace('"', "\"\"")),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Recognition of queries on the system catalog.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use arrow::datatypes::DataType;
@@ -8,14 +9,18 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use pgwire::api::Type;
+use swath_engine::Session;
+use swath_engine::binding::postgres::name_query_columns;
 
 use super::definitions::{DEFINITIONS, KEY_TABLES, words};
 use super::dialect::BoundedDialect;
+use super::from_clause::{self, Forms};
 use super::syntax::{
     column_name, keyword_function, last_part, parameter_key, schema_of, string, string_argument,
     system_name, type_name, unnested,
 };
 use super::translate::{translate, without_keys};
+use super::vectors;
 use crate::postgres::values::types;
 
 /// A longer text is not taken for a catalog query. This bounds the depth of its tree.
@@ -46,20 +51,36 @@ pub(crate) struct CatalogQuery {
     pub variables: Vec<String>,
     /// Whether it reads `pg_type`, the only table that holds a `"char"` as a BLOB.
     reads_types: bool,
+    /// The lower-case names of the columns that are vectors if they are lists.
+    vector_names: BTreeSet<String>,
 }
 
 impl CatalogQuery {
     /// Translates a query that uses a system table or function, and none of the user's tables.
-    pub(crate) fn recognize(sql: &str) -> Option<Self> {
-        if sql.len() > SQL_BYTES_MAX || !words(&sql.to_lowercase()).any(may_be_system_name) {
+    pub(crate) fn recognize(
+        sql: &str,
+        session: &Session,
+        has_postgres_names: bool,
+    ) -> Option<Self> {
+        if sql.len() > SQL_BYTES_MAX {
             return None;
         }
-        let mut statements = Parser::parse_sql(&BoundedDialect::default(), sql).ok()?;
-        let [Statement::Query(query)] = &mut statements[..] else { return None };
-        let mut usage = Usage::default();
-        if query.visit(&mut usage).is_break() || !usage.runs_in_catalog() {
+        let lower = sql.to_lowercase();
+        if !words(&lower).any(may_be_system_name) && !from_clause::may_have_scalar_function(&lower)
+        {
             return None;
         }
+        let (mut query, forms) = parse_query(sql, session)?;
+        let query: &mut Query = &mut query;
+        let mut usage = Usage { needs_catalog: forms.has_scalar_function, ..Usage::default() };
+        if Visit::visit(&*query, &mut usage).is_break() || !usage.runs_in_catalog() {
+            return None;
+        }
+        // The translation replaces the expressions that the names come from.
+        if has_postgres_names {
+            name_query_columns(query);
+        }
+        let vector_names = vectors::find_result_names(query);
         let keyless_sql = without_keys(query).map(|mut keyless| {
             translate(&mut keyless);
             keyless.to_string()
@@ -73,7 +94,13 @@ impl CatalogQuery {
             parameter_types: usage.parameter_types,
             variables: usage.variables,
             reads_types: usage.reads_types,
+            vector_names,
         })
+    }
+
+    /// Whether a list in this column of the result is an `int2vector` or an `oidvector`.
+    pub(crate) fn may_be_vector(&self, name: &str) -> bool {
+        self.vector_names.contains(&name.to_lowercase())
     }
 
     /// Whether a value of this type can be an `oid` or a `"char"` of a system table.
@@ -81,6 +108,26 @@ impl CatalogQuery {
         self.reads_types
             || ![Type::BYTEA, Type::BYTEA_ARRAY].contains(&types::wire_type(data_type, false))
     }
+}
+
+/// Parses a query in PostgreSQL's syntax, which may also start with FROM.
+fn parse_query(sql: &str, session: &Session) -> Option<(Box<Query>, Forms)> {
+    let parse = |text: &str| {
+        if text.len() > SQL_BYTES_MAX {
+            return None;
+        }
+        let statements = Parser::parse_sql(&BoundedDialect::default(), text).ok()?;
+        let Ok([Statement::Query(mut query)]) = <[Statement; 1]>::try_from(statements) else {
+            return None;
+        };
+        let forms = from_clause::rewrite(&mut query, session);
+        Some((query, forms))
+    };
+    // sqlparser cannot read `FROM t WHERE a`, which the engine prints as `FROM t SELECT * WHERE a`.
+    parse(sql).or_else(|| {
+        let printed = session.parse(sql).ok()?.pop()?.to_string();
+        parse(&printed).filter(|(_, forms)| forms.has_leading_from)
+    })
 }
 
 fn may_be_system_name(word: &str) -> bool {
@@ -168,8 +215,7 @@ impl Visitor for Usage {
         let table = last_part(name);
         self.reads_types |= table == "pg_type";
         self.key_table_count += usize::from(KEY_TABLES.iter().any(|it| it.0 == table));
-        let is_generator =
-            ["generate_series", "unnest", "string_to_array"].contains(&table.as_str());
+        let is_generator = ["generate_series", "unnest"].contains(&table.as_str());
         match schema_of(name).as_deref() {
             _ if name.to_string().starts_with('\'') => return ControlFlow::Break(()),
             Some("pg_catalog") => self.needs_catalog = true,

@@ -2,7 +2,7 @@
 
 use datafusion::sql::sqlparser::ast::{
     CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
-    FunctionArguments, Ident, ObjectName, Value,
+    FunctionArguments, Ident, ObjectName, TableAlias, Value,
 };
 
 /// The functions that may be called without parentheses.
@@ -52,6 +52,16 @@ pub(super) fn string_argument(call: &Function) -> Option<String> {
     }
 }
 
+/// The arguments of a call, if all are expressions without a name.
+pub(super) fn arguments(call: &Function) -> Option<Vec<&Expr>> {
+    let FunctionArguments::List(list) = &call.args else { return None };
+    let args = list.args.iter().map(|arg| match arg {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+        _ => None,
+    });
+    args.collect()
+}
+
 /// The name under which the session knows a system table.
 pub(super) fn system_name(name: &ObjectName) -> String {
     match schema_of(name).as_deref() {
@@ -88,11 +98,19 @@ pub(super) fn cast(expr: Expr, data_type: DataType) -> Expr {
     Expr::Cast { kind: CastKind::Cast, expr: Box::new(expr), data_type, array: false, format: None }
 }
 
+pub(super) fn table_alias(name: Ident) -> TableAlias {
+    TableAlias { explicit: true, name, columns: Vec::new(), at: None }
+}
+
 pub(super) fn call(name: &str, args: impl IntoIterator<Item = Expr>) -> Expr {
     let args =
         args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
+    call_with(Ident::new(name).into(), args)
+}
+
+pub(super) fn call_with(name: ObjectName, args: Vec<FunctionArg>) -> Expr {
     Expr::Function(Function {
-        name: Ident::new(name).into(),
+        name,
         uses_odbc_syntax: false,
         parameters: FunctionArguments::None,
         args: FunctionArguments::List(FunctionArgumentList {

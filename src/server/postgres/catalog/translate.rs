@@ -3,16 +3,16 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem,
-    SetExpr, Subscript, TableAlias, TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
+    ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem, SetExpr,
+    TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
 };
 
 use super::definitions::{KEY_TABLES, system_table_oid};
 use super::syntax::{
     call, cast, column_name, keyword_function, last_part, schema_of, string, system_name,
-    type_name, unnested,
+    table_alias, type_name, unnested,
 };
-use super::{activity, empty_tables};
+use super::{activity, empty_tables, format, vectors};
 use crate::postgres::values::decode::split_array;
 
 /// The columns of `pg_type` that name a function, where `-` equals the OID 0.
@@ -46,10 +46,6 @@ pub(super) fn without_keys(query: &Query) -> Option<Query> {
     let (mut query, mut replacer) = (query.clone(), Replacer(false));
     let _ = VisitMut::visit(&mut query, &mut replacer);
     replacer.0.then_some(query)
-}
-
-fn table_alias(name: Ident) -> TableAlias {
-    TableAlias { explicit: true, name, columns: Vec::new(), at: None }
 }
 
 /// Replaces the hidden column `tableoid` among the results by the OID of its system table.
@@ -131,15 +127,10 @@ impl VisitorMut for Translator {
 
     /// In PostgreSQL, the alias of a function in FROM also names its column.
     fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
-        if let TableFactor::Table { name, alias: Some(alias), args: Some(_), .. } = factor {
-            if last_part(name) == "string_to_array" {
-                *name = Ident::new("server_string_to_array").into();
-            }
-            if alias.columns.is_empty() {
-                alias
-                    .columns
-                    .push(TableAliasColumnDef { name: alias.name.clone(), data_type: None });
-            }
+        if let TableFactor::Table { alias: Some(alias), args: Some(_), .. } = factor
+            && alias.columns.is_empty()
+        {
+            alias.columns.push(TableAliasColumnDef { name: alias.name.clone(), data_type: None });
         }
         ControlFlow::Continue(())
     }
@@ -160,6 +151,11 @@ impl VisitorMut for Translator {
                 _ => call("current_setting", [string("session_authorization")]),
             };
         }
+        if let Expr::Function(function) = &*expr
+            && let Some(translated) = format::translate_call(function)
+        {
+            *expr = translated;
+        }
         match expr {
             Expr::Collate { expr: inner, .. } => *expr = inner.as_ref().clone(),
             Expr::Function(call) if schema_of(&call.name).is_some() => {
@@ -167,23 +163,6 @@ impl VisitorMut for Translator {
             }
             Expr::CompoundIdentifier(parts) if parts.len() == 3 => drop(parts.remove(0)),
             Expr::Cast { data_type, .. } => translate_type(data_type),
-            // The subscripts of an `int2vector` start at 0.
-            Expr::CompoundFieldAccess { root, access_chain } => {
-                if let [before @ .., AccessExpr::Subscript(Subscript::Index { index })] =
-                    &mut access_chain[..]
-                {
-                    let column = match before.last() {
-                        Some(AccessExpr::Dot(name)) => column_name(name),
-                        _ => column_name(root),
-                    };
-                    if column == "indkey" {
-                        *index = call("server_successor", [index.clone()]);
-                    } else if column.ends_with("indoption") {
-                        // Every column of a key is ascending.
-                        *expr = Expr::value(Value::Number("0".to_string(), false));
-                    }
-                }
-            }
             Expr::BinaryOp { op: op @ BinaryOperator::PGCustomBinaryOperator(_), .. } => {
                 let name = op.to_string();
                 let symbol = name.trim_end_matches(')').rsplit(['.', '(']).next();
@@ -215,6 +194,7 @@ impl VisitorMut for Translator {
             }
             _ => {}
         }
+        vectors::translate_expr(expr);
         empty_tables::simplify_expr(expr);
         ControlFlow::Continue(())
     }

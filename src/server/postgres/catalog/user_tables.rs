@@ -48,11 +48,22 @@ pub(super) fn relations(Objects { relations, keys, .. }: &Objects) -> Result<Rec
     ])?)
 }
 
-pub(super) fn columns(Objects { relations, .. }: &Objects) -> Result<RecordBatch> {
+/// The columns of tables and views, and those of the indexes of keys.
+pub(super) fn columns(objects: &Objects) -> Result<RecordBatch> {
     let mut rows = Vec::new();
-    for (oid, relation) in relations {
-        let fields = (1..=i16::MAX).zip(&relation.table.columns);
-        rows.extend(fields.map(|(number, field)| (*oid, number, field, Column::new(field, false))));
+    for (oid, relation) in &objects.relations {
+        for (number, field) in (1..=i16::MAX).zip(&relation.table.columns) {
+            rows.push((*oid, number, !field.is_nullable(), Column::new(field, false)));
+        }
+    }
+    for (oid, key) in &objects.keys {
+        let table = objects.find(&key.schema, &key.table);
+        let Some(relation) = table.and_then(|it| objects.relations.get(&it)) else { continue };
+        for (number, name) in (1..=i16::MAX).zip(&key.columns) {
+            if let Some(field) = relation.table.columns.iter().find(|field| field.name() == name) {
+                rows.push((*oid, number, false, Column::new(field, false)));
+            }
+        }
     }
     let described = || rows.iter().map(|(.., column)| column);
     let columns: [(&str, ArrayRef); 7] = [
@@ -69,7 +80,7 @@ pub(super) fn columns(Objects { relations, .. }: &Objects) -> Result<RecordBatch
             "is_not_null",
             Arc::new(
                 rows.iter()
-                    .map(|(_, _, field, _)| Some(!field.is_nullable()))
+                    .map(|(_, _, is_not_null, _)| Some(*is_not_null))
                     .collect::<BooleanArray>(),
             ),
         ),

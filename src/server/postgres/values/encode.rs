@@ -9,7 +9,7 @@ use swath_engine::binding::Zone;
 use super::numeric;
 use super::reader::Value;
 use super::temporal::{self, EPOCH_DAYS, EPOCH_MICROS};
-use super::types::{Column, element_of};
+use super::types::{Column, element_of, element_of_vector};
 use crate::error::{ClientError, Result, sqlstate};
 
 const NANOSECONDS: &str = "has nanoseconds, which the PostgreSQL protocol cannot send; \
@@ -74,6 +74,12 @@ impl Encoder {
         let written = match value {
             Value::Bytes(bytes) if column.wire_type == Type::CHAR => put(bytes, output),
             Value::Integer(number) if !fits(number, &column.wire_type) => Err(out_of_range(number)),
+            Value::List(items, rows) if element_of_vector(&column.wire_type).is_some() => {
+                rows.enumerate().try_for_each(|(idx, row)| {
+                    output.put_bytes(b' ', usize::from(idx > 0));
+                    self.write_text(items.value(row), output)
+                })
+            }
             _ => self.write_text(value, output),
         };
         self.attribute(written, column)
@@ -253,7 +259,9 @@ impl Encoder {
                 output.put_i32(months);
             }
             (Value::List(items, mut rows), _) => {
-                let element = element_of(wire_type).unwrap_or(Type::TEXT);
+                let vector_element = element_of_vector(wire_type);
+                let first_index = u32::from(vector_element.is_none());
+                let element = element_of(wire_type).or(vector_element).unwrap_or(Type::TEXT);
                 let has_nulls = rows.clone().any(|row| matches!(items.value(row), Value::Null));
                 // The number of dimensions, then the length and the first index of each.
                 let header = [
@@ -261,7 +269,7 @@ impl Encoder {
                     has_nulls.into(),
                     element.oid(),
                     rows.len() as u32,
-                    1,
+                    first_index,
                 ];
                 let len = if rows.is_empty() { 3 } else { 5 };
                 header[..len].iter().for_each(|number| output.put_u32(*number));

@@ -84,6 +84,23 @@ pub(super) fn element_of(array: &Type) -> Option<Type> {
     TYPES.into_iter().find(|(_, known, ..)| known == array).map(|(element, ..)| element)
 }
 
+/// The type that `pg_index` has in place of this array type.
+pub(crate) fn vector_for(array: &Type) -> Option<Type> {
+    match *array {
+        Type::INT2_ARRAY => Some(Type::INT2_VECTOR),
+        Type::OID_ARRAY => Some(Type::OID_VECTOR),
+        _ => None,
+    }
+}
+
+pub(super) fn element_of_vector(vector: &Type) -> Option<Type> {
+    match *vector {
+        Type::INT2_VECTOR => Some(Type::INT2),
+        Type::OID_VECTOR => Some(Type::OID),
+        _ => None,
+    }
+}
+
 /// The name of a type in SQL, as `format_type` gives it.
 pub(crate) fn sql_name(known: &Type, modifier: i32) -> String {
     if let Some(element) = element_of(known) {
