@@ -10,6 +10,7 @@ mod delta_maintenance;
 mod delta_read;
 mod delta_writes;
 mod file_transactions;
+mod import_database;
 mod isolation;
 mod table_kinds;
 pub(crate) mod transactions;

@@ -6,6 +6,7 @@
 //! `store` has the files and the commit protocol.
 
 use std::collections::BTreeSet;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,9 +21,11 @@ use swath_common::error::{Error, Result};
 use swath_common::notes::NoteKind;
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::{Dataset, LayoutCache};
+use swath_formats::database_error;
 use swath_sql::macros::Macros;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_storage::catalog::{self as disk, Change, Files, Kind};
+use swath_storage::sandbox::Sandbox;
 
 use super::ddl::needs_version_2;
 use super::definitions::{Definitions, Object};
@@ -50,6 +53,7 @@ pub(crate) struct Catalog {
 
 impl Catalog {
     pub(crate) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
+        check_not_database(directory, &Sandbox::default())?;
         let catalog = Catalog::new(Store::Directory(disk::Store::open(directory, is_confined)?));
         catalog.read_latest()?;
         Ok(catalog)
@@ -326,6 +330,18 @@ fn read_and_recover(catalog: &SessionCatalog, executor: &mut Executor) -> Result
         && snapshot.catalog.store.recover_with(&executor.storage.objects)?
     {
         renew_lease(catalog, executor)?;
+    }
+    Ok(())
+}
+
+/// Fails if the database file of another program is given in place of a directory.
+pub(crate) fn check_not_database(path: &Path, sandbox: &Sandbox) -> Result<()> {
+    let mut head = [0; 16];
+    let is_read = sandbox.allows(path)
+        && path.is_file()
+        && sandbox.open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok();
+    if is_read && let Some(error) = database_error(&head, &path.display().to_string()) {
+        return Err(error);
     }
     Ok(())
 }

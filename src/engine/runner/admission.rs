@@ -46,7 +46,7 @@ impl Drop for StopOnDrop<'_> {
         // The caller cannot know whether the statement has taken effect.
         let session = &self.runner.session;
         let is_same = session.runtime.order.lock().transaction_id == self.transaction_id;
-        if is_same && matches!(self.role, Role::Write | Role::Commit) {
+        if is_same && matches!(self.role, Role::Write | Role::Import | Role::Commit) {
             session.catalog.record_failed_write();
         }
     }
@@ -68,6 +68,7 @@ impl Runner {
             SqlStatement::Transaction(Commit) => Role::Commit,
             SqlStatement::Transaction(Rollback | RollbackTo(_)) => Role::Rollback,
             SqlStatement::Transaction(_) => Role::Savepoint,
+            SqlStatement::ImportDatabase(_) => Role::Import,
             parsed => match effect_of(&self.session.catalog, parsed) {
                 Effect::Temporary | Effect::Write => Role::Write,
                 Effect::Read | Effect::Setting => Role::Read,

@@ -158,7 +158,7 @@ impl Runner {
         // The future is large, and would be copied into each one that wraps it.
         let work = Box::pin(runner.run_in_turn((role, predecessors), attempts, bounds));
         let engine = Arc::clone(runtime.engine());
-        let written = (role == Role::Write).then(|| Arc::downgrade(catalog));
+        let written = matches!(role, Role::Write | Role::Import).then(|| Arc::downgrade(catalog));
         // The statement may not notice a cancellation for a while; its caller does not wait for
         // that.
         let work = async move {

@@ -16,6 +16,8 @@ use super::cancel::Stop;
 pub(crate) enum Role {
     Read,
     Write,
+    /// A write that may begin and end a transaction, so all later statements wait for it.
+    Import,
     Begin,
     /// Also RELEASE and SET TRANSACTION.
     Savepoint,
@@ -63,7 +65,7 @@ impl StatementOrder {
                 earlier.stop.request(transaction_ended());
             }
             let waits = match (earlier.role, role) {
-                (Role::Rollback, _) => true,
+                (Role::Import | Role::Rollback, _) => true,
                 (_, Role::Read) | (Role::Write, Role::Write) => earlier.stop.is_requested(),
                 _ => true,
             };

@@ -14,6 +14,7 @@ pub(super) mod effect;
 mod explain;
 mod find_table;
 mod identity;
+mod import;
 mod inherited_record;
 mod isolation;
 mod key_conflicts;
@@ -71,6 +72,11 @@ pub(super) async fn dispatch(
     }
     if let SqlStatement::Transaction(control) = &statement.parsed {
         return Box::pin(transaction::run_control(planner, control)).await;
+    }
+    // Each of its nested statements takes its own locks, and is isolated by itself.
+    if let SqlStatement::ImportDatabase(directory) = &statement.parsed {
+        Access::resolve(planner, &mut statement.parsed.clone())?;
+        return Box::pin(import::import_database(planner, directory)).await;
     }
     enter_catalog(planner.catalog, &mut planner.executor)?;
     let mut statement = Box::new(statement.clone());
@@ -183,9 +189,9 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         SqlStatement::Maintenance(maintenance) => {
             Box::pin(maintain::plan_maintenance(planner, maintenance, request)).await
         }
-        SqlStatement::Declared(_) | SqlStatement::Transaction(_) => {
-            Err(Error::internal("the statement has no handler"))
-        }
+        SqlStatement::Declared(_)
+        | SqlStatement::ImportDatabase(_)
+        | SqlStatement::Transaction(_) => Err(Error::internal("the statement has no handler")),
         SqlStatement::NoEffect(note) => {
             planner.executor.notes.add(NoteKind::NoEffect, note.clone());
             Ok(Planned::done())

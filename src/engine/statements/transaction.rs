@@ -28,9 +28,7 @@ pub(super) async fn run_control(
         &TransactionControl::Begin { is_read_only, level } => {
             let level = level.unwrap_or_else(|| *catalog.default_level.lock());
             let is_read_only = is_read_only && !runtime.is_read_only();
-            let files = Arc::default();
-            catalog.begin(Modes { level, is_read_only }, Arc::clone(&files)).await?;
-            *runtime.transaction.lock() = Some(files);
+            begin(planner, Modes { level, is_read_only }).await?;
             if is_read_only {
                 runtime.set_read_only(true);
             }
@@ -54,6 +52,13 @@ pub(super) async fn run_control(
         TransactionControl::RollbackTo(name) => catalog.roll_back_to(name).await?,
     }
     Ok(Planned::done())
+}
+
+pub(super) async fn begin(planner: &Planner<'_>, modes: Modes) -> Result<()> {
+    let files = Arc::default();
+    planner.catalog.begin(modes, Arc::clone(&files)).await?;
+    *planner.executor.runtime.transaction.lock() = Some(files);
+    Ok(())
 }
 
 /// Checks that a statement may start. Returns whether its failure would fail a transaction.

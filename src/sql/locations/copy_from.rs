@@ -44,6 +44,16 @@ pub(crate) fn as_insert(
     for (name, value) in options {
         args.push(read_option(name, value)?);
     }
+    Ok(insert_from_file(table, columns, (format, function), args))
+}
+
+/// The INSERT of all rows that a table function returns for these arguments.
+pub(super) fn insert_from_file(
+    table: ObjectName,
+    columns: Vec<Ident>,
+    (format, function): (InputFormat, &str),
+    args: Vec<FunctionArg>,
+) -> Change {
     let file = build::table(build::object_name(function), Some(args), None);
     let names = InsertColumns::Listed(columns.iter().map(normalize).collect());
     let (columns, query) = match (format == InputFormat::Json, columns.is_empty()) {
@@ -56,11 +66,14 @@ pub(crate) fn as_insert(
     };
     let insert =
         Insert { columns, source: Some(Box::new(query)), on_conflict: None, is_copy: true };
-    Ok(Change::new(table, ChangeKind::Insert(insert)))
+    Change::new(table, ChangeKind::Insert(insert))
 }
 
 /// The format and the table function for a FORMAT option, or else for the extension of a location.
-fn reader_for(format: Option<&str>, location: &str) -> Result<(InputFormat, &'static str)> {
+pub(super) fn reader_for(
+    format: Option<&str>,
+    location: &str,
+) -> Result<(InputFormat, &'static str)> {
     let find = |extension: &str| {
         let found = FORMATS.iter().find(|(.., reader)| reader.extensions().contains(&extension));
         found.map(|(format, function, _)| (*format, *function))
@@ -82,7 +95,7 @@ fn reader_for(format: Option<&str>, location: &str) -> Result<(InputFormat, &'st
 }
 
 /// An option as a named argument. COPY also takes words and numbers for booleans.
-fn read_option(name: String, value: CopyValue) -> Result<FunctionArg> {
+pub(super) fn read_option(name: String, value: CopyValue) -> Result<FunctionArg> {
     let is_flag = OptionDoc::find(&name)?.value == "BOOL";
     let value = match (value.text().to_lowercase().as_str(), value) {
         ("true" | "on" | "1", _) if is_flag => build::boolean(true),
@@ -91,8 +104,13 @@ fn read_option(name: String, value: CopyValue) -> Result<FunctionArg> {
         (_, CopyValue::Number(digits)) => build::number(digits),
         (_, CopyValue::Text(text)) => build::text(text),
     };
-    let (name, arg) = (Ident::new(name), FunctionArgExpr::Expr(value));
-    Ok(FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow })
+    Ok(named_argument(&name, value))
+}
+
+/// `name => value`
+pub(super) fn named_argument(name: &str, value: Expr) -> FunctionArg {
+    let arg = FunctionArgExpr::Expr(value);
+    FunctionArg::Named { name: Ident::new(name), arg, operator: FunctionArgOperator::RightArrow }
 }
 
 /// The columns of the table that the fields of the file are assigned to, in order.

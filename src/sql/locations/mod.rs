@@ -5,6 +5,7 @@ pub mod compared;
 pub mod copy_from;
 pub mod external_table;
 pub mod fields;
+pub mod import;
 pub mod relative;
 pub mod scan_hints;
 pub mod sources;

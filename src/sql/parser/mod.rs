@@ -48,6 +48,7 @@ pub fn parse(sql: &str) -> Result<Vec<Statement>> {
         lexer::tokenize(sql).map_err(|error| translate(ParserError::from(error).into()))?;
     check_chains(&tokens)?;
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
+    let has_lambdas = tokens.iter().any(|found| cursor::is_word(&found.token, "lambda"));
     if has_arrows {
         super::desugar::json_operators::mark_operators(&mut tokens);
     }
@@ -63,6 +64,9 @@ pub fn parse(sql: &str) -> Result<Vec<Statement>> {
     }
     let mut all = all.map_err(translate)?;
     all.iter_mut().for_each(|statement| finish(statement, has_arrows));
+    if has_lambdas {
+        with_stack(|| all.iter_mut().for_each(unparenthesize_lambdas));
+    }
     Ok(all)
 }
 
@@ -86,6 +90,18 @@ fn finish(statement: &mut Statement, has_arrows: bool) {
         if has_arrows {
             super::desugar::json_operators::unmark_operators(statement);
         }
+    });
+}
+
+/// DuckDB prints a lambda in parentheses: `list_transform(l, (lambda x: (x + 1)))`.
+fn unparenthesize_lambdas(statement: &mut Statement) {
+    let _ = visit_expressions_mut(statement, |expr| {
+        if let Expr::Nested(inner) = expr
+            && matches!(**inner, Expr::Lambda(_))
+        {
+            *expr = std::mem::replace(inner.as_mut(), build::boolean(false));
+        }
+        ControlFlow::<()>::Continue(())
     });
 }
 

@@ -57,6 +57,8 @@ pub enum Statement {
     Change(Box<Change>),
     CopyTo(Box<CopyTo>),
     CopyInto(Box<CopyInto>),
+    /// With the directory of the export.
+    ImportDatabase(String),
     CreateTable(Box<CreateTable>),
     CreateExternalTable(Box<ExternalTable>),
     CreateView(Box<CreateView>),

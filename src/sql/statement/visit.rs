@@ -138,6 +138,7 @@ traverse! { visitor;
             Statement::CreateExternalTable(_)
             | Statement::CreateSequence(_)
             | Statement::CreateSchema { name: _, if_not_exists: _ }
+            | Statement::ImportDatabase(_)
             | Statement::Secret(_)
             | Statement::Set(_, _)
             | Statement::ResetVariable(_)

@@ -15,6 +15,7 @@ use super::{Checked, position, refuse};
 use crate::ast::build;
 use crate::binder::identifiers::name_parts;
 use crate::locations::copy_from;
+use crate::locations::import::ExportedCopy;
 use crate::locations::sources::takes_locations;
 use crate::parser::cursor::{Cursor, Parse};
 use crate::statement::Statement;
@@ -144,6 +145,21 @@ fn parse_from(
     }
     parse_bare_options(parser, &mut options)?;
     Ok(Statement::Change(Box::new(copy_from::as_insert(table, columns, location, options.values)?)))
+}
+
+/// `COPY table [(columns)] FROM 'file' (options)`, as DuckDB's EXPORT DATABASE writes it.
+pub(crate) fn parse_exported_copy(parser: &mut Parser<'_>) -> Parse<ExportedCopy> {
+    parser.expect_keyword(Keyword::COPY)?;
+    let table = parser.parse_object_name(true)?;
+    let columns = parser.parse_parenthesized_column_list(IsOptional::Optional, false)?;
+    parser.expect_keyword(Keyword::FROM)?;
+    let location = parse_word(parser)?;
+    let mut options = WrittenOptions::default();
+    parse_options(parser, &mut options)?;
+    if !parser.is_at_end() {
+        return parser.fail("end of statement");
+    }
+    Ok(ExportedCopy { table, columns, location, options: options.values })
 }
 
 /// The older options of PostgreSQL, without parentheses: `DELIMITER ';' CSV HEADER`.

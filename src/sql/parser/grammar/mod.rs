@@ -36,6 +36,7 @@ mod window;
 
 use std::cell::Cell;
 
+pub(crate) use copy::parse_exported_copy;
 pub use create::split_overloads;
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};

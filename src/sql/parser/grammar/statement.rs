@@ -57,6 +57,10 @@ pub(in crate::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Checked<St
         _ if parser.consume_word("summarize") => {
             Some(Statement::Summarize(query::parse_query_or_tables(parser)?))
         }
+        _ if parser.is_ahead(1, Keyword::DATABASE) && parser.consume_word("import") => {
+            parser.expect_keyword_is(Keyword::DATABASE)?;
+            Some(Statement::ImportDatabase(parser.parse_literal_string()?))
+        }
         _ if parser.consume_word("refresh") => {
             parser.expect_keywords(&[Keyword::MATERIALIZED, Keyword::VIEW])?;
             // No refresh blocks readers.
