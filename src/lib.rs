@@ -22,6 +22,7 @@
 //! |---|---|--:|
 //! | `cloud` | Object stores and HTTP | 71 |
 //! | `cluster` | The cluster client, scheduler and executor | 74 |
+//! | `databases` | Reading PostgreSQL and SQLite; implies `cloud` | NN |
 //! | `delta` | Delta Lake tables; implies `cloud` | 90 |
 //! | `excel` | Reading and writing Excel workbooks | 13 |
 //! | `iceberg` | Reading Iceberg tables and REST catalogs; implies `cloud` | 95 |

@@ -265,7 +265,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 59] = [
+pub const OPTIONS: [OptionDoc; 60] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(

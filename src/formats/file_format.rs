@@ -10,7 +10,8 @@ use swath_common::error::Result;
 
 use super::compression::Compression;
 use super::csv::zone_map::ZoneMapBuilder;
-use super::csv::{Depth, Split, Splits};
+use super::csv::split::Splits;
+use super::csv::{Depth, Split};
 use super::source_file::SourceFile;
 use super::{FileLayout, FormatOptions, ReadRequest, Rows};
 

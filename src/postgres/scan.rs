@@ -71,7 +71,7 @@ impl DisplayAs for PostgresScanExec {
         let Scan { snapshot, shown, queries, columns, filters, limit, .. } = self.scan.as_ref();
         let server = &snapshot.connection.server;
         let tasks = swath_common::units::format_counted(queries.len() as u64, "task");
-        write!(f, "{}: {shown} of {server} in {tasks}", self.name())?;
+        write!(f, "Scan postgres {shown} of {server} in {tasks}")?;
         if !columns.is_empty() {
             let names = Vec::from_iter(columns.iter().map(|column| column.name.as_str()));
             write!(f, "; columns {}", names.join(", "))?;

@@ -58,19 +58,17 @@ fn swath_settings_are_listed_first() {
 #[test]
 fn database_files_are_recognized() {
     let dir = tempfile::tempdir().expect("dir");
-    let heads: [(&[u8], &str); 2] = [
-        (b"checksumDUCK\x40\0\0\0\0\0\0\0", "EXPORT DATABASE"),
-        (b"SQLite format 3\0\x10\0", "sqlite3 "),
-    ];
-    for (head, hint) in heads {
-        let path = dir.path().join("sales.db").display().to_string();
-        std::fs::write(&path, head).expect("written");
-        // A path that is passed as the SQL argument gives the exit code of invalid SQL.
-        for (run, code) in
-            [(swath(&[&path]), 1), (swath(&[&path, ROW]), 1), (swath(&["head", &path]), 3)]
-        {
-            assert!(run.code == code && run.stderr.contains(hint), "{}", run.stderr);
-        }
+    let path = dir.path().join("sales.db").display().to_string();
+    std::fs::write(&path, b"checksumDUCK\x40\0\0\0\0\0\0\0").expect("written");
+    // A path that is passed as the SQL argument gives the exit code of invalid SQL.
+    for (run, code) in [
+        (swath(&[&path]), 1),
+        (swath(&[&path, ROW]), 1),
+        (swath(&["head", &path]), 3),
+        (swath(&[&format!("ATTACH '{path}'")]), 3),
+        (swath(&["--catalog", &path, ROW]), 2),
+    ] {
+        assert!(run.code == code && run.stderr.contains("EXPORT DATABASE"), "{}", run.stderr);
     }
 }
 

@@ -249,6 +249,35 @@ fn few_keys_filter_the_other_input_before_its_shuffle() {
 }
 
 #[test]
+fn few_keys_filter_the_input_of_an_aggregate_that_groups_by_them() {
+    let fixture = Fixture::new();
+    let copy = "COPY (SELECT nullif(i * 700, 1400) AS k, i % 5 AS p FROM range(60) t(i)) TO 'DIR/c.parquet'";
+    fixture.local.query(&fixture.in_dir(copy)).expect("written");
+    // Only the added join is a right semi join.
+    let is_filtered_early = |sql: &str| {
+        let stages = fixture.explain("STAGES", sql);
+        let has_both = |stage: &str| stage.contains("(RightSemi)") && stage.contains("max(");
+        stages.split("Stage ").any(|stage| has_both(stage) && stage.contains("columns k, g"))
+    };
+    for (grouped, is_expected) in [
+        ("SELECT k, max(g) AS n FROM 'DIR/a' GROUP BY k", true),
+        ("SELECT k, max(k) AS n FROM 'DIR/a' GROUP BY k, g HAVING count(*) = 1", true),
+        ("SELECT max(k) AS k, g AS n FROM 'DIR/a' GROUP BY g", false),
+        ("SELECT k + 0.5 AS k, max(g) AS n FROM 'DIR/a' GROUP BY 1", false),
+        ("SELECT k, max(g) AS n FROM 'DIR/a' GROUP BY k ORDER BY k DESC LIMIT 20000", false),
+        ("SELECT k, sum(max(g)) OVER (ORDER BY k) AS n FROM 'DIR/a' GROUP BY k", false),
+    ] {
+        for kind in ["INNER", "LEFT", "FULL"] {
+            let sql = format!(
+                "SELECT count(*), sum(c.p + n) FROM 'DIR/c.parquet' c {kind} JOIN ({grouped}) a ON c.k = a.k"
+            );
+            assert_eq!(is_filtered_early(&sql), is_expected && kind != "FULL", "{sql}");
+            fixture.check(&sql);
+        }
+    }
+}
+
+#[test]
 fn a_quoted_field_may_span_the_splits_of_several_tasks() {
     let fixture = Fixture::new();
     let lines = |count: usize| format!("1,{}\n", "a".repeat(97)).repeat(count);

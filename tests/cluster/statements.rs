@@ -68,30 +68,21 @@ fn exchanges_and_repartitioned_joins_give_the_local_result() {
     }
 }
 
-#[test]
-#[ignore = "slow: fuzz/all runs it"]
-fn no_statement_of_the_sql_files_runs_locally() {
-    let mut local: Vec<String> = Vec::new();
-    let mut remote = 0;
-    for file in crate::slt::files(std::path::Path::new("testdata/slt")) {
-        let engine = engine();
-        let session = engine.session();
-        let text = std::fs::read_to_string(&file).expect("a file");
-        for block in text.split("\n\n") {
-            let Some((head, sql)) = block.trim_start().split_once('\n') else { continue };
-            if !(head.starts_with("query") || head.starts_with("statement ok")) {
-                continue;
-            }
-            let sql = sql.split("\n----").next().expect("a statement");
-            let Ok(answer) = session.query(sql) else { continue };
-            match answer.notes().iter().find(|note| note.kind == NoteKind::RanHere) {
-                Some(note) => local.push(format!("{note}: {sql}")),
-                None => remote += 1,
-            }
-        }
-    }
-    assert!(local.is_empty(), "{remote} ran there, but here:\n{}", local.join("\n"));
-    assert!(remote > 150, "the test looks at {remote} statements");
+/// Why a statement ran on the client, unless the reference lists that reason.
+pub(crate) fn find_unlisted_fallback(answer: &swath::Answer) -> Option<String> {
+    // A part of the note, and the words of the reference.
+    const LISTED: [(&str, &str); 5] = [
+        ("Recursive", "recursion"),
+        ("in-memory table", "in-memory tables"),
+        ("is only registered locally", "registered functions"),
+        ("max_rejects", "`max_rejects`"),
+        ("reads metadata that a plan does not send", "`arrow_metadata`"),
+    ];
+    let reference = include_str!("../../docs/reference/cluster.md");
+    let note = answer.notes().iter().find(|note| note.kind == NoteKind::RanHere)?;
+    let is_listed =
+        LISTED.iter().any(|(part, words)| note.message.contains(part) && reference.contains(words));
+    (!is_listed).then(|| note.message.clone())
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Reading each file format, and inferring types.
 
 pub(crate) mod archives;
+mod avro;
 mod column_use;
 mod composed_reports;
 mod csv_rows;
@@ -17,5 +18,6 @@ mod parquet_types;
 mod parquet_writers;
 mod reader_hints;
 mod spreadsheets;
+mod sqlite;
 mod text_fields;
 mod value_and_text;

@@ -92,6 +92,9 @@ impl DB for Database {
         };
         let as_here = |text: String| if from_a_store { text.replace(THERE, "") } else { text };
         let answer = answer.map_err(|error| Failed(as_here(error.to_string())))?;
+        if let Some(reason) = crate::cluster::statements::find_unlisted_fallback(&answer) {
+            return Err(Failed(reason));
+        }
         if answer.kind() == swath::AnswerKind::Done {
             return Ok(DBOutput::StatementComplete(0));
         }

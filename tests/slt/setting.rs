@@ -1,7 +1,7 @@
 //! The settings under which the SQL tests must give the same results, and the files of each.
 //!
 //! Every file runs with the defaults, and under one more setting. A hash of its path chooses that,
-//! so a new file does not move the others.
+//! so a new file does not move the others. Those that read files also run on a cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -65,15 +65,20 @@ impl Setting {
                 files.retain(|file| self.affects(file));
             }
             Err(_) if !REPETITIONS.contains(&self) => {}
-            Err(_) => files.retain(|file| self == assigned(file)),
+            Err(_) => files.retain(|file| {
+                self == assigned(file) || self == Setting::Cluster && reads_files(file)
+            }),
         }
         files
     }
 
     fn affects(self, file: &Path) -> bool {
-        self != Setting::Store
-            || std::fs::read_to_string(file).expect("a file").contains("'testdata/")
+        self != Setting::Store || reads_files(file)
     }
+}
+
+fn reads_files(file: &Path) -> bool {
+    std::fs::read_to_string(file).expect("a file").contains("'testdata/")
 }
 
 fn all_files() -> Vec<PathBuf> {

@@ -40,7 +40,7 @@ pub use self::complete::{KEYWORDS, completions};
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::EditorHelper;
-pub(crate) use self::overview::{OpenedTable, Part, to_identifier};
+pub(crate) use self::overview::{OpenedTable, Part, PartKind, to_identifier};
 pub(crate) use self::result_file::ResultFile;
 use crate::console::{
     Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, RunSummary, Screen,

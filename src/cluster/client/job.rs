@@ -102,7 +102,15 @@ impl JobClient {
         let merge = plan.downcast_ref::<SortPreservingMergeExec>().filter(|_| for_client);
         let remote_plan = merge.map_or(plan, SortPreservingMergeExec::input);
         let job = self.cluster.submit(remote_plan, settings.to_vec()).await?;
-        let mut output = job.finish(&self.notes, &self.progress).await?;
+        let id = job.id.clone();
+        let finished = job.finish(&self.notes, &self.progress).await;
+        if let Err(error) = &finished
+            && error.is_transient()
+        {
+            let request = ActionRequest::LogRestart { job: id, cause: error.message().to_string() };
+            let _ = self.cluster.ask_scheduler(request).await;
+        }
+        let mut output = finished?;
         if let Some(merge) = merge {
             let sorted = output.measured.last().map_or(0, |stage| stage.row_count);
             let row_count = merge.fetch().map_or(sorted, |limit| sorted.min(limit as u64));

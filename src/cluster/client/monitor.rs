@@ -177,7 +177,9 @@ impl StallDetector {
             cluster.ask_executors(&members, &ActionRequest::Activity(Some(job.to_string()))).await;
         let total_activity = cluster.ask_executors(&members, &ActionRequest::Activity(None)).await;
         let is_queued = !total_activity.is_empty() && total_activity.iter().all(has_tasks);
-        let is_busy = is_queued || job_activity.iter().any(has_tasks);
+        // The scheduler will give the tasks of a silent executor to others.
+        let has_silent = job_activity.len() < members.len();
+        let is_busy = has_silent || is_queued || job_activity.iter().any(has_tasks);
         let was_idle = std::mem::replace(&mut self.was_idle, !is_busy);
         if !members.is_empty() {
             self.executors_seen_at = Instant::now();

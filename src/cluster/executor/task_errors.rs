@@ -15,6 +15,9 @@ pub(crate) enum Stop {
     Statement(Error),
     /// It may succeed on another executor.
     Machine(Error),
+    /// A shuffle fetch broke off, and Ballista does not say from which executor. If that is lost,
+    /// the next attempt cannot connect to it.
+    BrokenFetch(String),
 }
 
 impl Stop {
@@ -24,17 +27,22 @@ impl Stop {
             Stop::Canceled => DataFusionError::External(Box::new(BallistaError::Cancelled)),
             Stop::Statement(error) => DataFusionError::Execution(error.to_token()),
             Stop::Machine(error) => std::io::Error::other(error.to_token()).into(),
+            Stop::BrokenFetch(cause) => std::io::Error::other(cause).into(),
         }
     }
 }
 
-/// Returns `None` for a failure to read a shuffle, which must reach Ballista unchanged.
+/// Returns `None` for a failed fetch that names its executor, which must reach Ballista unchanged.
 pub(crate) fn classify(error: &DataFusionError, executor: &str) -> Option<Stop> {
     let error = root_cause(error);
     let cause = match statement_error(error) {
         Some(cause) if cause.code() != ErrorCode::DiskFull => return Some(Stop::Statement(cause)),
         Some(_) => return Some(Stop::Machine(disk_full(executor))),
-        None => local_io_error(error)?,
+        None if names_executor(error) => return None,
+        None => match local_io_error(error) {
+            Some(cause) => cause,
+            None => return Some(Stop::BrokenFetch(error.to_string())),
+        },
     };
     use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
     Some(Stop::Machine(match cause.kind() {
@@ -43,6 +51,11 @@ pub(crate) fn classify(error: &DataFusionError, executor: &str) -> Option<Stop> 
             .with_code(ErrorCode::IoError)
             .hint("check its disk, or start it with another --work-dir"),
     }))
+}
+
+fn names_executor(error: &DataFusionError) -> bool {
+    let DataFusionError::External(inner) = error else { return false };
+    matches!(inner.downcast_ref(), Some(BallistaError::FetchFailed(..)))
 }
 
 fn disk_full(executor: &str) -> Error {

@@ -38,8 +38,8 @@ pub(crate) enum ActionRequest {
     Ended(String),
     /// The activity of an executor, for one job or for all: [`ActionResponse::Activity`].
     Activity(Option<String>),
-    /// Keeps the positions of the requests for the job queue, which any release may send.
-    Unused,
+    /// Has the scheduler log why a statement may start again: [`ActionResponse::Done`].
+    LogRestart { job: String, cause: String },
     /// Adds a job to the queue: [`ActionResponse::Submitted`].
     Submit(Submission),
     /// Lists the job queue: [`ActionResponse::Jobs`].

@@ -250,13 +250,9 @@ impl ActionHandler {
                 let graph = await_execution_graph(jobs, &job).await?;
                 let mut stages: Vec<_> = graph.stages().iter().collect();
                 stages.sort_by_key(|(id, _)| **id);
-                let fault = shuffle_audit::find_inconsistency(&graph);
-                if let Some(fault) = &fault {
-                    supervisor::log(&format!("job {job} must start again: {fault}"));
-                }
                 Ok(ActionResponse::Ended(JobSummary {
                     notes: stages.iter().flat_map(|(_, stage)| stage_notes(stage)).collect(),
-                    fault,
+                    fault: shuffle_audit::find_inconsistency(&graph),
                     result_files: stale_outputs::result_files(&graph),
                     stages: stages.iter().filter_map(|(_, stage)| stage_metrics(stage)).collect(),
                     has_retries: stages.last().is_none_or(|(_, stage)| has_retries(stage)),
@@ -267,7 +263,11 @@ impl ActionHandler {
                 let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, await_end(jobs, &job.into())).await;
                 Ok(ActionResponse::Done)
             }
-            ActionRequest::Unused => Err(Status::unimplemented("this request is not used")),
+            ActionRequest::LogRestart { job, cause } => {
+                let line = format!("job {job} must start again: {cause}");
+                supervisor::log(&line.replace(char::is_control, " "));
+                Ok(ActionResponse::Done)
+            }
             ActionRequest::Version => Ok(ActionResponse::Version(VERSION.to_string())),
             ActionRequest::Status => self.status().await.map(ActionResponse::Status),
             ActionRequest::Watch(watch) => {

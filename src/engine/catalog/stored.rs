@@ -53,7 +53,10 @@ pub(crate) struct Catalog {
 
 impl Catalog {
     pub(crate) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
-        check_not_database(directory, &Sandbox::default())?;
+        check_not_database(directory, &Sandbox::default()).map_err(|error| {
+            let usage = Error::usage(format!("{}: {}", directory.display(), error.message()));
+            error.hints().iter().fold(usage.with_code(error.code()), Error::hint)
+        })?;
         let catalog = Catalog::new(Store::Directory(disk::Store::open(directory, is_confined)?));
         catalog.read_latest()?;
         Ok(catalog)

@@ -7,7 +7,6 @@ use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::execution_plan::EmissionType;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use swath_formats::InputFormat;
 use swath_formats::file_source::FilePlan;
 
 /// What the operators above a scan do with its rows.

@@ -1,6 +1,6 @@
 //! Stores views and macros in a catalog, as SQL that a later process reads with the same meaning.
 
-use swath_common::error::Result;
+use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
 use swath_common::secrets::mask_connection_passwords;
 use swath_sql::ast::inspect::text_in;

@@ -20,7 +20,8 @@ use swath_common::logical_type::LogicalType;
 use self::blocks::{Blocks, Chunk, Codec, SYNC_LEN};
 use super::compression::Compression;
 use super::csv::dialect::Dialect;
-use super::csv::{Depth, Splits};
+use super::csv::Depth;
+use super::csv::split::Splits;
 use super::source_file::SourceFile;
 use super::typed_batches::{catch_panic, file_error, select_columns};
 use super::{

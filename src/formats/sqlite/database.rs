@@ -55,7 +55,7 @@ impl Database {
         };
         let connect = || {
             let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-            let connection = Connection::open_with_flags(path, flags)?;
+            let mut connection = Connection::open_with_flags(path, flags)?;
             connection.busy_timeout(BUSY_TIMEOUT)?;
             connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
             connection.progress_handler(STEPS_PER_CHECK, Some(|| check_interruption().is_err()))?;
@@ -73,7 +73,7 @@ impl Database {
         let sql = r"SELECT name FROM sqlite_schema
                     WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
                     ORDER BY name";
-        let list = || self.connection.prepare(sql)?.query_map([], |row| row.get(0))?.collect();
+        let list = || -> rusqlite::Result<_> { self.connection.prepare(sql)?.query_map([], |row| row.get(0))?.collect() };
         list().map_err(|error| self.error(&error))
     }
 

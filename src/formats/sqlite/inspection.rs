@@ -120,7 +120,7 @@ pub(super) fn inspect(
 fn sample(database: &Database, table: &str) -> rusqlite::Result<Vec<Column>> {
     let sql = format!("SELECT * FROM {} LIMIT {SAMPLE_ROWS}", quote_name(table));
     let mut statement = database.connection.prepare(&sql)?;
-    let mut columns = Vec::from_iter(statement.columns().iter().map(|column| Column {
+    let mut columns = Vec::from_iter(statement.columns().map(|column| Column {
         name: column.name().to_string(),
         declared: Declared::from_name(column.decl_type().unwrap_or_default()),
         evidence: Evidence::default(),

@@ -100,8 +100,8 @@ pub(super) const STATEMENTS: &[StatementHelp] = &[
         help: "Makes an earlier version the current one.",
         example: "RESTORE TABLE 'lake' TO VERSION AS OF 3", page: "reference/table-formats" },
     StatementHelp { names: "attach", syntax: "ATTACH 'target' AS name [(TYPE postgres | sqlite | iceberg, ...)]",
-        help: "Reads the tables of an Iceberg REST catalog.",
-        example: "ATTACH 'warehouse' AS lake (TYPE iceberg, ENDPOINT 'https://catalog.example/api')", page: "reference/table-formats" },
+        help: "Reads the tables of a PostgreSQL database, an SQLite file or an Iceberg REST catalog.",
+        example: "ATTACH 'postgresql://app@localhost/shop' AS shop", page: "reference/databases" },
 ];
 
 #[cfg(test)]

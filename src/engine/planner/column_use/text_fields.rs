@@ -14,7 +14,6 @@ use datafusion::logical_expr::LogicalPlan;
 use swath_common::values::rounding::{exceeds_double, may_round};
 use swath_dataset::Dataset;
 use swath_dataset::options::Counterpart;
-use swath_formats::InputFormat;
 use swath_formats::csv::reject::OnError;
 use swath_plan::field_text::find_blob_parts;
 

@@ -23,7 +23,7 @@ use crate::object_store::Objects;
 use crate::sandbox::Sandbox;
 
 /// A table in a catalog, which need not exist.
-pub type CatalogTable = AttachedTable<RestCatalog>;
+pub(crate) type CatalogTable = AttachedTable<RestCatalog>;
 
 impl CatalogTable {
     pub(super) fn url(&self) -> String {

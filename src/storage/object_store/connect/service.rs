@@ -14,7 +14,7 @@ use reqwest::redirect::Policy;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::units::format_bytes;
 
-use super::settings::{Settings, endpoint_url};
+use super::settings::endpoint_url;
 use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
 use super::{aws, invalid_setting, unusable_credentials};
 use crate::object_store::requests::Requests;

@@ -1,0 +1,131 @@
+//! Avro files, which the `apache-avro` crate writes.
+
+use std::path::Path;
+
+use apache_avro::types::Value;
+use apache_avro::{Codec, Schema, Writer};
+use swath::Engine;
+
+use crate::slt::rows;
+use crate::support::with_slashes;
+
+/// A file with a block for each 100 rows. `fields` is the JSON of the fields of its records.
+fn avro(fields: &str, codec: Codec, records: impl IntoIterator<Item = Vec<Value>>) -> Vec<u8> {
+    let schema = format!(r#"{{"type": "record", "name": "row", "fields": [{fields}]}}"#);
+    let schema = Schema::parse_str(&schema).expect("a schema");
+    let Schema::Record(record) = &schema else { panic!("no record") };
+    let mut writer = Writer::with_codec(&schema, Vec::new(), codec).expect("a writer");
+    for (count, values) in (1..).zip(records) {
+        let names = record.fields.iter().map(|field| field.name.clone());
+        writer.append_value(Value::Record(names.zip(values).collect())).expect("a record");
+        if count % 100 == 0 {
+            writer.flush().expect("a block");
+        }
+    }
+    writer.into_inner().expect("a file")
+}
+
+fn numbers(count: i64, text_len: usize, codec: Codec) -> Vec<u8> {
+    let fields = r#"{"name": "n", "type": "long"}, {"name": "s", "type": "string"}"#;
+    let text = |n: i64| Value::String(format!("{n:0text_len$}"));
+    avro(fields, codec, (0..count).map(|n| vec![Value::Long(n), text(n)]))
+}
+
+fn query(engine: &Engine, dir: &Path, sql: &str) -> Result<String, String> {
+    let answer = engine.query(&sql.replace("DIR", &with_slashes(dir))).map_err(|it| it.to_string())?;
+    Ok(Vec::from_iter(rows(&answer).iter().map(|row| row.join("|"))).join("\n"))
+}
+
+#[test]
+fn each_type_has_its_value() {
+    let uuid = "123e4567-e89b-12d3-a456-426614174000";
+    let union = |member, value| Value::Union(member, Box::new(value));
+    let cases = [
+        (r#""int""#, Value::Int(-1), "INTEGER|-1"),
+        (r#"["null", "double"]"#, union(0, Value::Null), "DOUBLE|NULL"),
+        (r#"["string", "null"]"#, union(0, Value::String("é".into())), "VARCHAR|é"),
+        (r#"{"type": "int", "logicalType": "date"}"#, Value::Date(1), "DATE|1970-01-02"),
+        (
+            r#"{"type": "string", "logicalType": "uuid"}"#,
+            Value::Uuid(uuid.parse().expect("a UUID")),
+            &format!("UUID|{uuid}"),
+        ),
+        (
+            r#"{"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}"#,
+            Value::Decimal([0xfe, 0x0c].into()),
+            "DECIMAL(9,2)|-5.00",
+        ),
+        (r#"{"type": "enum", "name": "e", "symbols": ["a", "b"]}"#, Value::Enum(1, "b".into()), "VARCHAR|b"),
+        (
+            r#"{"type": "array", "items": ["null", "long", "string"]}"#,
+            Value::Array(vec![union(1, Value::Long(7)), union(0, Value::Null)]),
+            "STRUCT(long BIGINT, string VARCHAR)[]|[{'long': 7, 'string': NULL}, NULL]",
+        ),
+    ];
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::open().expect("an engine");
+    for (number, (avro_type, value, expected)) in cases.into_iter().enumerate() {
+        let file = avro(&format!(r#"{{"name": "v", "type": {avro_type}}}"#), Codec::Null, [vec![value]]);
+        std::fs::write(dir.path().join(format!("{number}.avro")), file).expect("written");
+        let sql = format!("SELECT typeof(v), v::VARCHAR FROM 'DIR/{number}.avro'");
+        assert_eq!(query(&engine, dir.path(), &sql).as_deref(), Ok(expected));
+    }
+}
+
+#[test]
+fn the_splits_of_a_file_have_each_row_once() {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("a.avro"), numbers(60_000, 400, Codec::Null)).expect("written");
+    for threads in [1, 3, 7] {
+        let engine = Engine::builder().threads(threads).build().expect("an engine");
+        let sql = "SELECT count(DISTINCT n), count(*), sum(s::BIGINT) FROM 'DIR/a.avro'";
+        assert_eq!(query(&engine, dir.path(), sql).as_deref(), Ok("60000|60000|1799970000"));
+        let plan = query(&engine, dir.path(), &format!("EXPLAIN {sql}")).expect("a plan");
+        assert_eq!(plan.contains("a.avro in 1 task"), threads == 1, "{plan}");
+    }
+}
+
+#[test]
+fn partitions_with_different_schemas_are_one_table_and_load_once() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let write = |day: u8, file: Vec<u8>| {
+        let partition = dir.path().join(format!("events/day={day}"));
+        std::fs::create_dir_all(&partition).expect("created");
+        std::fs::write(partition.join("part.avro"), file).expect("written");
+    };
+    write(1, avro(r#"{"name": "n", "type": "int"}"#, Codec::Snappy, [vec![Value::Int(7)]]));
+    write(2, numbers(2, 1, Codec::Deflate(Default::default())));
+    write(3, numbers(0, 1, Codec::Zstandard(Default::default())));
+    let engine = Engine::open().expect("an engine");
+    let load = "COPY INTO 'DIR/lake' FROM 'DIR/events'";
+    for sql in ["FROM 'DIR/events'", &format!("{load}; {load}; FROM 'DIR/lake'")] {
+        let found = query(&engine, dir.path(), &format!("{sql} SELECT day, n, s ORDER BY ALL"));
+        assert_eq!(found.as_deref(), Ok("1|7|NULL\n2|0|0\n2|1|1"), "{sql}");
+    }
+}
+
+#[test]
+fn a_damaged_file_is_an_error_and_never_a_shorter_result() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::open().expect("an engine");
+    let whole = numbers(230, 1, Codec::Null);
+    let sync = &whole[whole.len() - 16..];
+    let ends = Vec::from_iter((16..=whole.len()).filter(|end| whole[..*end].ends_with(sync)));
+    // The format cannot show that a file was cut between two blocks.
+    let lengths = (1..whole.len()).step_by(37).chain(ends.iter().map(|end| end - 1));
+    let mut files = Vec::from_iter(lengths.filter(|it| !ends.contains(it)).map(|it| whole[..it].to_vec()));
+    // The marker before each block, its count, and its length.
+    for end in &ends[..ends.len() - 1] {
+        for (at, bit) in [(end - 1, 1), (*end, 1), (*end, 2), (*end, 8), (end + 2, 4)] {
+            let mut damaged = whole.clone();
+            damaged[at] ^= bit;
+            files.push(damaged);
+        }
+    }
+    for (number, file) in files.iter().enumerate() {
+        std::fs::write(dir.path().join(format!("{number}.avro")), file).expect("written");
+        let sql = format!("SELECT count(*) FROM 'DIR/{number}.avro'");
+        let error = query(&engine, dir.path(), &sql).expect_err(&sql);
+        assert!(error.contains(&format!("{number}.avro")), "{error}");
+    }
+}
