@@ -12,9 +12,9 @@ START_SECONDS_MAX = 30
 
 
 @contextlib.contextmanager
-def service(command: list[str], ready: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Runs a server. It has started once it prints `ready`."""
-    with tempfile.NamedTemporaryFile() as log:
+def service(command: list[str], ready: str, log_path: pathlib.Path | None = None) -> Iterator[subprocess.Popen[bytes]]:
+    """Runs a server. It has started once it prints `ready`. Its output is kept only in `log_path`."""
+    with log_path.open("wb") if log_path else tempfile.NamedTemporaryFile() as log:
         child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         try:
             deadline = time.monotonic() + START_SECONDS_MAX

@@ -1,5 +1,7 @@
 //! Statements on a Ballista cluster.
 
+#[cfg(target_os = "linux")]
+mod faults;
 mod functions;
 mod in_process;
 mod inspection;

@@ -191,12 +191,15 @@ pub(super) struct Part(pub(super) Child);
 
 impl Part {
     pub(super) fn start(args: &[&str]) -> (Part, String) {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_swath"))
-            .args(args)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("it starts");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+        command.args(args);
+        Part::spawn(command)
+    }
+
+    /// Waits until the process prints its address, and returns that too.
+    pub(super) fn spawn(mut command: Command) -> (Part, String) {
+        let mut child =
+            command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().expect("it starts");
         let mut line = String::new();
         BufReader::new(child.stdout.take().expect("a pipe")).read_line(&mut line).expect("a line");
         let address = line.split_whitespace().nth(1).unwrap_or_default();
@@ -504,108 +507,6 @@ fn connections_without_the_key_are_rejected() {
     assert_eq!(swath(&job), "n\n42\n");
     drop(executors);
     assert!(Engine::builder().cluster_key("README.md").is_err());
-}
-
-/// Separate hosts on one machine, simulated by network namespaces on one bridge.
-#[cfg(target_os = "linux")]
-struct Hosts(String);
-
-#[cfg(target_os = "linux")]
-impl Hosts {
-    /// Creates this many hosts, or returns `None` if the system does not allow it.
-    fn new(count: u8) -> Option<Self> {
-        let hosts = Hosts(format!("sw{}", std::process::id() % 100_000));
-        let name = &hosts.0;
-        hosts.run(&format!("ip link add {name}b type bridge && ip link set {name}b up"))?;
-        for number in 1..=count {
-            hosts.run(&format!(
-                "ip netns add {name}n{number} &&
-                 ip link add {name}v{number} type veth peer name eth0 netns {name}n{number} &&
-                 ip link set {name}v{number} master {name}b up &&
-                 ip -n {name}n{number} addr add 10.87.0.{number}/24 dev eth0 &&
-                 ip -n {name}n{number} link set eth0 up && ip -n {name}n{number} link set lo up"
-            ))?;
-        }
-        Some(hosts)
-    }
-
-    fn run(&self, script: &str) -> Option<()> {
-        let done = Command::new("sh").args(["-c", script]).stderr(Stdio::null()).status();
-        done.is_ok_and(|status| status.success()).then_some(())
-    }
-
-    fn command(&self, host: u8, args: &[&str]) -> Command {
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &format!("{}n{host}", self.0)]);
-        command.arg(env!("CARGO_BIN_EXE_swath")).args(args);
-        command
-    }
-
-    fn start(&self, host: u8, args: &[&str]) -> Part {
-        let mut command = self.command(host, args);
-        let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().expect("it starts");
-        let stdout = child.stdout.take().expect("a pipe");
-        BufReader::new(stdout).read_line(&mut String::new()).expect("a line");
-        Part(child)
-    }
-}
-
-#[cfg(target_os = "linux")]
-impl Drop for Hosts {
-    fn drop(&mut self) {
-        let name = &self.0;
-        self.run(&format!(
-            "for n in 1 2 3 4; do ip netns del {name}n$n; done; ip link del {name}b"
-        ));
-    }
-}
-
-/// The test is skipped if namespaces cannot be created.
-#[cfg(target_os = "linux")]
-#[test]
-#[ignore = "slow: fuzz/all runs it"]
-#[expect(clippy::print_stderr, reason = "says why the test is skipped")]
-fn the_result_is_correct_when_a_host_is_disconnected() {
-    let Some(hosts) = Hosts::new(4) else {
-        return eprintln!("skipped: cannot create network namespaces with `ip`");
-    };
-    let dir = tempfile::tempdir().expect("a folder");
-    let sql = many_rows(dir.path());
-    let expected = Engine::open().expect("an engine").query(&sql).expect("here");
-    let expected = crate::slt::rows(&expected);
-    // Traffic between hosts is encrypted.
-    let jobs_dir = tempfile::tempdir().expect("a folder");
-    let key = new_key(jobs_dir.path());
-    let _scheduler =
-        hosts.start(1, &["scheduler", "--listen", "10.87.0.1:50050", "--cluster-key", &key]);
-    let executors: Vec<Part> = (2..=4)
-        .map(|host| {
-            let own = format!("10.87.0.{host}");
-            let scheduler = "10.87.0.1:50050";
-            let args = ["executor", "--scheduler", scheduler, "--listen", &own, "--cores", "1"];
-            hosts.start(host, &[&args[..], &["--cluster-key", &key]].concat())
-        })
-        .collect();
-    std::thread::sleep(Duration::from_secs(3));
-    let run_query = |cut: Option<Duration>| {
-        let cluster = ["--cluster", "10.87.0.1:50050", "--cluster-key", &key];
-        let args = [&cluster[..], &["--format", "csv", &sql]].concat();
-        let child = hosts.command(1, &args).stdout(Stdio::piped()).spawn().expect("it starts");
-        if let Some(after) = cut {
-            std::thread::sleep(after);
-            hosts.run(&format!("ip link set {}v4 down", hosts.0)).expect("it is cut off");
-        }
-        let output = child.wait_with_output().expect("it ends");
-        assert!(output.status.success());
-        let text = String::from_utf8(output.stdout).expect("text");
-        let cells = |line: &str| line.split(',').map(str::to_string).collect::<Vec<_>>();
-        text.lines().skip(1).map(cells).collect::<Vec<_>>()
-    };
-    let start = Instant::now();
-    assert_eq!(run_query(None), expected);
-    assert_eq!(run_query(Some(start.elapsed().mul_f64(0.4))), expected);
-    drop(executors);
 }
 
 #[test]
