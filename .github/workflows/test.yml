@@ -22,7 +22,7 @@ jobs:
         include:
           - { group: lints, jobs: format python-lint clippy lean api-docs }
           - { group: tests, jobs: readme test sql-settings }
-          - { group: clients, jobs: differential type-pairs changes iceberg azurite server-clients python-package }
+          - { group: clients, jobs: differential type-pairs changes iceberg azurite postgres server-clients python-package }
     name: ${{ matrix.group }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
