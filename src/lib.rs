@@ -21,16 +21,16 @@
 //! | Feature | Provides | Crates that it adds |
 //! |---|---|--:|
 //! | `cloud` | Object stores and HTTP | 71 |
-//! | `cluster` | The cluster client, scheduler and executor | 74 |
-//! | `databases` | Reading PostgreSQL and SQLite; implies `cloud` | NN |
-//! | `delta` | Delta Lake tables; implies `cloud` | 90 |
+//! | `cluster` | The cluster client, scheduler and executor | 73 |
+//! | `databases` | Reading PostgreSQL and SQLite; implies `cloud` | 95 |
+//! | `delta` | Delta Lake tables; implies `cloud` | 86 |
 //! | `excel` | Reading and writing Excel workbooks | 13 |
-//! | `iceberg` | Reading Iceberg tables and REST catalogs; implies `cloud` | 95 |
+//! | `iceberg` | Reading Iceberg tables and REST catalogs; implies `cloud` | 93 |
 //! | `server` | `swath::server`, for PostgreSQL and Flight SQL clients | 67 |
-//! | `shell` | The `swath` binary | 63 |
+//! | `shell` | The `swath` binary | 61 |
 //!
-//! All are enabled by default. Features share crates: on Linux, `cargo tree` lists 304 without
-//! features and 544 with all. `examples/lean` is a crate that uses none.
+//! All are enabled by default. Features share crates: on Linux, `cargo tree` lists 309 without
+//! features and 561 with all. `examples/lean` is a crate that uses none.
 //!
 //! # Compatibility
 //!

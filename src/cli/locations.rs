@@ -146,7 +146,8 @@ impl Opener<'_> {
         let Ok(absolute) = std::path::absolute(path) else { return Ok(Vec::new()) };
         let Ok(metadata) = absolute.metadata() else { return Ok(Vec::new()) };
         let location = quote_literal(&absolute.to_string_lossy());
-        let file = Arc::new(SourceFile::within(self.session.sandbox().clone(), path, absolute, &metadata));
+        let file =
+            Arc::new(SourceFile::within(self.session.sandbox().clone(), path, absolute, &metadata));
         if !metadata.is_file() || !sqlite::is_local_database(&file) {
             return Ok(Vec::new());
         }

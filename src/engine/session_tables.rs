@@ -101,12 +101,7 @@ impl Session {
     /// was last listed.
     #[doc(hidden)]
     pub fn attached_tables(&self) -> Vec<[String; 3]> {
-        let mut found = Vec::new();
-        for (database, _, tables) in self.runtime.storage().attachments.list() {
-            let full = |(schema, name): &(String, String)| [&database, schema, name].map(String::clone);
-            found.extend(tables.iter().map(full));
-        }
-        found
+        self.runtime.storage().attachments.known_tables()
     }
 
     /// Whether a name without quotes, such as `s.t`, refers to a table or a view.

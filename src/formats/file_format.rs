@@ -9,8 +9,8 @@ use std::sync::Arc;
 use swath_common::error::Result;
 
 use super::compression::Compression;
-use super::csv::zone_map::ZoneMapBuilder;
 use super::csv::split::Splits;
+use super::csv::zone_map::ZoneMapBuilder;
 use super::csv::{Depth, Split};
 use super::source_file::SourceFile;
 use super::{FileLayout, FormatOptions, ReadRequest, Rows};
@@ -87,7 +87,12 @@ pub trait FileFormat: Sync {
     }
 
     /// The splits of such a file, of about `split_len` bytes each, or `None` if it has only one.
-    fn splits(&self, _file: &Arc<SourceFile>, _layout: &FileLayout, _split_len: u64) -> Option<Splits> {
+    fn splits(
+        &self,
+        _file: &Arc<SourceFile>,
+        _layout: &FileLayout,
+        _split_len: u64,
+    ) -> Option<Splits> {
         None
     }
 

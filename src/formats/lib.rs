@@ -262,7 +262,11 @@ impl FileLayout {
     }
 
     /// Divides a splittable file that is not CSV into splits of about `split_len` bytes.
-    pub fn splits(&self, file: &Arc<source_file::SourceFile>, split_len: u64) -> Option<csv::split::Splits> {
+    pub fn splits(
+        &self,
+        file: &Arc<source_file::SourceFile>,
+        split_len: u64,
+    ) -> Option<csv::split::Splits> {
         self.format.reader().splits(file, self, split_len)
     }
 

@@ -16,7 +16,9 @@ use super::convert::convert_named;
 use super::{ReadRequest, Rows, Wanted};
 
 /// The decoder panics on some invalid lengths and types.
-pub(crate) fn catch_panic<T>(decode: impl FnOnce() -> Result<T, ArrowError>) -> Result<T, ArrowError> {
+pub(crate) fn catch_panic<T>(
+    decode: impl FnOnce() -> Result<T, ArrowError>,
+) -> Result<T, ArrowError> {
     catch_unwind(AssertUnwindSafe(decode))
         .unwrap_or_else(|_| Err(ArrowError::ParseError("malformed data".into())))
 }

@@ -43,10 +43,17 @@ impl Connection {
             let seconds = timeout.as_secs();
             return Err(cannot_connect(server, &format!("no answer within {seconds} seconds")));
         };
-        let (client, driver) = connected.map_err(|error| cannot_connect(server, &describe(&error)))?;
+        let (client, driver) = connected.map_err(|error| {
+            let failure = cannot_connect(server, &describe(&error));
+            if error.code() == Some(&SqlState::TOO_MANY_CONNECTIONS) {
+                return failure.without_hints().hint("with --threads 1, each scan has one connection");
+            }
+            failure
+        })?;
         // The client learns of a failure from its next request.
         let _driver = SpawnedTask::spawn(async move { drop(driver.await) });
-        let connection = Connection { client, server: server.clone(), is_busy: false, tls, _driver };
+        let connection =
+            Connection { client, server: server.clone(), is_busy: false, tls, _driver };
         let _ = connection.client.batch_execute(WATCH_CLIENT).await;
         connection.execute(BEGIN).await?;
         Ok(connection)

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, BinaryViewBuilder, BooleanBuilder, Decimal128Builder, Float32Builder,
-    Float64Builder, Int16Builder, Int32Builder, Int64Builder, IntervalMonthDayNanoBuilder, ListArray,
+    ArrayRef, BinaryViewBuilder, BooleanBuilder, Decimal128Builder, Float32Builder, Float64Builder,
+    Int16Builder, Int32Builder, Int64Builder, IntervalMonthDayNanoBuilder, ListArray,
     NullBufferBuilder,
 };
 use datafusion::arrow::buffer::OffsetBuffer;
@@ -91,6 +91,7 @@ impl Decoder {
             | Encoding::Jsonb
             | Encoding::Bytes
             | Encoding::Text
+            | Encoding::Padded
             | Encoding::Label
             | Encoding::AsText => Values::Bytes(BinaryViewBuilder::new()),
         };
@@ -123,6 +124,10 @@ impl Decoder {
             (Values::Bytes(values), Encoding::Uuid) => values.append_value(uuid(whole(bytes)?)),
             (Values::Bytes(values), Encoding::Jsonb) => {
                 values.append_value(bytes.strip_prefix(&[1]).ok_or(MALFORMED)?);
+            }
+            (Values::Bytes(values), Encoding::Padded) => {
+                let len = bytes.iter().rposition(|byte| *byte != b' ').map_or(0, |last| last + 1);
+                values.append_value(&bytes[..len]);
             }
             (Values::Bytes(values), _) => values.append_value(bytes),
             (Values::List { items, lengths, nulls }, _) => {
@@ -171,7 +176,9 @@ impl Decoder {
                 let items = items.finish(item.data_type())?;
                 Arc::new(ListArray::try_new(Arc::clone(item), offsets, items, nulls.finish())?)
             }
-            (Values::List { .. }, _) => return Err(ArrowError::CastError("expected a list".into())),
+            (Values::List { .. }, _) => {
+                return Err(ArrowError::CastError("expected a list".into()));
+            }
         })
     }
 }
@@ -184,6 +191,7 @@ fn date(bytes: &[u8]) -> Result<i32, Fault> {
     }
 }
 
+/// The last day is left out, so that a value can be printed in any time zone.
 fn timestamp(bytes: &[u8]) -> Result<i64, Fault> {
     match i64::from_be_bytes(whole(bytes)?) {
         i64::MIN | i64::MAX => Err("a value is infinity"),

@@ -30,12 +30,14 @@ impl Filters<'_> {
             Some(format!("{} {test}", column.alias))
         };
         match condition {
-            Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right }) => {
-                Some(format!("({} {op} {})", self.translate(left)?, self.translate(right)?))
+            Expr::BinaryExpr(BinaryExpr {
+                left,
+                op: op @ (Operator::And | Operator::Or),
+                right,
+            }) => Some(format!("({} {op} {})", self.translate(left)?, self.translate(right)?)),
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) => {
+                self.compare(left, *op, right).or_else(|| self.compare(right, op.swap()?, left))
             }
-            Expr::BinaryExpr(BinaryExpr { left, op, right }) => self
-                .compare(left, *op, right)
-                .or_else(|| self.compare(right, op.swap()?, left)),
             Expr::Not(inner) => Some(format!("(NOT {})", self.translate(inner)?)),
             Expr::IsNull(value) => null_test(value, "IS NULL"),
             Expr::IsNotNull(value) => null_test(value, "IS NOT NULL"),
@@ -83,7 +85,9 @@ impl Filters<'_> {
             (Encoding::Decimal { .. }, ScalarValue::Decimal128(Some(digits), _, scale)) => {
                 Some(format!("{digits}e{}", -i32::from(*scale)))
             }
-            (Encoding::Date, ScalarValue::Date32(Some(days))) if PLAIN_DAYS.contains(&(*days).into()) => {
+            (Encoding::Date, ScalarValue::Date32(Some(days)))
+                if PLAIN_DAYS.contains(&(*days).into()) =>
+            {
                 Some(format!("DATE '{}'", date32_to_datetime(*days)?.date()))
             }
             (_, ScalarValue::TimestampMicrosecond(Some(micros), _))
@@ -102,7 +106,8 @@ impl Filters<'_> {
             }
             (Encoding::Text, _) => {
                 let text = value.try_as_str()??;
-                (!text.contains('\0') && (self.is_utf8 || text.is_ascii())).then(|| quote_text(text))
+                (!text.contains('\0') && (self.is_utf8 || text.is_ascii()))
+                    .then(|| quote_text(text))
             }
             (Encoding::Uuid, _) => value.try_as_str()?.filter(|it| is_uuid(it)).map(quote_text),
             _ => None,

@@ -48,7 +48,7 @@ const IGNORED: [&str; 8] = [
 const UNCONFINED: [&str; 5] = ["hostaddr", "passfile", "sslcert", "sslkey", "sslrootcert"];
 const SOCKET_DIRECTORIES: [&str; 2] = ["/var/run/postgresql", "/tmp"];
 const PORT_DEFAULT: u16 = 5432;
-/// Limit (PostgreSQL): Wait for a connection, unless `connect_timeout` is set
+/// Limit (Reading): Wait for a connection to PostgreSQL, unless `connect_timeout` is set
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// A silent server is given up after this time and three unanswered probes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
@@ -126,6 +126,11 @@ impl Server {
             return Err(Error::unsupported("a PostgreSQL service file")
                 .hint("unset PGSERVICE, and give the host, the database and the user"));
         }
+        if !parameters.contains_key("user")
+            && let Ok(user) = whoami::username()
+        {
+            parameters.insert("user".into(), user);
+        }
         let hosts = list_hosts(&parameters)?;
         if let Some(home) = &defaults.home {
             add_default_files(&mut parameters, home);
@@ -141,7 +146,7 @@ impl Server {
         Ok(server)
     }
 
-    /// The name of the database, or an empty string if it is that of the system's user.
+    /// The name of the database, which is by default that of the user.
     pub fn database(&self) -> &str {
         self.get("dbname").or(self.get("user")).unwrap_or_default()
     }
@@ -306,7 +311,8 @@ fn parse_url(url: &str) -> Option<Parameters> {
     let (rest, query) = url.split_once('?').unwrap_or((url, ""));
     let (authority, database) = rest.split_once('/').unwrap_or((rest, ""));
     // Otherwise the start of a password would be taken for a port or a database, and be shown.
-    if database.contains('@') || !authority.contains('@') && query.split('=').next()?.contains('@') {
+    if database.contains('@') || !authority.contains('@') && query.split('=').next()?.contains('@')
+    {
         return None;
     }
     let (login, addresses) = authority.rsplit_once('@').unwrap_or(("", authority));

@@ -156,7 +156,8 @@ impl CopyOut {
             match self.messages.next().await {
                 Some(Ok(message)) => {
                     len_bytes += message.len();
-                    row_count += self.decode(&message).map_err(|(at, fault)| self.invalid(at, fault))?;
+                    row_count +=
+                        self.decode(&message).map_err(|(at, fault)| self.invalid(at, fault))?;
                 }
                 Some(Err(error)) => return Err(read_error(&self.scan, &self.connection, &error)),
                 None if self.has_trailer => self.connection.is_busy = false,

@@ -24,11 +24,11 @@ use super::types::Encoding;
 
 /// A connection is worth opening for this many pages, of 8 KiB each.
 const RANGE_PAGES_MIN: i64 = 512;
-/// Limit (PostgreSQL): Connections that read one table
+/// Limit (Reading): Connections that read one table of PostgreSQL
 const RANGES_MAX: usize = 8;
 
 /// The name, the rows and the pages of a table. An exact match of its name comes first. Pages are
-/// counted only if all rows are in the server's own files; a partitioned table has those of its
+/// counted only if the user may read a `ctid` of each row. A partitioned table has those of its
 /// largest partition, because a range applies to each.
 const FIND_TABLE: &str = "
     SELECT n.nspname::text, c.relname::text, tree.row_count, tree.page_count
@@ -38,7 +38,8 @@ const FIND_TABLE: &str = "
             SELECT c.oid UNION
             SELECT inhrelid FROM pg_catalog.pg_inherits JOIN members ON inhparent = id)
         SELECT sum(m.reltuples::float8) FILTER (WHERE m.relkind <> 'p' AND m.reltuples > 0)::int8,
-            CASE WHEN bool_and(m.relkind IN ('r', 'm', 'p')) THEN
+            CASE WHEN bool_and(m.relkind IN ('r', 'm', 'p'))
+                AND pg_catalog.has_table_privilege(c.oid, 'SELECT') THEN
                 max(pg_catalog.pg_relation_size(m.oid)) / current_setting('block_size')::int8 END
         FROM members JOIN pg_catalog.pg_class m ON m.oid = id
     ) tree(row_count, page_count)
@@ -133,7 +134,8 @@ impl PostgresTable {
             Column { name, alias: format!("c{}", position + 1), encoding, is_long_numeric }
         }));
         let zone = Arc::from(zone);
-        let fields = columns.iter().map(|it| Field::new(&it.name, it.encoding.data_type(&zone), true));
+        let fields =
+            columns.iter().map(|it| Field::new(&it.name, it.encoding.data_type(&zone), true));
         let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
         Ok(PostgresTable { snapshot, origin, columns, schema, notes })
     }
@@ -229,8 +231,10 @@ async fn find_table(snapshot: &Snapshot, schema: &str, name: &str) -> Result<Ori
     };
     let found: (&str, &str) = (row.try_get(0).map_err(fail)?, row.try_get(1).map_err(fail)?);
     if rows.len() > 1 && found != (schema, name) {
-        return Err(Error::sql(format!("several tables of {server} are named like `{schema}.{name}`"))
-            .hint("write the name in double quotes, in its exact case"));
+        return Err(Error::sql(format!(
+            "several tables of {server} are named like `{schema}.{name}`"
+        ))
+        .hint("write the name in double quotes, in its exact case"));
     }
     Ok(Origin {
         shown: format!("{}.{}", found.0, found.1),

@@ -15,7 +15,9 @@ use tokio_rustls::rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
-use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use tokio_rustls::rustls::{
+    self, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 
 use super::parameters::Server;
 
@@ -124,7 +126,13 @@ impl ServerCertVerifier for Verifier {
             let mut roots = RootCertStore::empty();
             roots.add_parsable_certificates(trusted.iter().cloned());
             let algorithms = self.algorithms.all;
-            verify_server_cert_signed_by_trust_anchor(&parsed, &roots, intermediates, now, algorithms)?;
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                &roots,
+                intermediates,
+                now,
+                algorithms,
+            )?;
         }
         if self.checks_name {
             verify_server_name(&parsed, name)?;
@@ -139,7 +147,9 @@ impl ServerCertVerifier for Verifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         match self.trusted {
-            Some(_) => crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms),
+            Some(_) => {
+                crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
+            }
             None => Ok(HandshakeSignatureValid::assertion()),
         }
     }
@@ -151,7 +161,9 @@ impl ServerCertVerifier for Verifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         match self.trusted {
-            Some(_) => crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms),
+            Some(_) => {
+                crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
+            }
             None => Ok(HandshakeSignatureValid::assertion()),
         }
     }

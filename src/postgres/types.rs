@@ -16,7 +16,10 @@ pub(crate) enum Encoding {
     Oid,
     Float32,
     Float64,
-    Decimal { precision: u8, scale: i8 },
+    Decimal {
+        precision: u8,
+        scale: i8,
+    },
     Date,
     Time,
     Timestamp,
@@ -28,6 +31,8 @@ pub(crate) enum Encoding {
     Bytes,
     /// `text` and `varchar`, which are equal if their bytes are.
     Text,
+    /// `char(n)`. Its padding does not count on the server, and is removed.
+    Padded,
     /// Other types whose binary format is their text, but which compare by other rules.
     Label,
     Array(Box<Encoding>),
@@ -57,7 +62,8 @@ impl Encoding {
             (&Type::JSONB, _) => Encoding::Jsonb,
             (&Type::BYTEA, _) => Encoding::Bytes,
             (&Type::TEXT | &Type::VARCHAR, _) => Encoding::Text,
-            (&Type::BPCHAR | &Type::NAME, _) | (_, Kind::Enum(_)) => Encoding::Label,
+            (&Type::BPCHAR, _) => Encoding::Padded,
+            (&Type::NAME, _) | (_, Kind::Enum(_)) => Encoding::Label,
             // Their subscripts start at 0.
             (&Type::INT2_VECTOR | &Type::OID_VECTOR, _) => Encoding::AsText,
             (_, Kind::Domain(base)) => Encoding::new(base, modifier),
@@ -75,7 +81,8 @@ impl Encoding {
         // The scale has 11 bits and a sign. It may be negative, or exceed the precision.
         let scale = ((bits & 0x7ff) ^ 0x400) - 0x400;
         let precision = ((bits >> 16) - scale.min(0)).max(scale);
-        let precision = u8::try_from(precision).ok().filter(|it| *it <= DECIMAL128_MAX_PRECISION)?;
+        let precision =
+            u8::try_from(precision).ok().filter(|it| *it <= DECIMAL128_MAX_PRECISION)?;
         Some(Encoding::Decimal { precision, scale: scale.max(0) as i8 })
     }
 
@@ -101,6 +108,7 @@ impl Encoding {
             | Encoding::Json
             | Encoding::Jsonb
             | Encoding::Text
+            | Encoding::Padded
             | Encoding::Label
             | Encoding::AsText => DataType::Utf8View,
         }

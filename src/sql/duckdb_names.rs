@@ -45,7 +45,8 @@ const SHOW_TABLES: &str = "SELECT DISTINCT table_name AS name FROM information_s
 const SHOW_ALL_TABLES: &str = "SELECT table_catalog AS database, table_schema AS schema, \
     table_name AS name, list(column_name ORDER BY ordinal_position) AS column_names, \
     list(data_type ORDER BY ordinal_position) AS column_types, table_catalog = 'temp' AS temporary \
-    FROM information_schema.columns GROUP BY ALL ORDER BY 1, 2, 3";
+    FROM information_schema.columns GROUP BY ALL \
+    UNION ALL SELECT *, NULL, NULL, false FROM duckdb_attached_tables() ORDER BY 1, 2, 3";
 
 /// The columns of a description.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -58,7 +58,12 @@ impl<D> Clone for AttachedTable<D> {
 pub struct Attachments(Arc<Mutex<BTreeMap<String, Attached>>>);
 
 impl Attachments {
-    pub fn attach(&self, name: &str, database: Arc<dyn Database>, tables: TableNames) -> Result<()> {
+    pub fn attach(
+        &self,
+        name: &str,
+        database: Arc<dyn Database>,
+        tables: TableNames,
+    ) -> Result<()> {
         let mut attached = self.0.lock();
         if attached.len() >= DATABASES_MAX {
             let message = format!("too many attached databases (limit: {DATABASES_MAX})");
@@ -86,13 +91,20 @@ impl Attachments {
         found.ok_or_else(|| not_attached(name))
     }
 
-    /// The name and the kind of each database, with the tables that it had when it was last listed.
-    pub fn list(&self) -> Vec<(String, &'static str, Arc<TableNames>)> {
-        let attached = self.0.lock();
-        let describe = |(name, it): (&String, &Attached)| {
-            (name.clone(), it.database.kind(), Arc::clone(&it.tables))
-        };
-        attached.iter().map(describe).collect()
+    /// The name and the kind of each database.
+    pub fn list(&self) -> Vec<(String, &'static str)> {
+        self.0.lock().iter().map(|(name, it)| (name.clone(), it.database.kind())).collect()
+    }
+
+    /// The database, the schema and the name of each table that the last listings found.
+    pub fn known_tables(&self) -> Vec<[String; 3]> {
+        let mut found = Vec::new();
+        for (database, attached) in self.0.lock().iter() {
+            for (schema, name) in attached.tables.iter() {
+                found.push([database, schema, name].map(String::clone));
+            }
+        }
+        found
     }
 
     pub fn set_tables(&self, name: &str, tables: TableNames) {
@@ -122,7 +134,8 @@ impl Attachments {
         let path = location.strip_prefix(SCHEME).or_else(|| location.strip_prefix("iceberg://"));
         let parts = Vec::from_iter(path.into_iter().flat_map(|path| path.split('/')).map(decode));
         let [database, schema @ .., name] = &parts[..] else { return Ok(None) };
-        let table = |database| AttachedTable { database, schema: schema.to_vec(), name: name.clone() };
+        let table =
+            |database| AttachedTable { database, schema: schema.to_vec(), name: name.clone() };
         Ok(downcast(self.get(database)?).map(table))
     }
 }

@@ -158,14 +158,16 @@ fn a_write_that_would_make_small_files_is_shuffled_by_its_keys() {
     let fixture = Fixture::new();
     let files_by_key = |key: &str, name: &str| {
         let target = fixture.path(name);
-        let copy = format!("COPY (SELECT *, {key} AS key FROM 'SRC') TO 'OUT' (PARTITION_BY (key))");
+        let copy =
+            format!("COPY (SELECT *, {key} AS key FROM 'SRC') TO 'OUT' (PARTITION_BY (key))");
         fixture.cluster.query(&fixture.fill(&copy, &target)).expect(&copy);
         fixture.rows("SELECT count(*), count(DISTINCT filename) FROM 'OUT'", &target).concat()
     };
     assert_eq!(files_by_key("k % 40", "many"), ["6000", "40"]);
     // One task must not get all rows of a large write whose keys are unknown.
     fixture.cluster.query("SET swath.threshold_divisor = 8192").expect("a setting");
-    let large = "COPY (SELECT i AS k, repeat('x', 40) AS s FROM range(6000) t(i)) TO 'SRC/f=9/more.csv'";
+    let large =
+        "COPY (SELECT i AS k, repeat('x', 40) AS s FROM range(6000) t(i)) TO 'SRC/f=0/more.csv'";
     fixture.local.query(&fixture.fill(large, "")).expect("written");
     let [row_count, file_count] = &files_by_key("k % 1", "one")[..] else { panic!("two columns") };
     assert!(row_count == "12000" && file_count != "1", "{row_count} rows, {file_count} files");

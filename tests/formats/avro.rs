@@ -32,7 +32,8 @@ fn numbers(count: i64, text_len: usize, codec: Codec) -> Vec<u8> {
 }
 
 fn query(engine: &Engine, dir: &Path, sql: &str) -> Result<String, String> {
-    let answer = engine.query(&sql.replace("DIR", &with_slashes(dir))).map_err(|it| it.to_string())?;
+    let answer =
+        engine.query(&sql.replace("DIR", &with_slashes(dir))).map_err(|it| it.to_string())?;
     Ok(Vec::from_iter(rows(&answer).iter().map(|row| row.join("|"))).join("\n"))
 }
 
@@ -48,14 +49,18 @@ fn each_type_has_its_value() {
         (
             r#"{"type": "string", "logicalType": "uuid"}"#,
             Value::Uuid(uuid.parse().expect("a UUID")),
-            &format!("UUID|{uuid}"),
+            &format!("VARCHAR|{uuid}"),
         ),
         (
             r#"{"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}"#,
-            Value::Decimal([0xfe, 0x0c].into()),
+            Value::Decimal(apache_avro::Decimal::new([0xfe_u8, 0x0c]).expect("a decimal")),
             "DECIMAL(9,2)|-5.00",
         ),
-        (r#"{"type": "enum", "name": "e", "symbols": ["a", "b"]}"#, Value::Enum(1, "b".into()), "VARCHAR|b"),
+        (
+            r#"{"type": "enum", "name": "e", "symbols": ["a", "b"]}"#,
+            Value::Enum(1, "b".into()),
+            "VARCHAR|b",
+        ),
         (
             r#"{"type": "array", "items": ["null", "long", "string"]}"#,
             Value::Array(vec![union(1, Value::Long(7)), union(0, Value::Null)]),
@@ -65,7 +70,8 @@ fn each_type_has_its_value() {
     let dir = tempfile::tempdir().expect("a directory");
     let engine = Engine::open().expect("an engine");
     for (number, (avro_type, value, expected)) in cases.into_iter().enumerate() {
-        let file = avro(&format!(r#"{{"name": "v", "type": {avro_type}}}"#), Codec::Null, [vec![value]]);
+        let file =
+            avro(&format!(r#"{{"name": "v", "type": {avro_type}}}"#), Codec::Null, [vec![value]]);
         std::fs::write(dir.path().join(format!("{number}.avro")), file).expect("written");
         let sql = format!("SELECT typeof(v), v::VARCHAR FROM 'DIR/{number}.avro'");
         assert_eq!(query(&engine, dir.path(), &sql).as_deref(), Ok(expected));
@@ -81,7 +87,7 @@ fn the_splits_of_a_file_have_each_row_once() {
         let sql = "SELECT count(DISTINCT n), count(*), sum(s::BIGINT) FROM 'DIR/a.avro'";
         assert_eq!(query(&engine, dir.path(), sql).as_deref(), Ok("60000|60000|1799970000"));
         let plan = query(&engine, dir.path(), &format!("EXPLAIN {sql}")).expect("a plan");
-        assert_eq!(plan.contains("a.avro in 1 task"), threads == 1, "{plan}");
+        assert_eq!(plan.contains("MB in 1 task"), threads == 1, "{plan}");
     }
 }
 
@@ -113,7 +119,8 @@ fn a_damaged_file_is_an_error_and_never_a_shorter_result() {
     let ends = Vec::from_iter((16..=whole.len()).filter(|end| whole[..*end].ends_with(sync)));
     // The format cannot show that a file was cut between two blocks.
     let lengths = (1..whole.len()).step_by(37).chain(ends.iter().map(|end| end - 1));
-    let mut files = Vec::from_iter(lengths.filter(|it| !ends.contains(it)).map(|it| whole[..it].to_vec()));
+    let mut files =
+        Vec::from_iter(lengths.filter(|it| !ends.contains(it)).map(|it| whole[..it].to_vec()));
     // The marker before each block, its count, and its length.
     for end in &ends[..ends.len() - 1] {
         for (at, bit) in [(end - 1, 1), (*end, 1), (*end, 2), (*end, 8), (end + 2, 4)] {

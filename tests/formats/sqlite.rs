@@ -48,7 +48,8 @@ const SHOP: &str = r#"CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);
     CREATE VIEW names AS SELECT upper(name) AS name FROM users"#;
 
 /// 20,000 rows with `n` from 1, which is more than a sample has.
-const SERIES: &str = "WITH RECURSIVE series(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM series LIMIT 20000)";
+const SERIES: &str =
+    "WITH RECURSIVE series(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM series LIMIT 20000)";
 
 #[test]
 fn the_type_of_a_column_follows_its_declaration_and_its_values() {
@@ -59,7 +60,7 @@ fn the_type_of_a_column_follows_its_declaration_and_its_values() {
         ("INTEGER", "(1), (2.5)", "DOUBLE|1.0 2.5"),
         ("INTEGER", "(1), ('many')", "VARCHAR|1 many"),
         ("INTEGER", "(1), (''), ('NA')", "BIGINT|1 NULL NULL"),
-        ("REAL", "(0.1 + 0.2), (1e300)", "DOUBLE|0.30000000000000004 1e+300"),
+        ("REAL", "(0.1 + 0.2), (1e300)", "DOUBLE|0.30000000000000004 1e300"),
         ("DECIMAL(10,2)", "(3)", "DOUBLE|3.0"),
         ("TEXT", "('007'), ('2024-01-31'), (''), ('NA')", "VARCHAR|007 2024-01-31  NA"),
         ("BOOLEAN", "(1), (0)", "BOOLEAN|true false"),
@@ -74,7 +75,8 @@ fn the_type_of_a_column_follows_its_declaration_and_its_values() {
         let sql = format!("CREATE TABLE t (v {declared}); INSERT INTO t VALUES {values}");
         fixture.write(&format!("{number}.db"), &sql);
         let found = fixture.query(&format!("SELECT typeof(v), v FROM 'DIR/{number}.db'"));
-        let (types, values): (Vec<_>, Vec<_>) = found.lines().filter_map(|it| it.split_once('|')).unzip();
+        let (types, values): (Vec<_>, Vec<_>) =
+            found.lines().filter_map(|it| it.split_once('|')).unzip();
         assert_eq!(format!("{}|{}", types[0], values.join(" ")), expected, "{sql}");
     }
 }
@@ -83,7 +85,8 @@ fn the_type_of_a_column_follows_its_declaration_and_its_values() {
 fn a_late_value_widens_its_column_with_a_note() {
     let fixture = Fixture::new();
     for (late, expected) in [("0.5", "0.5"), ("'x'", "x")] {
-        let fill = format!("CREATE TABLE t (v INTEGER); {SERIES} INSERT INTO t SELECT n FROM series");
+        let fill =
+            format!("CREATE TABLE t (v INTEGER); {SERIES} INSERT INTO t SELECT n FROM series");
         fixture.write(&format!("{expected}.db"), &format!("{fill}; INSERT INTO t VALUES ({late})"));
         let answer = fixture.run(&format!("FROM 'DIR/{expected}.db'")).expect("rows");
         assert_eq!(rows(&answer).last().expect("a row"), &[expected]);
@@ -102,6 +105,9 @@ fn an_attached_file_can_be_listed_and_read_but_not_changed() {
         ("SELECT users.name FROM shop.users JOIN shop.main.NAMES n ON n.name = users.name", "NA"),
         (r#"SELECT "a ""b" FROM shop."odd `name""#, "7"),
         ("SELECT count(*) FROM sqlite_scan('DIR/shop.sqlite', 'users')", "2"),
+        ("SELECT shop.users.id FROM shop.users WHERE users.name = 'Ada'", "1"),
+        ("SELECT shop.main.users.id + main.users.id FROM shop.main.users LIMIT 1", "2"),
+        ("SELECT count(*) FROM (SHOW ALL TABLES) WHERE database = 'shop'", "3"),
         ("SELECT count(*) FROM (DESCRIBE shop.users)", "2"),
     ] {
         assert_eq!(fixture.query(sql), expected, "{sql}");
@@ -118,8 +124,13 @@ fn an_attached_file_can_be_listed_and_read_but_not_changed() {
     ] {
         assert!(fixture.error(sql).contains(part), "{sql}: {}", fixture.error(sql));
     }
-    for (typed, expected) in [("FROM sho", "shop"), ("FROM shop.us", "users"), ("FROM shop.main.n", "names")] {
-        assert_eq!(swath::parts::shell::completions(&fixture.session, typed, typed.len())[0], expected);
+    for (typed, expected) in
+        [("FROM sho", "shop"), ("FROM shop.us", "users"), ("FROM shop.main.n", "names")]
+    {
+        assert_eq!(
+            swath::parts::shell::completions(&fixture.session, typed, typed.len())[0],
+            expected
+        );
     }
 }
 
@@ -128,14 +139,24 @@ fn the_command_opens_a_file_as_its_tables() {
     let fixture = Fixture::new();
     fixture.write("shop.sqlite", SHOP);
     let mut command = isolated_swath();
-    command.current_dir(&fixture.dir).args(["-csv", "shop.sqlite", "FROM users JOIN names USING (name)"]);
-    assert_eq!(String::from_utf8_lossy(&command.output().expect("it runs").stdout), "id,name\n2,NA\n");
+    command.current_dir(&fixture.dir).args([
+        "-csv",
+        "shop.sqlite",
+        "FROM users JOIN names USING (name)",
+    ]);
+    assert_eq!(
+        String::from_utf8_lossy(&command.output().expect("it runs").stdout),
+        "id,name\n2,NA\n"
+    );
 }
 
 #[test]
 fn a_directory_of_files_is_a_partitioned_dataset() {
     let fixture = Fixture::new();
-    fixture.write("all/day=1/a.db", "CREATE TABLE t (n INT); INSERT INTO t VALUES (1); CREATE TABLE u (x)");
+    fixture.write(
+        "all/day=1/a.db",
+        "CREATE TABLE t (n INT); INSERT INTO t VALUES (1); CREATE TABLE u (x)",
+    );
     let open = "PRAGMA journal_mode = WAL; CREATE TABLE t (s TEXT, n REAL); INSERT INTO t VALUES ('b', 2.5)";
     let writer = fixture.write("all/day=2/a.db", open);
     let table = "sqlite_scan('DIR/all', 't')";
@@ -152,9 +173,13 @@ fn a_directory_of_files_is_a_partitioned_dataset() {
 #[test]
 fn no_cache_hides_what_is_only_in_the_log() {
     let fixture = Fixture::new();
-    let fill = format!("CREATE TABLE t (n INT, s TEXT); {SERIES} INSERT INTO t SELECT n, hex(zeroblob(50)) FROM series");
+    let fill = format!(
+        "CREATE TABLE t (n INT, s TEXT); {SERIES} INSERT INTO t SELECT n, hex(zeroblob(50)) FROM series"
+    );
     let writer = fixture.write("a.data", &format!("{fill}; PRAGMA journal_mode = WAL"));
-    fixture.run("CREATE MATERIALIZED VIEW total AS SELECT count(n) FROM 'DIR/a.data'").expect("a view");
+    fixture
+        .run("CREATE MATERIALIZED VIEW total AS SELECT count(n) FROM 'DIR/a.data'")
+        .expect("a view");
     for count in 20_000..20_003 {
         for sql in ["FROM total", "SELECT count(n) FROM 'DIR/a.data'"] {
             assert_eq!(fixture.query(sql), count.to_string(), "{sql}");
@@ -168,19 +193,24 @@ fn a_scan_sees_one_state_of_a_file_that_is_being_written() {
     for mode in ["WAL", "DELETE"] {
         let fixture = Fixture::new();
         let fill = format!("CREATE TABLE t (n INT); {SERIES} INSERT INTO t SELECT 0 FROM series");
-        let writer = fixture.write("a.sqlite", &format!("PRAGMA journal_mode = {mode}; PRAGMA synchronous = OFF; {fill}"));
+        let writer = fixture.write(
+            "a.sqlite",
+            &format!("PRAGMA journal_mode = {mode}; PRAGMA synchronous = OFF; {fill}"),
+        );
         let is_done = &AtomicBool::new(false);
         let outputs = std::thread::scope(|scope| {
             scope.spawn(move || {
                 while !is_done.load(Ordering::Relaxed) {
-                    let transfer = "UPDATE t SET n = n + iif(rowid = 1, 1, -1) WHERE rowid IN (1, 20000)";
+                    let transfer =
+                        "UPDATE t SET n = n + iif(rowid = 1, 1, -1) WHERE rowid IN (1, 20000)";
                     let _ = writer.execute_batch(transfer);
                     std::thread::sleep(std::time::Duration::from_millis(1));
                 }
             });
             let mut command = isolated_swath();
             let sql = "SELECT sum(n) AS total FROM 'a.sqlite';".repeat(10);
-            let output = command.current_dir(&fixture.dir).args(["-csv", "--no-header", &sql]).output();
+            let output =
+                command.current_dir(&fixture.dir).args(["-csv", "--no-header", &sql]).output();
             is_done.store(true, Ordering::Relaxed);
             output.expect("it runs")
         });
@@ -193,11 +223,18 @@ fn a_scan_sees_one_state_of_a_file_that_is_being_written() {
 #[test]
 fn a_damaged_file_is_an_error_and_a_write_commits_nothing() {
     let fixture = Fixture::new();
-    fixture.write("a.db", &format!("CREATE TABLE t (n INT); {SERIES} INSERT INTO t SELECT n FROM series"));
+    fixture.write(
+        "a.db",
+        &format!("CREATE TABLE t (n INT); {SERIES} INSERT INTO t SELECT n FROM series"),
+    );
     let whole = std::fs::read(fixture.dir.path().join("a.db")).expect("a file");
     let mut zeroed = whole.clone();
     zeroed[whole.len() - 4096..].fill(0);
-    for (name, bytes) in [("cut", &whole[..whole.len() - 4096]), ("part", &whole[..whole.len() - 100]), ("zeroed", &zeroed)] {
+    for (name, bytes) in [
+        ("cut", &whole[..whole.len() - 4096]),
+        ("part", &whole[..whole.len() - 100]),
+        ("zeroed", &zeroed),
+    ] {
         std::fs::write(fixture.dir.path().join(format!("{name}.db")), bytes).expect("written");
         let error = fixture.error(&format!("COPY (FROM 'DIR/{name}.db') TO 'DIR/out.parquet'"));
         assert!(error.contains(&format!("{name}.db")), "{error}");

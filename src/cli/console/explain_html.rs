@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::fmt::Write;
 
+use swath_common::secrets::mask_secrets;
 use swath_common::units::format_counted;
 use swath_exec::explain::stage_text::{Entry, list_entries, show_time, show_title, show_total};
 use swath_exec::stage_graph::{Stage, StageGraph};
@@ -31,7 +32,7 @@ pub(super) fn render_stage_page(sql: &str, graph: &StageGraph) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>swath: query stages</title>\n\
          <style>{STYLE}</style>\n<h1>Query stages</h1>\n<pre>{}</pre>\n",
-        escape(sql.trim())
+        escape(&mask_secrets(sql.trim()))
     );
     let depths = depths(graph);
     let measured = graph.stages.iter().filter_map(|stage| stage.measured.as_ref());

@@ -154,7 +154,11 @@ impl Shell<'_> {
         let mut rows = Vec::new();
         for part in shown {
             let name = escape_control(&to_identifier(&part.name), &[]).into_owned();
-            let files = if part.kind == PartKind::Entry { self.describe_files(&part.source).ok() } else { None };
+            let files = if part.kind == PartKind::Entry {
+                self.describe_files(&part.source).ok()
+            } else {
+                None
+            };
             rows.push((name, files.map(|files| files + "  ").unwrap_or_default()));
         }
         let name_width = rows.iter().map(|(name, _)| name.width()).max().unwrap_or(0);

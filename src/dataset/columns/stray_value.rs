@@ -183,7 +183,9 @@ fn search_file(
         FormatDetails::Csv(csv) => csv.on_error = OnError::Reject,
         FormatDetails::Excel(sheet) => sheet.on_error = OnError::Reject,
         FormatDetails::Json(json) => (json.on_error, json.samples) = (OnError::Reject, None),
-        FormatDetails::Typed(_) | FormatDetails::Sqlite(_) | FormatDetails::Parquet(_) => return None,
+        FormatDetails::Typed(_) | FormatDetails::Sqlite(_) | FormatDetails::Parquet(_) => {
+            return None;
+        }
     }
     let rejects = Arc::new(Rejects::listed());
     let request = read_request(spec, Arc::clone(&rejects));

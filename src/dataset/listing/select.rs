@@ -141,9 +141,7 @@ impl Listing {
             samples.is_empty() && undecided.iter().all(|(_, it)| *it == SkipReason::Database);
         let is_data = |idx: usize| match &undecided[idx] {
             (_, SkipReason::Log) => !has_tables,
-            (_, SkipReason::Database) => {
-                has_only_databases
-            }
+            (_, SkipReason::Database) => has_only_databases,
             _ if is_alone => true,
             (file, _) => samples.get(&extension(&file.name)).is_some_and(|sample| {
                 first_name(file).is_some_and(|name| Some(name) == first_name(sample))

@@ -5,8 +5,8 @@
 //!
 //! Invariant: a skipped file that may hold data has a reason that is reported.
 
-use swath_formats::{InputFormat, sqlite};
 use swath_formats::compression::Compression;
+use swath_formats::{InputFormat, sqlite};
 use swath_storage::archive::is_archive_name;
 
 /// Why an entry was skipped. Notes appear in this order.

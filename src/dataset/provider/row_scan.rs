@@ -141,9 +141,7 @@ impl DatasetTable {
                 );
                 Some(splits).filter(|splits| splits.split_count() > 1)
             }
-            (None, _) if self.is_split(file, &layout) => {
-                layout.splits(&file.source, split_len)
-            }
+            (None, _) if self.is_split(file, &layout) => layout.splits(&file.source, split_len),
             _ => None,
         };
         let plan = FilePlan {

@@ -77,6 +77,7 @@ async fn call(planner: &Planner<'_>, function: &str) -> Result<Option<Columns>> 
         // A function that the program has registered takes precedence.
         _ if catalog.context().table_function(function).is_ok() => return Ok(None),
         COLUMNS => list_columns(&relations.await),
+        "duckdb_attached_tables" => list_attached_tables(&planner.executor.runtime),
         "duckdb_constraints" => list_constraints(planner).await?,
         "duckdb_databases" => list_databases(catalog, &planner.executor.runtime),
         "duckdb_functions" => list_functions(catalog),
@@ -99,7 +100,7 @@ fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns
     names.insert(0, DATABASE.to_string());
     let options = runtime.options();
     let mut kinds = vec!["swath"; names.len()];
-    for (name, kind, _) in runtime.storage().attachments.list() {
+    for (name, kind) in runtime.storage().attachments.list() {
         names.push(name);
         kinds.push(kind);
     }
@@ -115,6 +116,13 @@ fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns
         ("type", strings(kinds.iter())),
         ("readonly", booleans(kinds.iter().map(|kind| options.is_read_only || *kind != "swath"))),
     ]
+}
+
+/// For SHOW ALL TABLES. Their columns would take a request for each table.
+fn list_attached_tables(runtime: &SessionRuntime) -> Columns {
+    let tables = runtime.storage().attachments.known_tables();
+    let part = |position: usize| strings(tables.iter().map(|parts| &parts[position]));
+    vec![("database", part(0)), ("schema", part(1)), ("name", part(2))]
 }
 
 fn list_functions(catalog: &SessionCatalog) -> Columns {

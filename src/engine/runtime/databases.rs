@@ -68,7 +68,9 @@ pub(crate) async fn connect(
     attach: &Attach,
 ) -> Result<(Arc<dyn Database>, TableNames)> {
     let database: Arc<dyn Database> = match attach.kind {
-        DatabaseKind::Iceberg => return Ok((connect_iceberg(executor, name, attach).await?, vec![])),
+        DatabaseKind::Iceberg => {
+            return Ok((connect_iceberg(executor, name, attach).await?, vec![]));
+        }
         DatabaseKind::Sqlite => {
             check_options(attach, &[])?;
             Arc::new(SqliteFile { location: attach.target.clone() })
@@ -83,7 +85,11 @@ pub(crate) async fn connect(
 }
 
 #[cfg(feature = "iceberg")]
-async fn connect_iceberg(executor: &Executor, name: &str, attach: &Attach) -> Result<Arc<dyn Database>> {
+async fn connect_iceberg(
+    executor: &Executor,
+    name: &str,
+    attach: &Attach,
+) -> Result<Arc<dyn Database>> {
     use swath_storage::iceberg::RestCatalog;
     let name = name.to_string();
     let attach = attach.clone();
@@ -147,7 +153,8 @@ pub(crate) fn find_source(attachments: &Attachments, name: &[String]) -> Option<
         let mut source = Source::at(&table.database.location);
         source.options.format.format = Some(InputFormat::Sqlite);
         let is_in_main = table.schema.join(".").eq_ignore_ascii_case(SQLITE_SCHEMA);
-        source.options.format.table = Some(if is_in_main { table.name } else { name[1..].join(".") });
+        source.options.format.table =
+            Some(if is_in_main { table.name } else { name[1..].join(".") });
         return Some(source);
     }
     let is_postgres = attachments.get(&name[0]).ok()?.kind() == "postgres";

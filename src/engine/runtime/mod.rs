@@ -10,10 +10,10 @@ pub(super) mod cancel;
 pub(super) mod config;
 pub(super) mod databases;
 pub(super) mod executor;
-#[cfg(feature = "databases")]
-pub(super) mod postgres;
 pub(super) mod handle;
 pub(super) mod planning_timeout;
+#[cfg(feature = "databases")]
+pub(super) mod postgres;
 pub(super) mod read_set;
 pub(super) mod remote;
 #[cfg(feature = "cluster")]

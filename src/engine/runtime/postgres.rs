@@ -72,7 +72,10 @@ fn resolve_server(executor: &Executor, text: &str, secret_name: Option<&str>) ->
 /// A confined session reaches only the servers that its sandbox names.
 fn check_allowed(executor: &Executor, server: &Server) -> Result<()> {
     let sandbox = &executor.storage.sandbox;
-    let is_allowed = |url: &String| sandbox.is_confined() && sandbox.check_url(url).is_ok();
+    let is_allowed = |url: &String| {
+        let spellings = [url.clone(), url.replacen("postgresql:", "postgres:", 1)];
+        sandbox.is_confined() && spellings.iter().any(|url| sandbox.check_url(url).is_ok())
+    };
     match server.urls().find(|url| is_confined(executor) && !is_allowed(url)) {
         None => Ok(()),
         Some(url) => Err(Error::sql(format!("permission denied to connect to {url}"))
@@ -92,9 +95,11 @@ pub(crate) async fn open_table(executor: &Executor, arguments: &[String]) -> Res
         [name, query] => {
             let database = attachments.get(name).ok().and_then(downcast::<PostgresDatabase>);
             let database = database.ok_or_else(|| {
-                Error::sql("the first argument of postgres_query is not an attached PostgreSQL database")
-                    .with_code(ErrorCode::UndefinedObject)
-                    .hint("attach one first: ATTACH 'postgresql://user@host/database' AS name")
+                Error::sql(
+                    "the first argument of postgres_query is not an attached PostgreSQL database",
+                )
+                .with_code(ErrorCode::UndefinedObject)
+                .hint("attach one first: ATTACH 'postgresql://user@host/database' AS name")
             })?;
             (database.server.clone(), Relation::Query(query.clone()))
         }

@@ -12,7 +12,7 @@ use swath_common::error::{Error, ErrorCode};
 use super::{INVALID, MAGIC};
 
 pub(super) const SYNC_LEN: usize = 16;
-/// Limit (Files): Bytes of a block of an Avro file, after decompression
+/// Limit (Reading): Bytes of a block of an Avro file, after decompression
 const BLOCK_LEN_MAX_BYTES: u64 = 1 << 30;
 /// Blocks are decoded together until they have this many bytes.
 const CHUNK_LEN_BYTES: usize = 4 << 20;

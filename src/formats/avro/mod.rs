@@ -19,8 +19,8 @@ use swath_common::logical_type::LogicalType;
 
 use self::blocks::{Blocks, Chunk, Codec, SYNC_LEN};
 use super::compression::Compression;
-use super::csv::dialect::Dialect;
 use super::csv::Depth;
+use super::csv::dialect::Dialect;
 use super::csv::split::Splits;
 use super::source_file::SourceFile;
 use super::typed_batches::{catch_panic, file_error, select_columns};
@@ -131,7 +131,8 @@ impl FileFormat for AvroFormat {
         let count = (len + split_len / 2) / split_len;
         let offset = |idx: u64| (u128::from(len) * u128::from(idx) / u128::from(count)) as u64;
         let ranges = (0..count).map(|idx| (offset(idx), offset(idx + 1))).collect();
-        (count > 1).then(|| Splits::from_record_ranges(Arc::clone(file), Dialect::default(), ranges))
+        (count > 1)
+            .then(|| Splits::from_record_ranges(Arc::clone(file), Dialect::default(), ranges))
     }
 }
 
@@ -198,7 +199,11 @@ impl Header {
         if reader.is_ok() { columns } else { (0..column_count).collect() }
     }
 
-    fn decode(&self, chunk: &Chunk, projection: Option<&[usize]>) -> Result<RecordBatch, ArrowError> {
+    fn decode(
+        &self,
+        chunk: &Chunk,
+        projection: Option<&[usize]>,
+    ) -> Result<RecordBatch, ArrowError> {
         // The block declares twice its records, so that the decoder goes on if bytes remain.
         let (before, after) = blocks::plain_frame(2 * chunk.row_count, chunk.bytes.len());
         let file = self.for_decoder.chain(&*before).chain(&*chunk.bytes).chain(&after[..]);

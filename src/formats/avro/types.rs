@@ -73,7 +73,8 @@ pub(super) fn normalize(array: &ArrayRef) -> Result<ArrayRef, ArrowError> {
             let values = normalize(map.values())?;
             let key = Field::new("key", map.key_type().clone(), false);
             let fields = vec![key, Field::new("value", values.data_type().clone(), true)];
-            let pairs = StructArray::try_new(fields.into(), vec![Arc::clone(map.keys()), values], None)?;
+            let pairs =
+                StructArray::try_new(fields.into(), vec![Arc::clone(map.keys()), values], None)?;
             let entry = Arc::new(Field::new(entry.name(), pairs.data_type().clone(), false));
             let nulls = map.nulls().cloned();
             Arc::new(MapArray::try_new(entry, map.offsets().clone(), pairs, nulls, false)?)

@@ -137,7 +137,12 @@ impl FileFormat for JsonFormat {
         reader::open(file, layout.compression, json, part.split, request)
     }
 
-    fn splits(&self, file: &Arc<SourceFile>, layout: &FileLayout, split_len: u64) -> Option<Splits> {
+    fn splits(
+        &self,
+        file: &Arc<SourceFile>,
+        layout: &FileLayout,
+        split_len: u64,
+    ) -> Option<Splits> {
         layout.json()?.splits(file, split_len)
     }
 

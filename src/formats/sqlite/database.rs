@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::compression::Compression;
 use crate::source_file::SourceFile;
 
-/// Limit (Files): Wait for a writer that has locked an SQLite file
+/// Limit (Reading): Wait for a writer that has locked an SQLite file
 const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 /// SQLite checks for an interruption after this many steps of its virtual machine.
 const STEPS_PER_CHECK: i32 = 100_000;
@@ -22,7 +22,8 @@ const TABLES_SHOWN_MAX: usize = 20;
 
 pub(super) struct Database {
     pub(super) connection: Connection,
-    pub(super) name: String,
+    name: String,
+    path: PathBuf,
     /// SQLite reads only local files.
     _copy: Option<TempDir>,
 }
@@ -55,26 +56,45 @@ impl Database {
         };
         let connect = || {
             let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-            let mut connection = Connection::open_with_flags(path, flags)?;
+            let mut connection = Connection::open_with_flags(&path, flags)?;
             connection.busy_timeout(BUSY_TIMEOUT)?;
             connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
             connection.progress_handler(STEPS_PER_CHECK, Some(|| check_interruption().is_err()))?;
             Ok(connection)
         };
         let connection = connect().map_err(|error| read_error(&file.name, &error))?;
-        Ok(Database { connection, name: file.name.clone(), _copy: copy })
+        Ok(Database { connection, name: file.name.clone(), path, _copy: copy })
     }
 
     pub(super) fn error(&self, error: &rusqlite::Error) -> Error {
         read_error(&self.name, error)
     }
 
+    /// SQLite notices missing pages, but reads the missing end of a page as zeros.
+    fn check_length(&self) -> Result<()> {
+        let page_len = self.connection.query_row("PRAGMA page_size", [], |row| row.get(0));
+        let page_len: u32 = page_len.map_err(|error| self.error(&error))?;
+        let metadata = self.path.metadata().map_err(|error| Error::io("read", &self.name, &error))?;
+        if metadata.len().is_multiple_of(page_len.into()) {
+            return Ok(());
+        }
+        // A writer may be in the middle of that page.
+        Err(Error::data("cannot read the SQLite file: its last page is incomplete")
+            .with_code(ErrorCode::BadFileFormat)
+            .at(Place::file(&self.name))
+            .transient())
+    }
+
     fn table_names(&self) -> Result<Vec<String>> {
         let sql = r"SELECT name FROM sqlite_schema
                     WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
                     ORDER BY name";
-        let list = || -> rusqlite::Result<_> { self.connection.prepare(sql)?.query_map([], |row| row.get(0))?.collect() };
-        list().map_err(|error| self.error(&error))
+        let list = || -> rusqlite::Result<_> {
+            self.connection.prepare(sql)?.query_map([], |row| row.get(0))?.collect()
+        };
+        let names = list().map_err(|error| self.error(&error))?;
+        self.check_length()?;
+        Ok(names)
     }
 
     /// The name of the wanted table as the file spells it, or of its only one.
@@ -97,14 +117,18 @@ impl Database {
                 let similar = nearest(wanted, names.iter().map(String::as_str));
                 let error = Error::data(format!("table `{wanted}` does not exist"))
                     .with_code(ErrorCode::UndefinedTable);
-                similar.map(|name| format!("did you mean {name}?")).into_iter().fold(error, Error::hint)
+                similar
+                    .map(|name| format!("did you mean {name}?"))
+                    .into_iter()
+                    .fold(error, Error::hint)
             }
         };
         let error = error.at(Place::file(&self.name));
         if names.is_empty() {
             return Err(error);
         }
-        Err(error.hint(format!("its tables: {}", format_first(names.into_iter(), TABLES_SHOWN_MAX))))
+        Err(error
+            .hint(format!("its tables: {}", format_first(names.into_iter(), TABLES_SHOWN_MAX))))
     }
 }
 
@@ -120,7 +144,8 @@ fn copy_to_disk(file: &Arc<SourceFile>, compression: Compression) -> Result<(Pat
 }
 
 fn read_error(name: &str, error: &rusqlite::Error) -> Error {
-    let failure = Error::data(format!("cannot read the SQLite file: {error}")).at(Place::file(name));
+    let failure =
+        Error::data(format!("cannot read the SQLite file: {error}")).at(Place::file(name));
     match error.sqlite_error_code() {
         Some(SqliteCode::OperationInterrupted) => swath_common::commit_point::interrupted(),
         Some(SqliteCode::DatabaseBusy) => failure

@@ -63,7 +63,9 @@ impl Column {
             (ValueRef::Null, _) => {}
             (ValueRef::Blob(_), _) => self.has_blobs = true,
             (_, Declared::Text) => self.evidence.force_text(),
-            (ValueRef::Integer(0 | 1), Declared::Boolean) => self.evidence.observe("true", notation),
+            (ValueRef::Integer(0 | 1), Declared::Boolean) => {
+                self.evidence.observe("true", notation)
+            }
             (ValueRef::Integer(number), declared) => {
                 self.evidence.observe_number(itoa::Buffer::new().format(number));
                 if declared == Declared::Real {

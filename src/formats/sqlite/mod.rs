@@ -15,15 +15,16 @@ use std::sync::Arc;
 
 use swath_common::error::Result;
 use swath_common::platform::identity::Inode;
+use swath_common::platform::paths::canonicalize;
 
 #[cfg(feature = "sqlite")]
 pub use self::database::list_tables;
-#[cfg(feature = "sqlite")]
-use self::{inspection::inspect, reader::open};
 #[cfg(not(feature = "sqlite"))]
 pub use self::missing::list_tables;
 #[cfg(not(feature = "sqlite"))]
 use self::missing::{inspect, open};
+#[cfg(feature = "sqlite")]
+use self::{inspection::inspect, reader::open};
 use super::compression::Compression;
 use super::csv::Depth;
 use super::source_file::SourceFile;
@@ -108,7 +109,7 @@ pub(crate) fn find_log_change(path: &Path) -> Option<i128> {
         return None;
     }
     // The log lies beside the target of a link.
-    let mut log = if path.is_symlink() { path.canonicalize().ok()? } else { path.into() };
+    let mut log = if path.is_symlink() { canonicalize(path).ok()? } else { path.into() };
     log.as_mut_os_string().push("-wal");
     let metadata = log.metadata().ok().filter(|found| found.len() > 0)?;
     Some(Inode::from_path(&log, &metadata).changed_ns)
@@ -131,7 +132,11 @@ mod missing {
         missing(file)
     }
 
-    pub(super) fn inspect(file: &SourceFile, _: Compression, _: &FormatOptions) -> Result<FileLayout> {
+    pub(super) fn inspect(
+        file: &SourceFile,
+        _: Compression,
+        _: &FormatOptions,
+    ) -> Result<FileLayout> {
         missing(file)
     }
 

@@ -167,11 +167,14 @@ impl Scan {
         let is_binary = issue == ValueIssue::NotUtf8;
         let found = if is_binary { "binary data".into() } else { format!("{:?}", shorten(&text)) };
         let wider = if is_binary { "BLOB" } else { "VARCHAR" };
-        let message =
-            format!("cannot read `{name}` as {}: found {found} in row {row_number}", spec.type_name());
-        let error = spec
-            .mark_mismatch(Error::data(message).at(Place::file(&self.name)), &text)
-            .hint(format!("to read it as {wider}: types => {{{}: '{wider}'}}", quote_literal(name)));
+        let message = format!(
+            "cannot read `{name}` as {}: found {found} in row {row_number}",
+            spec.type_name()
+        );
+        let error =
+            spec.mark_mismatch(Error::data(message).at(Place::file(&self.name)), &text).hint(
+                format!("to read it as {wider}: types => {{{}: '{wider}'}}", quote_literal(name)),
+            );
         if is_binary || !spec.guessed {
             return error;
         }
@@ -191,7 +194,8 @@ struct Column {
 
 impl Column {
     fn new(spec: &ColumnSpec) -> Self {
-        let decimal = spec.conversion.number.as_ref().map_or(spec.notation.decimal, |it| it.decimal);
+        let decimal =
+            spec.conversion.number.as_ref().map_or(spec.notation.decimal, |it| it.decimal);
         Column {
             values: ColumnBuilder::for_reader(spec.clone(), OnError::Error),
             bytes: spec.data_type.is_binary().then(BinaryViewBuilder::new),

@@ -25,7 +25,7 @@ use swath_functions::annotation;
 
 use crate::ast::build;
 use crate::ast::inspect::{args_of_call, positional, text_in};
-use crate::ast::visit::{flow, result, walk_mut};
+use crate::ast::visit::{flow, result, visit_expressions_mut, walk_mut};
 use crate::binder::identifiers::{name_parts, view_key};
 use crate::desugar::derived_tables;
 use crate::parser::markers::{NESTED_STATEMENT, is_marker};
@@ -190,9 +190,28 @@ pub struct Context<'a> {
 /// # Errors
 /// When a table function has invalid arguments.
 pub fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
-    let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0 };
+    let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0, attached_names: Vec::new() };
     result(walk_mut(statement, &mut binder))?;
+    for name in &binder.attached_names {
+        unqualify_attached_columns(statement, name);
+    }
     Ok(binder.sources.into_iter().map(|(source, _)| source).collect())
+}
+
+/// `shop.orders.id`, `public.orders.id` and `shop.public.orders.id` become `orders.id`.
+fn unqualify_attached_columns(statement: &mut Statement, name: &[Ident]) {
+    let Some((table, qualifiers)) = name.split_last() else { return };
+    let is_same = |one: &Ident, other: &Ident| one.value.eq_ignore_ascii_case(&other.value);
+    let _ = visit_expressions_mut(statement, |expr| {
+        if let Expr::CompoundIdentifier(parts) = expr
+            && let [written @ .., own, _] = &parts[..]
+            && is_same(own, table)
+            && written.iter().all(|part| qualifiers.iter().any(|it| is_same(it, part)))
+        {
+            parts.drain(..parts.len() - 2);
+        }
+        ControlFlow::<()>::Continue(())
+    });
 }
 
 /// The table function and the options that a location is written with, if it has any.
@@ -204,6 +223,8 @@ struct Binder<'a> {
     ctes: CteScopes,
     /// The views that have been inlined so far.
     views: usize,
+    /// The names of the attached tables that have no alias of the user's.
+    attached_names: Vec<Vec<Ident>>,
 }
 
 /// A statement that inlines more views than this is assumed to have a cycle of views.
@@ -268,7 +289,8 @@ impl Binder<'_> {
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
         let attached = |name: &ObjectName| {
             let source = (self.context.attached)(name)?;
-            let is_iceberg = source.purpose == Purpose::Read && source.options.format.table.is_none();
+            let is_iceberg =
+                source.purpose == Purpose::Read && source.options.format.table.is_none();
             is_iceberg.then(|| source.locations.concat())
         };
         super::view_location::inline_location(table, &attached, &|name| {
@@ -290,7 +312,9 @@ impl Binder<'_> {
             }
             Some(args) => {
                 let function = name.to_string().to_lowercase();
-                if YIELDING_FUNCTIONS.contains(&function.as_str()) && (self.context.is_registered)(&function) {
+                if YIELDING_FUNCTIONS.contains(&function.as_str())
+                    && (self.context.is_registered)(&function)
+                {
                     return Ok(());
                 }
                 let options = if let Some(found) = Purpose::from_function(&function) {
@@ -322,7 +346,11 @@ impl Binder<'_> {
                 (locations, earlier.unwrap_or(options))
             }
             None if let Some(source) = (self.context.attached)(name) => {
-                *alias = alias.take().or_else(|| name_parts(name).pop().map(build::alias));
+                let mut parts = name_parts(name);
+                if alias.is_none() {
+                    self.attached_names.push(parts.clone());
+                    *alias = parts.pop().map(build::alias);
+                }
                 purpose = source.purpose;
                 // The tables of an SQLite file have one location.
                 call = source.options.format.table.clone().map(|table| (table, Vec::new()));
@@ -490,7 +518,8 @@ impl Binder<'_> {
                 }
                 option if let Some((name, value)) = as_option(option) => set(&name, value)?,
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(table))
-                    if idx == 1 && InputFormat::for_function(function) == Some(InputFormat::Sqlite) =>
+                    if idx == 1
+                        && InputFormat::for_function(function) == Some(InputFormat::Sqlite) =>
                 {
                     set("table", table)?;
                 }

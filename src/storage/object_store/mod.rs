@@ -143,7 +143,7 @@ pub fn shown(url: &str) -> String {
     let is_query = is_web(url) || query.to_lowercase().contains("sig=");
     let address = match root.split_once("://").and_then(|(_, host)| host.rsplit_once('@')) {
         // In other schemes this is the name of a container, which is not secret.
-        Some((user, _)) if is_web(url) => address.replacen(user, "...", 1),
+        Some((user, _)) if is_web(url) || user.contains(':') => address.replacen(user, "...", 1),
         _ => address.to_string(),
     };
     match (url.contains('?'), is_query) {

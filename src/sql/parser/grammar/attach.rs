@@ -59,8 +59,15 @@ fn split_prefix(target: &str) -> (Option<&str>, &str) {
         Some((kind @ ("postgres" | "sqlite" | "mysql" | "md" | "ducklake"), rest)) => {
             (Some(kind), rest)
         }
+        _ if has_connection_parameters(target) => (Some("postgres"), target),
         _ => (None, target),
     }
+}
+
+/// Whether a target is such as `host=db dbname=shop`. A path may start with `host=db/` too.
+fn has_connection_parameters(target: &str) -> bool {
+    let mut names = target.split('=').rev().skip(1).filter_map(|part| part.split_whitespace().last());
+    names.any(|name| matches!(name, "dbname" | "password"))
 }
 
 /// A syntax error that does not quote the token.

@@ -90,6 +90,8 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
         "gs" => google::connect(root, registry),
         _ if is_azure(root) => azure::connect(root, registry),
         "http" | "https" => web::connect(root, registry),
+        "postgres" | "postgresql" => Err(Error::unsupported("a database as a location")
+            .hint("to read its tables: ATTACH 'postgresql://user@host/database' AS db; SHOW TABLES FROM db")),
         _ => Err(Error::unsupported(format!("URL scheme {scheme}://"))
             .hint("supported schemes: s3://, gs://, az://, abfss://, https://, http://, file://")),
     }

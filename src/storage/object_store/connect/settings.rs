@@ -74,11 +74,7 @@ impl Settings {
 impl crate::object_store::Objects {
     /// The settings that have one of these names after a prefix, without it. They all come from the
     /// options, or all from the environment.
-    pub fn service_settings(
-        &self,
-        prefix: &str,
-        names: &[&str],
-    ) -> BTreeMap<String, String> {
+    pub fn service_settings(&self, prefix: &str, names: &[&str]) -> BTreeMap<String, String> {
         let settings = Settings::new(&self.0, prefix, |_| true);
         let find = |name: &&str| {
             Some((name.to_string(), settings.get(&format!("{prefix}{name}"))?.into()))
