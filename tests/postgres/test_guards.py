@@ -71,7 +71,7 @@ def test_a_query_cannot_write(db, swath):
 
 
 def test_a_sandbox_reaches_the_servers_that_it_names(db, swath):
-    for allowed in [db.shown, f"postgresql://{db.address}"]:
+    for allowed in [db.shown, f"postgresql://{db.address}", f"postgres://{db.address}"]:
         results = swath.run_each([db.attach], ["FROM pg.t", scan(db.url)], flags=["--allow-dir", allowed])
         assert [rows(result) for result in results] == [[(1,)], [(1,)]]
     hint = swath.error(db.attach, flags=["--allow-dir", "."])
@@ -131,6 +131,7 @@ def statements_with_passwords(db):
         "EXPLAIN ANALYZE " + scan(url),
         "EXPLAIN VERBOSE " + scan(url),
         "EXPLAIN VERBOSE FROM pg.t",
+        f"ATTACH '{pairs} password={PASSWORD}' AS no_type",
         "SHOW DATABASES",
         "FROM duckdb_databases()",
         "FROM duckdb_secrets()",
@@ -139,7 +140,6 @@ def statements_with_passwords(db):
         f"ATTACH '{url}' AS pg2 (TYPE postgres, NOPE 1)",
         f"ATTACH '{url}' AS AS AS",
         f"ATTACH '{url}' AS pg3 (TYPE nope)",
-        f"ATTACH '{pairs} password={PASSWORD}' AS no_type",
         f"CREATE SECRET (TYPE postgres, PASWORD '{PASSWORD}')",
         f"SELECT nope {scan(url)}",
         f"FROM '{url}'",
@@ -199,7 +199,11 @@ def test_no_password_in_the_log_or_the_activity_of_a_server(db, swath):
                     session.execute(statement)
                 except psycopg.Error as failure:
                     assert statement in invalid, failure
-                    shown.append(str(failure))
+                    # The client adds a line of its own statement to the whole message.
+                    fields = failure.diag
+                    shown.append(
+                        f"{fields.message_primary} {fields.message_detail} {fields.message_hint} {fields.context}"
+                    )
                 shown += [str(row) for row in observer.execute("SELECT query FROM pg_stat_activity")]
     log = (swath.directory / "serve.log").read_text()
     assert "postgres_scan" in log and "postgres_scan" in "".join(shown)

@@ -17,7 +17,7 @@ def db(server):
     with server.create_database() as database:
         database.execute(f"""CREATE USER odd PASSWORD {literal(ODD_PASSWORD)};
             CREATE TABLE t AS SELECT 1 AS id; GRANT SELECT ON t TO PUBLIC;
-            SET password_encryption = 'md5'; CREATE USER md5_user PASSWORD '{PASSWORD}'""")
+            SET password_encryption = 'md5'; CREATE USER md5_user PASSWORD '{PASSWORD}'; RESET password_encryption""")
         yield database
 
 

@@ -60,8 +60,7 @@ def test_case_matters_only_between_twins(db, swath):
 def test_a_column_can_be_qualified(db, swath):
     db.execute("CREATE TABLE t AS SELECT 1 AS id")
     queries = ["SELECT t.id FROM pg.public.t", "SELECT pg.public.t.id FROM pg.public.t", "SELECT pg.t.id FROM pg.t"]
-    found = [result.get("data", result) for result in swath.run_each([db.attach], queries)]
-    assert found == [[{"id": 1}]] * len(queries)
+    assert [rows(result) for result in swath.run_each([db.attach], queries)] == [[(1,)]] * len(queries)
 
 
 def test_kinds_of_relations(db, swath):
@@ -99,6 +98,7 @@ def test_attached_databases_are_listed_and_described(db, swath):
     assert [row["name"] for row in tables["data"]] == ["t"]
     assert [rows(result) for result in found] == [[(1, 2.5)], [("public",)]]
     assert f"`public.nope` does not exist in {db.shown}" in swath.error(db.attach, "FROM pg.nope")
+    assert ("s", "sales", "t") in [row[:3] for row in swath.rows(in_schema, "SHOW ALL TABLES")]
     assert "no columns" in swath.error(db.attach, "FROM pg.u")
     swath.error(db.attach, "DETACH pg", "FROM pg.t")
 

@@ -60,8 +60,9 @@ NATIVE = {
     "bytea": ("BLOB", "v", ["", r"\x00", r"\x" + bytes(range(256)).hex()]),
     "text": ("VARCHAR", AS_TEXT, TEXTS),
     "varchar": ("VARCHAR", AS_TEXT, TEXTS),
-    "bpchar": ("VARCHAR", AS_TEXT, TEXTS),
-    "char(4)": ("VARCHAR", AS_TEXT, ["", "é", "abcd"]),
+    # Like the cast, we remove the padding.
+    "bpchar": ("VARCHAR", "v::text", TEXTS),
+    "char(4)": ("VARCHAR", "v::text", ["", "é", "abcd"]),
     "name": ("VARCHAR", AS_TEXT, ["", "é", "n" * 63]),
     "mood": ("VARCHAR", AS_TEXT, ["sad", "it's ok", ""]),
     "positive": ("INTEGER", "v", [1, 2**31 - 1]),
