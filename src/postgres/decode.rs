@@ -196,7 +196,7 @@ fn timestamp(bytes: &[u8]) -> Result<i64, Fault> {
     match i64::from_be_bytes(whole(bytes)?) {
         i64::MIN | i64::MAX => Err("a value is infinity"),
         micros if micros / DAY_MICROS >= i64::from(DAY_MAX - DAYS_BEFORE_2000) => {
-            Err("a value is after the year 262142")
+            Err("a value is after 262142-12-30")
         }
         micros => Ok(micros + i64::from(DAYS_BEFORE_2000) * DAY_MICROS),
     }

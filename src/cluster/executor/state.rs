@@ -39,6 +39,8 @@ pub(crate) struct ExecutorState {
     pub(crate) jobs: Mutex<BTreeMap<String, JobProgress>>,
     /// Makes the executor report its finished tasks and ask for new ones.
     pub(crate) poll_now: Arc<Notify>,
+    /// Wakes the watchdog, which rests while there is no task.
+    pub(crate) task_started: Notify,
 }
 
 impl ExecutorState {
@@ -168,6 +170,7 @@ impl RunningTask {
         }
         running.push(Arc::clone(&handles));
         drop(jobs);
+        executor.task_started.notify_one();
         RunningTask { handles, executor }
     }
 }

@@ -13,6 +13,8 @@ use super::task_errors::Stop;
 
 /// How long the memory of stopped tasks may take to leave the process.
 const RELEASE_WAIT: Duration = Duration::from_millis(200);
+/// How often an executor without tasks measures its memory.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until it is dropped. The executor must be alone in its process.
 pub(super) async fn watch_memory(executor: &ExecutorState, limit: usize) {
@@ -23,6 +25,7 @@ pub(super) async fn watch_memory(executor: &ExecutorState, limit: usize) {
         let tasks = executor.tasks();
         let Some((_, first)) = tasks.first() else {
             idle_bytes = held_bytes(limit);
+            let _ = tokio::time::timeout(IDLE_INTERVAL, executor.task_started.notified()).await;
             continue;
         };
         let held = held_bytes(limit);
