@@ -58,8 +58,9 @@ static URL_SECRET: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// A function or an ATTACH that may have a connection string of PostgreSQL.
-static CONNECTS: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"(?i)\b(?:attach|postgres_scan|postgres_query)").expect("a valid pattern"));
+static CONNECTS: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?i)\b(?:attach|postgres_scan|postgres_query)").expect("a valid pattern")
+});
 /// The password in such a string. Its own quotes are doubled, unless the string has dollar quotes.
 static CONNECTION_PASSWORD: LazyLock<Regex> = LazyLock::new(|| {
     let quoted = r"''(?:\\''|\\.|[^'])*(?:'')?|'(?:\\.|[^'\s,)])(?:\\.|[^'])*'";

@@ -46,7 +46,9 @@ impl Connection {
         let (client, driver) = connected.map_err(|error| {
             let failure = cannot_connect(server, &describe(&error));
             if error.code() == Some(&SqlState::TOO_MANY_CONNECTIONS) {
-                return failure.without_hints().hint("with --threads 1, each scan has one connection");
+                return failure
+                    .without_hints()
+                    .hint("with --threads 1, each scan has one connection");
             }
             failure
         })?;

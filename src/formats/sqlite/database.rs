@@ -74,7 +74,8 @@ impl Database {
     fn check_length(&self) -> Result<()> {
         let page_len = self.connection.query_row("PRAGMA page_size", [], |row| row.get(0));
         let page_len: u32 = page_len.map_err(|error| self.error(&error))?;
-        let metadata = self.path.metadata().map_err(|error| Error::io("read", &self.name, &error))?;
+        let metadata =
+            self.path.metadata().map_err(|error| Error::io("read", &self.name, &error))?;
         if metadata.len().is_multiple_of(page_len.into()) {
             return Ok(());
         }

@@ -217,7 +217,7 @@ impl<'a> Binder<'a> {
         let shown = reference.to_string();
         let error = Error::undefined_table(&shown).hint(match shown.as_str() {
             "_" => {
-                "in the shell, _ is the last result, unless that was too large to keep; see .last"
+                "in the shell and in a script with dot-commands, _ is the last result; see .last"
                     .to_string()
             }
             _ => "to read a file or directory, quote its path".to_string(),

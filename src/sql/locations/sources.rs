@@ -190,7 +190,13 @@ pub struct Context<'a> {
 /// # Errors
 /// When a table function has invalid arguments.
 pub fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
-    let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0, attached_names: Vec::new() };
+    let mut binder = Binder {
+        context,
+        sources: Vec::new(),
+        ctes: CteScopes::default(),
+        views: 0,
+        attached_names: Vec::new(),
+    };
     result(walk_mut(statement, &mut binder))?;
     for name in &binder.attached_names {
         unqualify_attached_columns(statement, name);

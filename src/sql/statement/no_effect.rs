@@ -8,7 +8,8 @@ use super::Statement;
 pub(crate) const CHECKPOINT: &str = "checkpoint";
 
 /// DuckDB's extensions, and whether this build has what they provide.
-const EXTENSIONS: [(&str, bool); 10] = [
+const EXTENSIONS: [(&str, bool); 15] = [
+    ("avro", true),
     ("aws", cfg!(feature = "cloud")),
     ("azure", cfg!(feature = "cloud")),
     ("core_functions", true),
@@ -19,6 +20,10 @@ const EXTENSIONS: [(&str, bool); 10] = [
     ("icu", true),
     ("json", true),
     ("parquet", true),
+    ("postgres", cfg!(feature = "databases")),
+    ("postgres_scanner", cfg!(feature = "databases")),
+    ("sqlite", cfg!(feature = "databases")),
+    ("sqlite_scanner", cfg!(feature = "databases")),
 ];
 
 /// DuckDB's PRAGMAs and settings that cannot affect a result, without `enable_` or `disable_`.

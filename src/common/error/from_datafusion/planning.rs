@@ -41,12 +41,7 @@ fn fixed(text: &str) -> Option<Error> {
 
 fn undefined_table(text: &str) -> Option<Error> {
     let name = between(text, "table 'datafusion.public.", "' not found")?;
-    let hint = match name {
-        "_" => "in the shell, _ is the last result, unless that was too large to keep; see .last"
-            .to_string(),
-        _ => "to read a file or directory, quote its path".to_string(),
-    };
-    Some(Error::undefined_table(name).hint(hint))
+    Some(Error::undefined_table(name).hint("to read a file or directory, quote its path"))
 }
 
 fn file_as_target(text: &str) -> Option<Error> {

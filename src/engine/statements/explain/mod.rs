@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
-use futures::{Stream, StreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::NoteKind;
 use swath_common::secrets::mask_url_secrets;
@@ -202,7 +202,9 @@ impl Explanation<'_> {
             return Ok(());
         }
         let plan = start();
-        let rows = execute_stream(Arc::clone(&plan), executor.task_context(&plan))?;
+        // Tasks start to run with their stream, so the stream is made once the clock has started.
+        let rows = async { execute_stream(Arc::clone(&plan), executor.task_context(&plan)) };
+        let rows = stream::once(rows).try_flatten();
         self.measure(executor, rows.map(|batch| batch.map(drop).map_err(Error::from))).await
     }
 

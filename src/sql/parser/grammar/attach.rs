@@ -31,6 +31,10 @@ pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
         let taken = options.extract_if(.., |(key, _)| key == name).last();
         taken.map(|(_, value)| value.to_lowercase())
     };
+    if target.starts_with(":memory:") {
+        let error = Error::unsupported("ATTACH of a database in memory");
+        return refuse(error.hint("to group tables under a name, use CREATE SCHEMA name"), start);
+    }
     let (prefix, target) = split_prefix(&target);
     let kind = match take("type").as_deref().or(prefix) {
         Some("iceberg") => DatabaseKind::Iceberg,
@@ -66,7 +70,8 @@ fn split_prefix(target: &str) -> (Option<&str>, &str) {
 
 /// Whether a target is such as `host=db dbname=shop`. A path may start with `host=db/` too.
 fn has_connection_parameters(target: &str) -> bool {
-    let mut names = target.split('=').rev().skip(1).filter_map(|part| part.split_whitespace().last());
+    let mut names =
+        target.split('=').rev().skip(1).filter_map(|part| part.split_whitespace().last());
     names.any(|name| matches!(name, "dbname" | "password"))
 }
 
