@@ -1,6 +1,6 @@
 //! Converts CSV files to one Parquet file in bounded memory, and shows its progress.
 //!
-//! Run it with `cargo run --example convert -- queries/seeds/pairs.csv pairs.parquet`.
+//! Run it with `cargo run --example convert -- queries/classic/pairs.csv pairs.parquet`.
 
 use std::error::Error;
 use std::io::{self, Write};

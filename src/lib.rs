@@ -5,7 +5,7 @@
 //! ```
 //! # fn main() -> swath::Result<()> {
 //! let engine = swath::Engine::open()?;
-//! let answer = engine.query("SELECT sum(value) AS total FROM 'queries/seeds/pairs.csv'")?;
+//! let answer = engine.query("SELECT sum(value) AS total FROM 'queries/classic/pairs.csv'")?;
 //! println!("{answer}");
 //! assert_eq!(answer.scalar::<i64>()?, 55);
 //! # Ok(())
@@ -167,11 +167,11 @@
 //!
 //! fn main() -> swath::Result<()> {
 //!     let engine = swath::Engine::open()?;
-//!     let sql = "SELECT value FROM 'queries/seeds/pairs.csv' WHERE id = $key";
+//!     let sql = "SELECT value FROM 'queries/classic/pairs.csv' WHERE id = $key";
 //!     assert_eq!(engine.query_with(sql, &params! { "key" => 2 })?.row_count(), 4);
 //!
 //!     let sql = "FROM read_csv(?) WHERE id IN ? LIMIT ?";
-//!     let values = positional_params!["queries/seeds/pairs.csv", vec![1, 2], 3];
+//!     let values = positional_params!["queries/classic/pairs.csv", vec![1, 2], 3];
 //!     assert_eq!(engine.query_with(sql, &values)?.row_count(), 3);
 //!     Ok(())
 //! }
@@ -203,7 +203,7 @@
 //!
 //! fn main() -> swath::Result<()> {
 //!     let session = swath::Engine::open()?.session();
-//!     let statement = session.parse("FROM 'queries/seeds/pairs.csv' WHERE id = $key")?.remove(0);
+//!     let statement = session.parse("FROM 'queries/classic/pairs.csv' WHERE id = $key")?.remove(0);
 //!     let description = session.describe(&statement, &Params::new())?;
 //!     assert_eq!(description.parameters()[0].name, "key");
 //!     assert_eq!(description.schema().field(1).name(), "value");

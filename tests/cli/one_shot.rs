@@ -366,7 +366,7 @@ fn statements_come_from_arguments_files_and_pipes() {
 #[test]
 fn piped_data_is_read_like_a_file() {
     let sql = "SELECT id, sum(value) AS total FROM stdin GROUP BY id ORDER BY id";
-    let input = std::fs::read_to_string("queries/seeds/pairs.csv").expect("the seed");
+    let input = std::fs::read_to_string("queries/classic/pairs.csv").expect("the seed");
     let run = swath_with_input(&["--format", "csv", sql], Some(&input));
     assert_eq!(run.stdout, "id,total\n1,18\n2,22\n3,15\n");
     let sql = "SELECT count(*) AS n FROM stdin a, stdin b";

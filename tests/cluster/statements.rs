@@ -146,7 +146,7 @@ fn rounded(cell: &mut String) {
 fn all_queries_return_the_same_results_as_locally() {
     let (remote, local) = (engine(), Engine::open().expect("an engine"));
     let mut paths = Vec::new();
-    for dir in ["seeds", "tour", "graph", "h2o", "hits", "tpch"] {
+    for dir in ["classic", "tour", "graph", "h2o", "hits", "tpch"] {
         let listing = std::fs::read_dir(format!("queries/{dir}")).expect("a folder");
         paths.extend(listing.map(|entry| entry.expect("an entry").path()));
     }

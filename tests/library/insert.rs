@@ -149,7 +149,7 @@ fn json_is_parsed_unless_a_string_is_wanted() {
 #[test]
 fn parameters_can_be_borrowed_and_surplus_ones_get_a_note() {
     let (name, ids) = ("pen".to_string(), vec![1_i64, 2]);
-    let path = Path::new("queries/seeds/pairs.csv");
+    let path = Path::new("queries/classic/pairs.csv");
     let values = positional_params![
         &name,
         &ids[0],

@@ -221,7 +221,7 @@ fn the_types_of_parameters_are_inferred() {
         ("FROM t WHERE d > $since AND a IN ($x) LIMIT $n", "Date32 Int32 Int64"),
         ("SELECT ?::DOUBLE, ?", "Float64 ?"),
         ("SELECT a + ? FROM t", "Int32"),
-        ("FROM 'queries/seeds/pairs.csv' WHERE id = ?", "Int64"),
+        ("FROM 'queries/classic/pairs.csv' WHERE id = ?", "Int64"),
         ("INSERT INTO t VALUES (?, ?)", "Int32 Date32"),
         ("INSERT INTO t (d) VALUES ($day)", "Date32"),
         ("UPDATE t SET d = ? WHERE a = ?", "Date32 Int32"),

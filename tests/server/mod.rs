@@ -33,12 +33,12 @@ fn statements_run_on_the_cluster() {
         Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
     let server = start(builder.verify_local(1.0).expect("a cluster"));
     let mut client = flight::Client::connect(&server);
-    let sql = "SELECT id, sum(value) FROM 'queries/seeds/pairs.csv' GROUP BY id ORDER BY id";
+    let sql = "SELECT id, sum(value) FROM 'queries/classic/pairs.csv' GROUP BY id ORDER BY id";
     let (batches, notes) = client.query(sql).expect("a result");
     assert_eq!(crate::slt::rows_of(&batches), [["1", "18"], ["2", "22"], ["3", "15"]]);
     assert!(notes.contains("cluster"), "{notes}");
 
     let client = postgres::Client::connect(&server);
-    assert_eq!(client.first_value("SELECT sum(value) FROM 'queries/seeds/pairs.csv'"), "55");
+    assert_eq!(client.first_value("SELECT sum(value) FROM 'queries/classic/pairs.csv'"), "55");
     assert_eq!(client.first_value("SELECT typname FROM pg_type WHERE oid = 20"), "int8");
 }

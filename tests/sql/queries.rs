@@ -10,7 +10,7 @@ use swath::Engine;
 fn example_queries_run_unmodified() {
     let engine = Engine::open().expect("opens");
     let mut count = 0;
-    for dir in ["queries/seeds", "queries/tour", "queries/graph", "queries/h2o", "queries/hits"] {
+    for dir in ["queries/classic", "queries/tour", "queries/graph", "queries/h2o", "queries/hits"] {
         for entry in fs::read_dir(dir).expect("a folder") {
             let path = entry.expect("an entry").path();
             if path.extension().is_none_or(|extension| extension != "sql") {
@@ -86,7 +86,7 @@ fn graph_queries_run_to_completion() {
 #[test]
 fn the_seed_reduces_by_key() {
     let engine = Engine::open().expect("opens");
-    let sql = fs::read_to_string("queries/seeds/reduce_by_key.sql").expect("the seed");
+    let sql = fs::read_to_string("queries/classic/reduce_by_key.sql").expect("the seed");
     insta::assert_snapshot!(engine.query(&sql).expect("answers"), @"
          id │  total
      bigint │ bigint

@@ -13,7 +13,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[3]
 PROGRAM = os.environ.get("SWATH_PROGRAM", str(ROOT / "target/debug/swath"))
 PASSWORD = "secret"
-GET_VALUE = (ROOT / "queries/seeds/get_value.sql").read_text()
+GET_VALUE = (ROOT / "queries/classic/get_value.sql").read_text()
 # It runs until it is canceled, and returns no row before that.
 ENDLESS = "SELECT max(i * 7 % 1001) FROM range(1000000000000000) t(i)"
 
@@ -67,8 +67,8 @@ def environment(directory, password=PASSWORD):
 def make_directory(parent):
     directory = parent / "served"
     shutil.copytree(ROOT / "testdata/sales", directory / "sales")
-    shutil.copytree(ROOT / "queries/seeds", directory / "queries/seeds")
-    shutil.copy(ROOT / "queries/seeds/pairs.csv", directory / "pairs.csv")
+    shutil.copytree(ROOT / "queries/classic", directory / "queries/classic")
+    shutil.copy(ROOT / "queries/classic/pairs.csv", directory / "pairs.csv")
     (parent / "outside.csv").write_text("secret\n1\n")
     return directory
 

@@ -16,7 +16,7 @@ def test_jdbc(writable):
             *("-cp", DRIVER, "-Duser.timezone=Asia/Tokyo"),
             Path(__file__).with_name("JdbcClient.java"),
             f"jdbc:postgresql://127.0.0.1:{writable.port}/swath",
-            *(PASSWORD, ROOT / "queries/seeds/get_value.sql", ENDLESS),
+            *(PASSWORD, ROOT / "queries/classic/get_value.sql", ENDLESS),
         ],
         capture_output=True,
         text=True,

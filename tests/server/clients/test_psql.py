@@ -23,7 +23,7 @@ def test_a_directory_is_a_table_by_path_and_by_name(server):
 
 
 def test_get_value_takes_a_variable(server):
-    script = ROOT / "queries/seeds/get_value.sql"
+    script = ROOT / "queries/classic/get_value.sql"
     assert psql(server, "SET VARIABLE key = 3", f"\\i {script}") == ["SET", "2", "5", "8"]
 
 

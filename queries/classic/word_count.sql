@@ -3,7 +3,7 @@
 SELECT word, count(*) AS times
 FROM (
     SELECT unnest(string_to_array(line, ' ')) AS word
-    FROM read_csv('queries/seeds/library', delim => '|', header => true) AS texts
+    FROM read_csv('queries/classic/library', delim => '|', header => true) AS texts
 ) AS words
 GROUP BY word
 ORDER BY times DESC, word;

@@ -5,7 +5,7 @@ FROM (
     SELECT
         unnest(string_to_array(line, ' ')) AS word,
         regexp_replace(filename, '.*/(.*)\.txt', '\1') AS text
-    FROM read_csv('queries/seeds/library', delim => '|', header => true) AS texts
+    FROM read_csv('queries/classic/library', delim => '|', header => true) AS texts
 ) AS words
 GROUP BY word
 ORDER BY word;
