@@ -165,7 +165,7 @@ fn separators_row_counts_and_help() {
             "1,\"pen\",10\n",
         ),
         (&[".help copy"], 0, "COPY INTO table"),
-        (&[".help CREATE  VIEW"], 0, "Names a query"),
+        (&[".help CREATE  VIEW"], 0, "Gives a name to a query"),
         (&[".help date_trunc"], 0, "Example: "),
     ]);
 }

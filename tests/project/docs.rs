@@ -6,9 +6,9 @@
 //! |---|---|
 //! | `sh` | Runs as a script that must succeed |
 //! | `sql` | Runs in one session and must succeed |
-//! | `text output` | Must appear in the output of the last block that ran, which may fail if this shows an error |
+//! | `text output` | Must be all that the last block that ran has printed, with `[...]` for any text. That block must fail if this shows an error |
 //! | `rust` | A doctest, in `docs/guide/use-rust.md` |
-//! | `python` | Runs in `python/tests/test_docs.py`, in the README and `docs/guide/use-python.md`; in `tests/server/clients`, in `docs/guide/serve-clients.md` |
+//! | `python` | Runs in `python/tests/test_docs.py`, in the README and `docs/guide/use-python.md`; in `python/tests/test_sqlalchemy.py`, in `docs/reference/python.md`; in `tests/server/clients`, in `docs/guide/serve-clients.md` |
 //! | `bash`, `text` | Not run |
 
 use std::fs;
@@ -17,6 +17,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use crate::support::{lacks_program, with_slashes};
+
+const OMISSION: &str = "[...]";
 
 fn pages_in(directory: &str) -> Vec<PathBuf> {
     let paths = fs::read_dir(directory).expect("pages").map(|entry| entry.expect("a page").path());
@@ -63,6 +65,15 @@ fn run(dir: &Path, script: &str) -> Output {
         .expect("bash runs")
 }
 
+/// Whether a block of a page shows all of an output, apart from the omissions that it marks.
+fn shows(block: &str, output: &str) -> bool {
+    let trimmed = |text: &str| text.lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
+    let block = trimmed(block);
+    let parts = block.split(OMISSION).map(|part| regex::escape(part.trim_matches('\n')));
+    let pattern = format!("(?s)^{}$", parts.collect::<Vec<_>>().join(".*"));
+    regex::Regex::new(&pattern).expect("a pattern").is_match(trimmed(output).trim_matches('\n'))
+}
+
 /// Runs the examples of a page. Returns how many ran, and adds those that failed.
 fn run_page(path: &Path, failures: &mut Vec<String>) -> usize {
     let dir = tempfile::tempdir().expect("a directory");
@@ -87,9 +98,9 @@ fn run_page(path: &Path, failures: &mut Vec<String>) -> usize {
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let next = blocks[idx + 1..].iter().find(|(language, _)| *language != "bash");
         let next = next.filter(|(language, _)| *language == "text output");
-        let expected = next.map_or("", |(_, expected)| expected);
-        if output.status.success() == expected.starts_with("error:") || !printed.contains(expected)
-        {
+        let expected = next.map_or(OMISSION, |(_, expected)| expected);
+        let shows_error = expected.lines().any(|line| line.starts_with("error:"));
+        if output.status.success() == shows_error || !shows(expected, &printed) {
             failures.push(format!("{}:\n{code}\n--- printed:\n{printed}", path.display()));
         }
         count += 1;
@@ -107,6 +118,31 @@ fn examples_run_as_printed() {
     let count: usize = pages().iter().map(|page| run_page(page, &mut failures)).sum();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     assert!(count >= 100, "only {count} examples");
+}
+
+#[test]
+fn an_output_block_must_mark_its_omissions() {
+    assert!(shows("a\nb", "a \nb\n"));
+    assert!(!shows("a", "a\nb\n"));
+    assert!(shows("a\n[...]\ntook [...] s", "a\nb\ntook 1.5 s\n"));
+    assert!(!shows("[...]\na", "a\nb\n"));
+}
+
+#[test]
+fn each_written_section_of_the_reference_has_an_example() {
+    let mut lacking = Vec::new();
+    for path in pages_in("docs/reference") {
+        let page = fs::read_to_string(&path).expect("a page");
+        let generated = regex::Regex::new("(?s)<!-- begin generated.*?<!-- end generated");
+        let written = generated.expect("a pattern").replace_all(&page, "<!-- generated");
+        for section in written.split("\n## ").skip(1) {
+            if !section.contains("\n```") && !section.contains("<!-- generated") {
+                let heading = section.lines().next().unwrap_or_default();
+                lacking.push(format!("{}: {heading}", path.display()));
+            }
+        }
+    }
+    assert!(lacking.is_empty(), "{}", lacking.join("\n"));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use swath_functions::registry::FunctionDoc;
 
-use super::statements::STATEMENTS;
+use super::statements::describe_statements;
 use super::{COMMANDS, Command, CommandResult, commands, unknown};
 use crate::console::Screen;
 use crate::shell::{Paging, Shell};
@@ -33,10 +33,7 @@ impl Shell<'_> {
         let mut parts = Vec::from_iter(
             command.map(|it| format!("{} {}\n  {}\n", it.name, it.arguments, it.help)),
         );
-        // `create` finds all that start with it, and `view` finds CREATE VIEW.
-        let words = format!(" {name} ");
-        let statements = STATEMENTS.iter().filter(|it| format!(" {} ", it.names).contains(&words));
-        parts.extend(statements.map(ToString::to_string));
+        parts.extend(describe_statements(&name));
         let signatures = self.session.function_signatures();
         if signatures.iter().any(|(function, _)| *function == name) {
             parts.push(describe_functions(&name, &signatures, &self.session.function_docs()));
@@ -60,16 +57,15 @@ fn list_commands() -> String {
     }
     text += "Keys and statement endings\n";
     text.extend(KEYS.iter().map(|(keys, help)| help_lines(keys, help)));
-    text + "For a statement or a function: .help copy, .help date_trunc\n"
+    text + "For a statement, a clause or a function: .help copy, .help qualify, .help round\n"
 }
 
-/// Formats a name and its description in two columns, wrapped to the width of the terminal.
-fn help_lines(name: &str, help: &str) -> String {
-    const NAME_LEN: usize = 26;
+/// Breaks text into lines that fit the terminal after an indentation.
+pub(super) fn wrap_after(indent: usize, text: &str) -> Vec<String> {
     let width = Screen::from_terminal_or_default().width;
-    let room = width.saturating_sub(NAME_LEN + 3).max(20);
+    let room = width.saturating_sub(indent).max(20);
     let mut lines = vec![String::new()];
-    for word in help.split(' ') {
+    for word in text.split_whitespace() {
         match lines.last_mut() {
             Some(line) if line.is_empty() => line.push_str(word),
             Some(line) if line.len() + 1 + word.len() <= room => {
@@ -79,12 +75,18 @@ fn help_lines(name: &str, help: &str) -> String {
             _ => lines.push(word.to_string()),
         }
     }
+    lines
+}
+
+/// Formats a name and its description in two columns.
+fn help_lines(name: &str, help: &str) -> String {
+    const NAME_LEN: usize = 26;
     let (mut name, mut text) = (name, String::new());
     if name.len() > NAME_LEN {
         text += &format!("  {name}\n");
         name = "";
     }
-    for line in lines {
+    for line in wrap_after(NAME_LEN + 3, help) {
         text += &format!("  {name:<NAME_LEN$} {line}\n");
         name = "";
     }
