@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
-use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, lit};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, SortExpr, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use datafusion::sql::sqlparser::tokenizer::Token;
 use swath_common::error::{Error, ErrorCode};
@@ -16,7 +16,10 @@ use swath_plan::repeatable::is_repeatable;
 use super::columns::column_references;
 use super::expr::check_one_column;
 use super::identifiers::{normalize, written_name};
-use super::plans::{column_at, filter_rows, last_column, limit_rows, sort_rows, used_columns};
+use super::plans::{
+    HelperNames, column_at, filter_rows, helper_column, is_aggregate, last_column, limit_rows,
+    sort_rows, used_columns,
+};
 use super::query::Modifiers;
 use super::relation::Relation;
 use super::scope::{Input, Outer, Scope, ScopeColumn};
@@ -127,9 +130,11 @@ impl Binder<'_> {
             }
             let key = &keys[0];
             let values = match source {
-                ast::PivotValueSource::Any(_) => {
+                ast::PivotValueSource::Any(order) => {
                     let value = self.bind_expr(key, scope)?;
-                    let values = self.distinct_values(scope.input.plan.clone(), value, key)?;
+                    let order = self.bind_sort_keys(order, scope)?;
+                    let rows = scope.input.plan.clone();
+                    let values = self.distinct_values(rows, value, order, key)?;
                     if !is_repeatable(&scope.input.plan) {
                         guards.push(reject_other_values(key, &values, scope));
                     }
@@ -183,21 +188,33 @@ impl Binder<'_> {
         Ok(combinations)
     }
 
-    /// The distinct values of an expression, in order. `key` is its syntax.
+    /// The distinct values of an expression, whose syntax is `key`. They are sorted by `order`, for
+    /// which the least of their rows counts, and then by themselves.
     fn distinct_values(
         &mut self,
         rows: LogicalPlan,
         value: Expr,
+        mut order: Vec<SortExpr>,
         key: &ast::Expr,
     ) -> Result<Vec<ast::ExprWithAlias>> {
+        let mut names = HelperNames::new(&rows, "order");
+        let mut aggregates = Vec::new();
+        for sort in &mut order {
+            let name = names.take();
+            let mut aggregate = std::mem::replace(&mut sort.expr, helper_column(&name));
+            if !is_aggregate(&aggregate) {
+                aggregate = self.state.udaf("min")?.call(vec![aggregate]);
+            }
+            aggregates.push(aggregate.alias(name));
+        }
         // Without the count, the LIMIT would select DataFusion's top-k aggregation, which is far
         // slower.
-        let count = self.state.udaf("count")?.call(vec![value.clone()]);
+        aggregates.push(self.state.udaf("count")?.call(vec![value.clone()]));
         let groups =
-            LogicalPlan::Aggregate(Aggregate::try_new(Arc::new(rows), vec![value], vec![count])?);
+            LogicalPlan::Aggregate(Aggregate::try_new(Arc::new(rows), vec![value], aggregates)?);
         let (value, is_present) = (column_at(&groups, 0), last_column(&groups).gt(lit(0_i64)));
-        let sorted =
-            sort_rows(filter_rows(groups, Some(is_present))?, vec![value.sort(true, false)]);
+        order.push(value.sort(true, false));
+        let sorted = sort_rows(filter_rows(groups, Some(is_present))?, order);
         let values =
             self.values_of(limit_rows(sorted, None, Some(lit(VALUES_MAX as i64 + 1))), "PIVOT")?;
         if values.len() > VALUES_MAX {
@@ -231,7 +248,7 @@ impl Binder<'_> {
         )?;
         if may_sort && values.len() == ROWS_MAX {
             let value = column_at(&rows, 0);
-            return self.distinct_values(rows, value, key);
+            return self.distinct_values(rows, value, Vec::new(), key);
         }
         let mut seen = HashSet::new();
         values.retain(|value| !value.is_null() && seen.insert(value.clone()));
