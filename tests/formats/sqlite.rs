@@ -66,7 +66,7 @@ fn the_type_of_a_column_follows_its_declaration_and_its_values() {
         ("BOOLEAN", "(1), (0)", "BOOLEAN|true false"),
         ("BOOLEAN", "(1), (2)", "VARCHAR|1 2"),
         ("DATE", "('2024-01-31')", "DATE|2024-01-31"),
-        ("DATETIME", "('2024-01-31 10:00:00.5')", "TIMESTAMP|2024-01-31 10:00:00.5"),
+        ("DATETIME", "('2024-01-31 10:00:00.5')", "TIMESTAMP|2024-01-31 10:00:00.500"),
         ("DATETIME", "(1700000000)", "BIGINT|1700000000"),
         ("BLOB", "(x'5c00ff'), ('a')", r"BLOB|\x5C\x00\xFF a"),
         ("", "('007'), (7)", "VARCHAR|007 7"),
@@ -240,4 +240,12 @@ fn a_damaged_file_is_an_error_and_a_write_commits_nothing() {
         assert!(error.contains(&format!("{name}.db")), "{error}");
         assert!(!fixture.dir.path().join("out.parquet").exists());
     }
+}
+
+#[test]
+fn the_hint_for_a_change_does_not_overwrite_the_file() {
+    let fixture = Fixture::new();
+    fixture.write("a.db", "CREATE TABLE t (n INT); INSERT INTO t VALUES (1)");
+    let error = fixture.error("DELETE FROM 'DIR/a.db'");
+    assert!(error.contains("to convert it") && !error.contains("OVERWRITE"), "{error}");
 }

@@ -17,7 +17,7 @@ mod directory_writer;
 mod writer;
 
 use std::collections::HashSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -30,7 +30,7 @@ use swath_common::units::quote_literal;
 use swath_dataset::listing::{self, StorageContext};
 use swath_exec::external_sort::BlockingSortFactory;
 use swath_output::commit::IfExists;
-use swath_output::{FileOptions, PartitionedWriteOptions};
+use swath_output::{FileOptions, OutputFormat, PartitionedWriteOptions};
 use swath_sql::binder::definition::Definition;
 use swath_sql::locations::sources::Source;
 use swath_sql::statement::declarations::Declarations;
@@ -254,6 +254,11 @@ fn cannot_modify(table: &str, reason: &str) -> Error {
 }
 
 fn unsupported_location(context: &dyn Context, location: &str, table: &str) -> Error {
+    let path = Path::new(location);
+    // No COPY could rewrite such a file as what it is.
+    if path.is_file() && OutputFormat::from_path(path).is_err() {
+        return cannot_modify(table, "its name has no format that swath writes");
+    }
     let options = rewrite_options(&context.executor().runtime, location);
     Error::location_as_target(&object_store::shown(location), &options)
         .hint("only Delta tables and local directories of Parquet files can be modified")
