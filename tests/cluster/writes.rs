@@ -156,6 +156,7 @@ fn a_sorted_write_keeps_its_order_in_each_partition() {
 #[test]
 fn a_write_that_would_make_small_files_is_shuffled_by_its_keys() {
     let fixture = Fixture::new();
+    fixture.cluster.query("SET swath.single_task_bytes = 0").expect("a setting");
     let files_by_key = |key: &str, name: &str| {
         let target = fixture.path(name);
         let copy =

@@ -64,7 +64,7 @@ fn each_type_has_its_value() {
         (
             r#"{"type": "array", "items": ["null", "long", "string"]}"#,
             Value::Array(vec![union(1, Value::Long(7)), union(0, Value::Null)]),
-            "STRUCT(long BIGINT, string VARCHAR)[]|[{'long': 7, 'string': NULL}, NULL]",
+            "STRUCT(long BIGINT, string VARCHAR)[]|[{long: 7, string: NULL}, NULL]",
         ),
     ];
     let dir = tempfile::tempdir().expect("a directory");

@@ -89,9 +89,11 @@ impl Access {
     pub(super) fn resolve(planner: &Planner<'_>, statement: &mut SqlStatement) -> Result<Self> {
         let effect = effect_of(planner.catalog, statement);
         if effect == Effect::Write && planner.executor.runtime.is_read_only() {
-            return Err(Error::sql("cannot run this statement in a read-only session")
-                .with_code(ErrorCode::ReadOnlySession)
-                .hint("to name a query for this session, use CREATE TEMP VIEW"));
+            return Err(Error::sql(
+                "cannot run this statement in a read-only session or transaction",
+            )
+            .with_code(ErrorCode::ReadOnlySession)
+            .hint("to name a query for this session, use CREATE TEMP VIEW"));
         }
         super::attach::check_not_attached(planner, classify(statement))?;
         planner.catalog.resolve_names(statement)?;
