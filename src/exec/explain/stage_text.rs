@@ -186,7 +186,8 @@ pub fn show_total(graph: &StageGraph) -> Option<String> {
 
 pub fn show_time(seconds: f64) -> String {
     match seconds {
-        ..0.1 => format!("{:.1} ms", seconds * 1e3),
+        // The sum of no times is -0.0.
+        ..0.1 => format!("{:.1} ms", seconds.abs() * 1e3),
         ..10.0 => format!("{} ms", format_count((seconds * 1e3).round() as u64)),
         ..1000.0 => format!("{seconds:.1} s"),
         _ => format!("{seconds:.0} s"),
