@@ -68,7 +68,7 @@ fn the_type_of_a_column_follows_its_declaration_and_its_values() {
         ("DATE", "('2024-01-31')", "DATE|2024-01-31"),
         ("DATETIME", "('2024-01-31 10:00:00.5')", "TIMESTAMP|2024-01-31 10:00:00.500"),
         ("DATETIME", "(1700000000)", "BIGINT|1700000000"),
-        ("BLOB", "(x'5c00ff'), ('a')", r"BLOB|\x5C\x00\xFF a"),
+        ("BLOB", "(x'5c00ff'), ('a')", "BLOB|5c00ff 61"),
         ("", "('007'), (7)", "VARCHAR|007 7"),
     ];
     for (number, (declared, values, expected)) in cases.into_iter().enumerate() {

@@ -62,7 +62,10 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "lost_executor_duplicates_rows",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/scheduler/shuffle_audit.rs"],
+        files: &[
+            "src/cluster/scheduler/stale_outputs.rs",
+            "src/cluster/scheduler/shuffle_audit.rs",
+        ],
         defect: "After an executor is lost, a stage may read the output of two attempts of the \
                  stage before it, and return rows twice.",
         plain: ByHand {
