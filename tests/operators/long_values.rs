@@ -21,11 +21,14 @@ fn values_of_64_kb_are_scanned_in_less_memory_than_all_of_them_take() {
     assert_eq!(run.code, 0, "{}", run.stderr);
 
     for extension in ["csv", "parquet"] {
-        let sql = format!(
-            "SELECT count(*) AS n, min(length(upper(v))) AS shortest FROM '{}' WHERE id % 10 > 0",
-            path(extension)
-        );
-        let run = swath(&["--threads", "2", "--memory", "180MB", "--format", "csv", &sql]);
-        assert_eq!(run.stdout, "n,shortest\n2700,65537\n", "{extension}: {}", run.stderr);
+        // A Parquet scan evaluates the first filter itself, but not the second.
+        for filter in ["id % 10 > 0", "id % 10 + random() >= 1"] {
+            let sql = format!(
+                "SELECT count(*) AS n, min(length(upper(v))) AS shortest FROM '{}' WHERE {filter}",
+                path(extension)
+            );
+            let run = swath(&["--threads", "2", "--memory", "180MB", "--format", "csv", &sql]);
+            assert_eq!(run.stdout, "n,shortest\n2700,65537\n", "{sql}: {}", run.stderr);
+        }
     }
 }

@@ -1,8 +1,7 @@
-//! Keeps the batches of CSV and JSON files small in bytes, whatever the length of their rows.
+//! Keeps the batches of files small in bytes, whatever the length of their rows.
 //!
 //! A reader ends a batch after some megabytes, but a filter or a round-robin exchange above it would
-//! collect thousands of rows again. A Parquet scan needs neither: it evaluates its filter, and
-//! divides its files.
+//! collect thousands of rows again.
 
 use std::sync::Arc;
 
@@ -13,7 +12,6 @@ use swath_exec::byte_coalesce::ByteCoalesceExec;
 use swath_exec::input_order::is_pipelined;
 use swath_exec::ordered_coalesce::file_scan;
 use swath_exec::property_barrier::PropertyBarrierExec;
-use swath_formats::file_source::RowSource;
 
 use super::row_order::is_round_robin;
 use crate::tree::{Plan, replace_operators};
@@ -24,20 +22,20 @@ use crate::tree::{Plan, replace_operators};
 /// When the plan cannot be rebuilt.
 pub(crate) fn coalesce_by_bytes(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |node| match node.downcast_ref::<FilterExec>() {
-        Some(filter) if streams_text_files(node) => {
+        Some(filter) if streams_files(node) => {
             let uncoalesced = Arc::new(filter.with_batch_size(1)?);
             Ok(Some(ByteCoalesceExec::new_plan(uncoalesced, filter.batch_size())))
         }
-        None if is_round_robin(node) && streams_text_files(node) => pass_batches_on(node).map(Some),
+        None if is_round_robin(node) && streams_files(node) => pass_batches_on(node).map(Some),
         _ => Ok(None),
     })
 }
 
-fn streams_text_files(mut plan: &Plan) -> bool {
+fn streams_files(mut plan: &Plan) -> bool {
     while is_pipelined(plan) || is_round_robin(plan) {
         plan = plan.children()[0];
     }
-    file_scan(plan).is_some_and(|scan| scan.file_source().is::<RowSource>())
+    file_scan(plan).is_some()
 }
 
 /// An exchange collects no rows of an input that may be endless. Only the exchange sees that claim.
