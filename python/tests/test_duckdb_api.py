@@ -87,7 +87,7 @@ def test_exceptions(con, sql, raised, base):
 
 def test_hints_name_no_flag_or_shell_command(con):
     with pytest.raises(swath.Error) as caught:
-        con.sql("SELECT array_prepend(1)")
+        con.sql("SELECT array_prepend(side := 1)")
     assert "function reference" in caught.value.hints[0]
     assert con.sql("FROM duckdb_functions()").fetchall()
     with pytest.raises(swath.Error, match=re.escape("connect(timeout=10)")):

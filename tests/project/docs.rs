@@ -131,10 +131,11 @@ fn an_output_block_must_mark_its_omissions() {
 #[test]
 fn each_written_section_of_the_reference_has_an_example() {
     let mut lacking = Vec::new();
+    let generated =
+        regex::Regex::new("(?s)<!-- begin generated.*?<!-- end generated").expect("a pattern");
     for path in pages_in("docs/reference") {
         let page = fs::read_to_string(&path).expect("a page");
-        let generated = regex::Regex::new("(?s)<!-- begin generated.*?<!-- end generated");
-        let written = generated.expect("a pattern").replace_all(&page, "<!-- generated");
+        let written = generated.replace_all(&page, "<!-- generated");
         for section in written.split("\n## ").skip(1) {
             if !section.contains("\n```") && !section.contains("<!-- generated") {
                 let heading = section.lines().next().unwrap_or_default();
