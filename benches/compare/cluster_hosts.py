@@ -30,6 +30,7 @@ CUT_HOST = 3
 SCHEDULER = "10.0.0.1:50050"
 CLUSTER_FLAG = f"--cluster=df://{SCHEDULER}"
 WAIT_SECONDS_MAX = 180
+RETURN_SECONDS_MAX = 60
 UNHEALTHY_EXIT_CODE = 3
 
 
@@ -144,14 +145,23 @@ class Trial(contextlib.ExitStack):
             found, expected = (f"FROM '{self.tables / name}' ORDER BY ALL" for name in [table, f"{table}-local"])
             require(run_locally(self.program, found) == run_locally(self.program, expected), f"other rows in {table}")
 
-    def check_statement(self, statement: str, hosts: list[int], table: str = "") -> None:
-        """The statement must give the local result, and run on exactly these hosts."""
+    def run_statement(self, statement: str, table: str = "") -> list[int]:
+        """The statement must give the local result. Returns the hosts on which it ran."""
         seen = ShuffleFiles(self.work_dirs)
         client = self.start_client(self.sql(statement, table))
         watch(seen, client)
         self.check_result(client, statement, table)
-        used = sorted({EXECUTOR_HOSTS[file.executor] for file in seen.files})
+        return sorted({EXECUTOR_HOSTS[file.executor] for file in seen.files})
+
+    def check_statement(self, statement: str, hosts: list[int], table: str = "") -> None:
+        used = self.run_statement(statement, table)
         require(used == hosts, f"the statement ran on the hosts {used}")
+
+    def wait_until_used(self, hosts: list[int]) -> None:
+        """An executor that was cut off asks for tasks again only when its last request has ended."""
+        deadline = time.monotonic() + RETURN_SECONDS_MAX
+        while (used := self.run_statement("window")) != hosts:
+            require(time.monotonic() < deadline, f"the statements ran on the hosts {used}")
 
     def check_cut(self, statement: str, table: str = "") -> None:
         """Cuts off a host that has rows of the first stage, once the second has begun."""
@@ -211,8 +221,8 @@ class Trial(contextlib.ExitStack):
 
             self.network.connect(CUT_HOST)
             self.wait_for_executors(EXECUTOR_HOSTS)
-            self.check_statement("window", EXECUTOR_HOSTS)
-            yield "the host comes back, and the next statement uses it"
+            self.wait_until_used(EXECUTOR_HOSTS)
+            yield "the host comes back, and statements use it again"
 
         table = self.tables / "cut"
         logged = int(run_locally(self.program, f"SELECT count(DISTINCT filename) FROM '{table}'"))
