@@ -83,6 +83,33 @@ fn stages_give_the_local_rows_in_the_local_order() {
 }
 
 #[test]
+fn the_limit_of_a_subquery_holds_below_every_operator() {
+    let fixture = Fixture::new();
+    fixture.cluster.query("SET swath.single_task_bytes = 0").expect("a setting");
+    for rows in [
+        "(FROM 'DIR/a' ORDER BY k DESC LIMIT 600)",
+        "(FROM 'DIR/a' ORDER BY k DESC LIMIT 600 OFFSET 50)",
+        "(FROM 'DIR/a' UNION ALL FROM 'DIR/a' WHERE k % 3 = 0 ORDER BY k DESC LIMIT 600)",
+        "(SELECT g, sum(k) AS k FROM 'DIR/a' GROUP BY g ORDER BY k DESC, g LIMIT 450)",
+    ] {
+        for sql in [
+            "SELECT count(*), sum(k) FROM ROWS JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(k) FROM ROWS LEFT JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(k) FROM ROWS FULL JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(k) FROM ROWS SEMI JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(k) FROM ROWS t JOIN 'DIR/b.parquet' b ON t.g % 7 < b.n",
+            "SELECT count(*), sum(t.k) FROM ROWS t JOIN 'DIR/a' USING (g)",
+            "SELECT n, sum(k) FROM ROWS JOIN 'DIR/b.parquet' USING (g) GROUP BY n ORDER BY n",
+            "SELECT g % 9, count(*), sum(k) FROM ROWS WHERE k % 2 = 0 GROUP BY 1 ORDER BY 1",
+            "SELECT count(DISTINCT k), count(*) FROM (SELECT k FROM ROWS UNION ALL SELECT n FROM 'DIR/b.parquet')",
+            "SELECT k, count(*) OVER (PARTITION BY g) FROM ROWS ORDER BY ALL",
+        ] {
+            fixture.check(&sql.replace("ROWS", rows));
+        }
+    }
+}
+
+#[test]
 fn a_broadcast_join_shuffles_neither_input() {
     let fixture = Fixture::new();
     for setting in ["threshold", "threshold_rows"] {

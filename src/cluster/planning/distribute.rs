@@ -219,8 +219,27 @@ fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Execution
     });
     remove_restoring_exchange(rewritten.data()?)?
         .data
-        .transform_up(equal_keys::add_exchanges)
+        .transform_up(equal_keys::add_exchanges)?
+        .data
+        .transform_down(keep_limits_of_merges)
         .data()
+}
+
+/// Repeats the limit of each merge below an exchange in an operator of its own. When Ballista plans
+/// such a stage again, it drops a merge whose order no operator needs, together with its limit.
+fn keep_limits_of_merges(
+    node: Arc<dyn ExecutionPlan>,
+) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    if !node.is::<CoalescePartitionsExec>() && !node.is::<RepartitionExec>() {
+        return Ok(Transformed::no(node));
+    }
+    let limited = node.transform_up(|node| {
+        Ok(match node.fetch().filter(|_| node.is::<SortPreservingMergeExec>()) {
+            Some(fetch) => Transformed::yes(Arc::new(GlobalLimitExec::new(node, 0, Some(fetch)))),
+            None => Transformed::no(node),
+        })
+    })?;
+    Ok(Transformed::new(limited.data, limited.transformed, TreeNodeRecursion::Jump))
 }
 
 /// Ballista plans the exchanges of a stage again, and drops a gather that no operator requires. A

@@ -113,6 +113,18 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "dropped_merge_limit",
+        dependency: "ballista-scheduler",
+        files: &["src/cluster/planning/distribute.rs"],
+        defect: "A merge whose order no operator of its stage needs is dropped with its limit, \
+                 so a subquery returns the top rows of each task.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove `keep_limits_of_merges` and run the tests in tests/cluster/operators.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "constants_across_stages",
         dependency: "ballista-core",
         files: &["src/cluster/planning/distribute.rs"],
