@@ -92,17 +92,18 @@ fn the_limit_of_a_subquery_holds_below_every_operator() {
         "(FROM 'DIR/a' UNION ALL FROM 'DIR/a' WHERE k % 3 = 0 ORDER BY k DESC LIMIT 600)",
         "(SELECT g, sum(k) AS k FROM 'DIR/a' GROUP BY g ORDER BY k DESC, g LIMIT 450)",
     ] {
+        // None of these reads the sort key, so their rows have no order.
         for sql in [
-            "SELECT count(*), sum(k) FROM ROWS JOIN 'DIR/b.parquet' USING (g)",
-            "SELECT count(*), sum(k) FROM ROWS LEFT JOIN 'DIR/b.parquet' USING (g)",
-            "SELECT count(*), sum(k) FROM ROWS FULL JOIN 'DIR/b.parquet' USING (g)",
-            "SELECT count(*), sum(k) FROM ROWS SEMI JOIN 'DIR/b.parquet' USING (g)",
-            "SELECT count(*), sum(k) FROM ROWS t JOIN 'DIR/b.parquet' b ON t.g % 7 < b.n",
-            "SELECT count(*), sum(t.k) FROM ROWS t JOIN 'DIR/a' USING (g)",
-            "SELECT n, sum(k) FROM ROWS JOIN 'DIR/b.parquet' USING (g) GROUP BY n ORDER BY n",
-            "SELECT g % 9, count(*), sum(k) FROM ROWS WHERE k % 2 = 0 GROUP BY 1 ORDER BY 1",
-            "SELECT count(DISTINCT k), count(*) FROM (SELECT k FROM ROWS UNION ALL SELECT n FROM 'DIR/b.parquet')",
-            "SELECT k, count(*) OVER (PARTITION BY g) FROM ROWS ORDER BY ALL",
+            "SELECT count(*), sum(g) FROM ROWS JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(g) FROM ROWS LEFT JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(g) FROM ROWS FULL JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(g) FROM ROWS SEMI JOIN 'DIR/b.parquet' USING (g)",
+            "SELECT count(*), sum(t.g) FROM ROWS t JOIN 'DIR/b.parquet' b ON t.g % 7 < b.n",
+            "SELECT count(*), sum(t.g) FROM ROWS t JOIN 'DIR/a' USING (g)",
+            "SELECT n, sum(g) FROM ROWS JOIN 'DIR/b.parquet' USING (g) GROUP BY n ORDER BY n",
+            "SELECT g % 9, count(*), sum(g) FROM ROWS WHERE g % 2 = 0 GROUP BY 1 ORDER BY 1",
+            "SELECT count(DISTINCT g), count(*) FROM (SELECT g FROM ROWS UNION ALL SELECT n FROM 'DIR/b.parquet')",
+            "SELECT g, count(*) OVER (PARTITION BY g) FROM ROWS ORDER BY ALL",
         ] {
             fixture.check(&sql.replace("ROWS", rows));
         }
