@@ -234,10 +234,11 @@ fn keep_limits_of_merges(
         return Ok(Transformed::no(node));
     }
     let limited = node.transform_up(|node| {
-        Ok(match node.fetch().filter(|_| node.is::<SortPreservingMergeExec>()) {
-            Some(fetch) => Transformed::yes(Arc::new(GlobalLimitExec::new(node, 0, Some(fetch)))),
-            None => Transformed::no(node),
-        })
+        let fetch = node.fetch();
+        if !node.is::<SortPreservingMergeExec>() || fetch.is_none() {
+            return Ok(Transformed::no(node));
+        }
+        Ok(Transformed::yes(Arc::new(GlobalLimitExec::new(node, 0, fetch))))
     })?;
     Ok(Transformed::new(limited.data, limited.transformed, TreeNodeRecursion::Jump))
 }
