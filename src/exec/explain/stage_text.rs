@@ -186,7 +186,7 @@ pub fn show_total(graph: &StageGraph) -> Option<String> {
 
 pub fn show_time(seconds: f64) -> String {
     match seconds {
-        // The sum of no times is -0.0.
+        // An empty sum is -0.0.
         ..0.1 => format!("{:.1} ms", seconds.abs() * 1e3),
         ..10.0 => format!("{} ms", format_count((seconds * 1e3).round() as u64)),
         ..1000.0 => format!("{seconds:.1} s"),
@@ -239,5 +239,15 @@ fn show_exchange(exchange: &Exchange) -> String {
         Exchange::Gather => "exchange: gather into 1 task".into(),
         Exchange::Merge { order } => format!("exchange: merge into 1 task, ordered by {order}"),
         Exchange::Broadcast => "exchange: broadcast to every task".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stage_without_tasks_has_no_negative_time() {
+        assert_eq!(show_time(std::iter::empty::<f64>().sum()), "0.0 ms");
     }
 }

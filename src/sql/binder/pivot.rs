@@ -1,7 +1,7 @@
 //! PIVOT is one filtered aggregate for each value, and UNPIVOT a union with one branch for each
 //! column. For many columns, see `wide_unpivot.rs`.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::slice::from_ref;
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use super::columns::column_references;
 use super::expr::check_one_column;
 use super::identifiers::{normalize, written_name};
 use super::plans::{
-    HelperNames, column_at, filter_rows, helper_column, is_aggregate, last_column, limit_rows,
-    sort_rows, used_columns,
+    HelperNames, column_at, contains, filter_rows, find_parts, helper_column, is_aggregate,
+    last_column, limit_rows, replace_parts, sort_rows, used_columns,
 };
 use super::query::Modifiers;
 use super::relation::Relation;
@@ -132,7 +132,7 @@ impl Binder<'_> {
             let values = match source {
                 ast::PivotValueSource::Any(order) => {
                     let value = self.bind_expr(key, scope)?;
-                    let order = self.bind_sort_keys(order, scope)?;
+                    let order = self.bind_value_order(order, key, scope)?;
                     let rows = scope.input.plan.clone();
                     let values = self.distinct_values(rows, value, order, key)?;
                     if !is_repeatable(&scope.input.plan) {
@@ -188,8 +188,24 @@ impl Binder<'_> {
         Ok(combinations)
     }
 
-    /// The distinct values of an expression, whose syntax is `key`. They are sorted by `order`, for
-    /// which the least of their rows counts, and then by themselves.
+    /// The ORDER BY of `IN (ANY ...)`, which is that of a query that selects only the key.
+    fn bind_value_order(
+        &mut self,
+        order: &[ast::OrderByExpr],
+        key: &ast::Expr,
+        scope: &Scope<'_>,
+    ) -> Result<Vec<SortExpr>> {
+        if order.is_empty() {
+            return Ok(Vec::new());
+        }
+        let select = build::select([ast::SelectItem::UnnamedExpr(key.clone())], []);
+        let items = self.bind_select_list(&select, scope)?;
+        let order = ast::OrderByKind::Expressions(order.to_vec());
+        self.bind_order_by(&order, &Scope { items: &items, ..*scope })
+    }
+
+    /// The distinct values of an expression, whose syntax is `key`. They are sorted by `order`, and
+    /// then by themselves. Outside an aggregate, the least of their rows counts.
     fn distinct_values(
         &mut self,
         rows: LogicalPlan,
@@ -198,14 +214,18 @@ impl Binder<'_> {
         key: &ast::Expr,
     ) -> Result<Vec<ast::ExprWithAlias>> {
         let mut names = HelperNames::new(&rows, "order");
-        let mut aggregates = Vec::new();
-        for sort in &mut order {
+        let (mut aggregates, mut computed) = (Vec::new(), HashMap::new());
+        for part in find_parts(order.iter().map(|sort| &sort.expr), reads_rows) {
+            let aggregate = match is_aggregate(&part) {
+                true => part.clone(),
+                false => self.state.udaf("min")?.call(vec![part.clone()]),
+            };
             let name = names.take();
-            let mut aggregate = std::mem::replace(&mut sort.expr, helper_column(&name));
-            if !is_aggregate(&aggregate) {
-                aggregate = self.state.udaf("min")?.call(vec![aggregate]);
-            }
+            computed.insert(part, helper_column(&name));
             aggregates.push(aggregate.alias(name));
+        }
+        for sort in &mut order {
+            replace_parts(&mut sort.expr, &|part| computed.get(part).cloned())?;
         }
         // Without the count, the LIMIT would select DataFusion's top-k aggregation, which is far
         // slower.
@@ -404,6 +424,12 @@ impl Binder<'_> {
         }
         Ok(labeled)
     }
+}
+
+/// Whether a part of a sort key is computed from the rows of a group, rather than from aggregates.
+fn reads_rows(part: &Expr) -> bool {
+    let has_columns = || used_columns(part).is_ok_and(|columns| !columns.is_empty());
+    is_aggregate(part) || !contains(part, is_aggregate) && has_columns()
 }
 
 /// A listed value of a PIVOT. As in T-SQL, a name that is not a column stands for a string.
