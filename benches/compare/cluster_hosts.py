@@ -158,7 +158,7 @@ class Trial(contextlib.ExitStack):
         require(used == hosts, f"the statement ran on the hosts {used}")
 
     def wait_until_used(self, hosts: list[int]) -> None:
-        """An executor that was cut off asks for tasks again only when its last request has ended."""
+        """An executor that was cut off is listed some seconds before it takes tasks again."""
         deadline = time.monotonic() + RETURN_SECONDS_MAX
         while (used := self.run_statement("window")) != hosts:
             require(time.monotonic() < deadline, f"the statements ran on the hosts {used}")

@@ -5,7 +5,7 @@
 
 It needs DuckDB with the packages duckdb-extension-{postgres-scanner,sqlite-scanner,avro} of its version, ConnectorX,
 Polars, PyArrow and Debian's PostgreSQL, which it starts on loopback. swath's time is that of its whole process. A peer
-has imported its packages before the clock starts.
+has imported its packages before the clock starts. All engines compress with Snappy.
 """
 
 import argparse
@@ -117,7 +117,7 @@ def measure(arguments: argparse.Namespace, source: str, address: str, files: str
             with tempfile.TemporaryDirectory(prefix="swath-scratch-") as scratch:
                 output = f"{scratch}/orders.parquet"
                 if name == "swath":
-                    sql = f"COPY (FROM {table(source, address)}) TO '{output}'"
+                    sql = f"COPY (FROM {table(source, address)}) TO '{output}' (COMPRESSION snappy)"
                     elapsed, _, _, peak = engines.process([arguments.swath, "--no-cache", sql])
                 else:
                     _, out, _, peak = engines.process([sys.executable, __file__, "--as", name, source, address, output])
