@@ -214,7 +214,8 @@ impl Binder<'_> {
         key: &ast::Expr,
     ) -> Result<Vec<ast::ExprWithAlias>> {
         let mut names = HelperNames::new(&rows, "order");
-        let (mut aggregates, mut computed) = (Vec::new(), HashMap::new());
+        let mut aggregates = Vec::new();
+        let mut computed = HashMap::new();
         for part in find_parts(order.iter().map(|sort| &sort.expr), reads_rows) {
             let aggregate = match is_aggregate(&part) {
                 true => part.clone(),
@@ -426,7 +427,7 @@ impl Binder<'_> {
     }
 }
 
-/// Whether a part of a sort key is computed from the rows of a group, rather than from aggregates.
+/// Whether a part of a sort key is an aggregate, or reads columns and contains no aggregate.
 fn reads_rows(part: &Expr) -> bool {
     let has_columns = || used_columns(part).is_ok_and(|columns| !columns.is_empty());
     is_aggregate(part) || !contains(part, is_aggregate) && has_columns()
