@@ -200,7 +200,15 @@ impl Binder<'_> {
         }
         let select = build::select([ast::SelectItem::UnnamedExpr(key.clone())], []);
         let items = self.bind_select_list(&select, scope)?;
-        let order = ast::OrderByKind::Expressions(order.to_vec());
+        // The node has only expressions, so the keyword ALL arrives as a name.
+        let is_all =
+            |name: &Ident| name.quote_style.is_none() && name.value.eq_ignore_ascii_case("all");
+        let order = match order {
+            [only] if as_identifier(&only.expr).is_some_and(is_all) => {
+                ast::OrderByKind::All(only.options)
+            }
+            _ => ast::OrderByKind::Expressions(order.to_vec()),
+        };
         self.bind_order_by(&order, &Scope { items: &items, ..*scope })
     }
 
