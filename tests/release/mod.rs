@@ -12,6 +12,8 @@ mod acdc59b9;
 mod api;
 mod cli;
 mod e084418;
+#[path = "6fb09ae0/mod.rs"]
+mod r6fb09ae0;
 #[path = "761c8a5f/mod.rs"]
 mod r761c8a5f;
 #[path = "9045b2f4/mod.rs"]

@@ -1,0 +1,11 @@
+CREATE TABLE sales (
+    "id" BIGINT,
+    amount BIGINT,
+    shop VARCHAR,
+    "source" VARCHAR
+);
+-- loaded: 2c~Jt9gFUAAAAAAAAAAeQHCFkAAAAAAAAAA
+-- loaded: 4~qMiTA6Ef5yjcq49ZP9gVFqGSN15UCgpKuNsDpq0dVlA54R7Yu0LcduPkBz-8RnfMuCyR8JnpzO6Z6Znp17d2QSb7ccLcq49ZP9gVFn86AceJwfb7AQAAAAHM7jPbADQF8jpghBSGKsBeaLazCCXbfws-DR3QvQ2WrrOHICi18DS2a8N_4f9HskHGvEZ3zLgskfCZ6cnqmemZ6WVnhsxIEQULKsBeaLazCCWwmWmAicE5WAEAAAAByerxNgA
+-- loaded: 4~IRWQl9_rYtLYBlBGzRLRHXayts7DZ1J4W7lHRMKiFtTIE9Ky-4NixKYvbBu8RnfMuCyR8JnpyeqZ6ZnpQLURkTiVhYzYBlBGzRLRHSkriz4QczlYAgAAAAHJ6vE2AQ
+-- data: sales-01a2e72738f3733a947f42a9fc59a5fb.parquet
+-- data: sales-01a2e7273ac075c081fcbb872bafb18e.parquet
