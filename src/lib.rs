@@ -34,10 +34,16 @@
 //!
 //! # Compatibility
 //!
+//! A program that follows this documentation, the README, the guide, the reference, the help and the
+//! examples keeps working. A release breaks one only where users gain, and the changelog then has
+//! the upgrade step. Everything else may change. A wrong result, lost data or a leak under default
+//! settings is fixed, whatever was released or documented.
+//!
+//! What a release stored opens whole in every later one, unchanged or through a tested migration.
+//! Caches may be discarded, but are never misread.
+//!
 //! The crate re-exports `arrow`, `chrono`, `datafusion` and `object_store`, so you need not match
-//! their versions. All 0.1 releases are compatible, including the major versions of those crates.
-//! That excludes the wording of messages, and what this documentation does not show. Enums such as
-//! [`ErrorCode`] gain variants, so a `match` needs a default arm.
+//! their versions. Enums such as [`ErrorCode`] gain variants, so a `match` needs a default arm.
 //!
 //! # Examples
 //!

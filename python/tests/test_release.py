@@ -1,4 +1,4 @@
-"""A program against the API of release e084418. Extend it, but do not change what it asserts."""
+"""A program against the API of release e084418."""
 
 import datetime
 import decimal

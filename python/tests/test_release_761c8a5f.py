@@ -1,4 +1,4 @@
-"""A program against the API that release 761c8a5f added. Extend it, but do not change what it asserts."""
+"""A program against the API that release 761c8a5f added."""
 
 import inspect
 import shutil

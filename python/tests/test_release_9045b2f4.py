@@ -1,4 +1,4 @@
-"""A program against the API that release 9045b2f4 added. Extend it, but do not change what it asserts."""
+"""A program against the API that release 9045b2f4 added."""
 
 import inspect
 import shutil

@@ -1,4 +1,4 @@
-//! A program against the public API of a release. It must keep compiling as it is.
+//! A program against the public API of a release.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};

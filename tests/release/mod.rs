@@ -1,5 +1,10 @@
-//! Compatibility with released versions. These tests record promises: extend them, but do not
-//! change or remove what they assert.
+//! The two promises of "Compatibility" in `docs/contributing.md`.
+//!
+//! 1. A program that follows the user docs keeps working. Change or remove its test only where users
+//!    gain, and put the upgrade step in the changelog. No test here keeps a wrong result, lost data
+//!    or a leak under default settings.
+//! 2. What a release stored opens whole in every later one, unchanged or through a tested migration.
+//!    The fixtures never change, and neither does the data that these tests find in them.
 //!
 //! The files here cover release 8141e1e. Each later release has a directory for what it added.
 

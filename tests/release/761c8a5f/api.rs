@@ -1,5 +1,5 @@
 //! A program against the API that the release added, and against the items and traits that the
-//! programs of earlier releases do not name. It must keep compiling as it is.
+//! programs of earlier releases do not name.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A program against the API that the release added. It must keep compiling as it is.
+//! A program against the API that the release added.
 
 use std::collections::BTreeMap;
 
