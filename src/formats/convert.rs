@@ -4,7 +4,8 @@
 //! missing ones are NULL. Dates and timestamps without a time zone are local times in a column with
 //! the mark [`LOCAL_TIMES`], and UTC in others, as table formats store them. Timestamps become the
 //! strings that a SQL cast gives. A column of NULLs converts to any type, and a NULL stays NULL
-//! where single values become lists. Structs and maps convert to strings.
+//! where single values become lists. Structs and maps convert to strings. A value that would
+//! overflow in another unit of time is an error.
 
 use std::sync::Arc;
 
@@ -109,8 +110,22 @@ fn convert(is_local: bool, array: &ArrayRef, to: &DataType) -> Result<ArrayRef, 
         (DataType::Timestamp(..), _) if to.is_string() => {
             strict_cast(&format_timestamps(array)?, to)
         }
+        // Arrow checks for overflow only between timestamps and between durations.
+        (DataType::Date64, DataType::Timestamp(..)) => {
+            let millis = strict_cast(array, &DataType::Timestamp(TimeUnit::Millisecond, None))?;
+            convert(is_local, &millis, to)
+        }
+        (DataType::Time64(from_unit), DataType::Time64(unit)) => {
+            let ticks = strict_cast(array, &DataType::Int64)?;
+            let durations = strict_cast(&ticks, &DataType::Duration(*from_unit))?;
+            let scaled = strict_cast(&durations, &DataType::Duration(*unit)).map_err(|_| {
+                let error = Error::data("a time of day is out of range");
+                ArrowError::ExternalError(Box::new(error.with_code(ErrorCode::DatetimeOverflow)))
+            })?;
+            strict_cast(&strict_cast(&scaled, &DataType::Int64)?, to)
+        }
         (
-            DataType::Date32 | DataType::Date64 | DataType::Timestamp(_, None),
+            DataType::Date32 | DataType::Timestamp(_, None),
             DataType::Timestamp(unit, Some(zone)),
         ) => {
             let local = strict_cast(array, &DataType::Timestamp(*unit, None))?;
@@ -170,9 +185,12 @@ pub fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
         (DataType::Timestamp(from_unit, from_zone), DataType::Timestamp(unit, zone)) => {
             from_unit == unit && from_zone.is_some() == zone.is_some()
         }
-        (DataType::Date32 | DataType::Date64, DataType::Timestamp(unit, zone)) => {
+        (DataType::Date32, DataType::Timestamp(unit, zone)) => {
             zone.is_none() && *unit != TimeUnit::Nanosecond
         }
+        // Arrow would not check for overflow.
+        (DataType::Date64, DataType::Timestamp(..))
+        | (DataType::Time64(_), DataType::Time64(_)) => false,
         (DataType::Timestamp(..), _) if to.is_string() => false,
         _ => can_cast_types(from, to),
     }

@@ -12,6 +12,7 @@ pub(crate) mod json;
 mod mixed_files;
 mod notation;
 pub(crate) mod oracle;
+mod overflow;
 mod parquet_filters;
 mod parquet_statistics;
 mod parquet_types;

@@ -18,7 +18,7 @@ use super::hand_over::{ParsedCell, hand_over};
 use super::metadata::element_search::ElementSearch;
 use super::metadata::{self, EXPANDED_LEN_MAX_BYTES, Metadata};
 use super::number_format::NumberFormat;
-use super::range::CellRange;
+use super::range::{COLUMNS_MAX, CellRange};
 use super::written::WrittenTable;
 use super::{OLE_SIGNATURE, SheetChoice, SheetEntry};
 use crate::compression::Compression;
@@ -182,14 +182,17 @@ impl Workbook {
             Sheets::Xlsb(workbook) => {
                 let mut reader =
                     workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
-                while let Some(cell) = reader.next_cell().map_err(|error| fail(&error))?
-                    && visit(&ParsedCell {
-                        cell,
-                        is_formula: false,
-                        is_total: false,
-                        format: None,
-                    })?
-                {}
+                while let Some(cell) = reader.next_cell().map_err(|error| fail(&error))? {
+                    // calamine passes on any number as the column, unlike in other formats.
+                    if cell.get_position().1 >= COLUMNS_MAX {
+                        return Err(fail(&"a cell lies beyond the last column"));
+                    }
+                    let parsed =
+                        ParsedCell { cell, is_formula: false, is_total: false, format: None };
+                    if !visit(&parsed)? {
+                        break;
+                    }
+                }
             }
             in_memory => {
                 let grid = in_memory.worksheet_range(name).map_err(|error| fail(&error))?;

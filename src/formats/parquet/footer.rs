@@ -26,6 +26,9 @@ use crate::column_cache::cached_type;
 use crate::compression::Compression;
 use crate::source_file::SourceFile;
 
+/// No real file has as many rows, and the counts of millions of files still add up within 64 bits.
+const ROW_COUNT_MAX: i64 = 1 << 40;
+
 /// A layout with the row groups of one file. It describes a file that has only the columns of the
 /// layout; see [`ParquetLayout::select`].
 #[derive(Clone)]
@@ -223,6 +226,7 @@ fn check_row_groups(
     }
     groups.iter().try_fold(0_i64, |sum, group| match group.num_rows() {
         ..0 => Err("a row group has a negative row count".into()),
-        count => sum.checked_add(count).ok_or_else(|| "it declares too many rows".into()),
+        count if count > ROW_COUNT_MAX - sum => Err("it declares too many rows".into()),
+        count => Ok(sum + count),
     })
 }

@@ -45,7 +45,7 @@ impl Original {
             reader.read_page_indexes(&file)?;
             reader.finish()
         });
-        let indexed = indexed.ok().filter(|footer| footer.offset_index().is_some());
+        let indexed = indexed.ok().filter(|footer| has_offset_index(footer, source));
         Ok(Original { footer, file, source: Arc::clone(source), indexed, memory_bytes })
     }
 
@@ -72,6 +72,9 @@ impl Original {
     pub fn describe_chunk(&self, group: usize, leaf: usize) -> Result<ColumnCloseResult> {
         let chunk = self.footer.metadata.row_group(group).column(leaf);
         let sanitized = self.footer.sanitized.row_group(group).column(leaf);
+        if !is_within(&self.source, chunk.data_page_offset()) {
+            return Err(ParquetError::General("a data page starts outside the file".into()));
+        }
         let start = chunk.byte_range().0 as i64;
         let metadata = (chunk.clone().into_builder())
             .set_dictionary_page_offset(chunk.dictionary_page_offset().map(|_| 0))
@@ -140,6 +143,19 @@ impl Original {
         }
         Ok(())
     }
+}
+
+/// Whether a footer has an offset index whose pages all start within the file.
+fn has_offset_index(footer: &ParquetMetaData, source: &SourceFile) -> bool {
+    footer.offset_index().is_some_and(|groups| {
+        let mut pages = groups.iter().flatten().flat_map(|index| &index.page_locations);
+        pages.all(|page| is_within(source, page.offset))
+    })
+}
+
+/// A copy of a chunk moves its offsets, which could overflow if they were outside the file.
+fn is_within(source: &SourceFile, offset: i64) -> bool {
+    u64::try_from(offset).is_ok_and(|offset| offset <= source.identity.len)
 }
 
 /// A column as its values are: decoded, without dictionaries, and with strings and bytes as views.

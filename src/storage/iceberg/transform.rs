@@ -70,7 +70,8 @@ impl Transform {
             }
             // Iceberg before 0.11 put times before 1970 into the next partition.
             (_, Literal::Integer(period)) => {
-                self.period_start(source, period - i128::from(*period <= 0)).map(Literal::Integer)
+                let earliest = period.checked_sub(i128::from(*period <= 0))?;
+                self.period_start(source, earliest).map(Literal::Integer)
             }
             _ => None,
         }
@@ -87,7 +88,7 @@ impl Transform {
                 prefix_max(source, prefix, width as usize).map(Literal::Bytes)
             }
             (_, Literal::Integer(period)) => {
-                Some(Literal::Integer(self.period_start(source, period + 1)? - 1))
+                Some(Literal::Integer(self.period_start(source, period.checked_add(1)?)? - 1))
             }
             _ => None,
         }
@@ -153,6 +154,16 @@ pub fn find_bucket(source: Primitive, value: &Literal, count: u32) -> Option<u32
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_period_out_of_range_has_no_bounds() {
+        for transform in [Transform::Year, Transform::Month, Transform::Day, Transform::Hour] {
+            for period in [i128::MIN, i128::MAX].map(Literal::Integer) {
+                assert!(transform.source_min(Primitive::Date, &period).is_none());
+                assert!(transform.source_max(Primitive::Date, &period).is_none());
+            }
+        }
+    }
 
     /// The test values of the specification, appendix B.
     #[test]

@@ -8,11 +8,10 @@ use bytes::Bytes;
 use super::xml::{Tag, tags};
 use super::{Metadata, read_member};
 use crate::excel::number_format::NumberFormat;
-use crate::excel::range::CellRange;
+use crate::excel::range::{COLUMNS_MAX, CellRange};
 
-/// Repeated rows and columns end at the size of a sheet.
+/// Repeated rows end at the size of a sheet.
 const ROWS_MAX: u32 = 1 << 20;
-const COLUMNS_MAX: u32 = 1 << 14;
 
 /// The number format of each data style and cell style, by name.
 type Styles<'a> = HashMap<&'a str, NumberFormat>;
