@@ -45,21 +45,6 @@ pub(super) struct Args {
     /// Let the user swath and users with write access change files and the catalog
     #[arg(long)]
     allow_writes: bool,
-    /// Commit each statement when it ends, even between BEGIN and COMMIT
-    #[arg(long)]
-    autocommit: bool,
-    /// Run the statements of one message in one transaction, and infer parameter types as PostgreSQL does
-    #[arg(long, conflicts_with = "autocommit")]
-    strict_postgres: bool,
-    /// Name computed columns as PostgreSQL does, such as count for count(*)
-    #[arg(long)]
-    postgres_names: bool,
-    /// Offer the transaction calls of Flight SQL; ADBC clients must then commit their changes
-    #[arg(long)]
-    flight_transactions: bool,
-    /// Send JSON values to PostgreSQL clients as json instead of text
-    #[arg(long)]
-    send_json: bool,
     /// File with one user per line: name, read or write, password verifier
     #[arg(long, value_name = "FILE")]
     users: Option<PathBuf>,
@@ -171,11 +156,6 @@ fn serve(args: &Args) -> Result<()> {
     let mut builder = Server::builder(engine.clone(), users)
         .listen(args.listen)
         .allow_writes(args.allow_writes)
-        .autocommit(args.autocommit)
-        .strict_postgres(args.strict_postgres)
-        .postgres_names(args.postgres_names)
-        .flight_transactions(args.flight_transactions)
-        .send_json(args.send_json)
         .allow_plaintext(args.allow_plaintext)
         .limits(limits);
     for user in &args.administrators {

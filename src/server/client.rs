@@ -26,11 +26,6 @@ const LONG_TEXT_BYTES: usize = 32 << 10;
 pub(super) struct Shared {
     engine: Engine,
     allows_writes: bool,
-    pub autocommits: bool,
-    pub is_strict_postgres: bool,
-    pub has_postgres_names: bool,
-    pub has_flight_transactions: bool,
-    pub sends_json: bool,
     connections: Arc<Semaphore>,
     /// For administrators, when the others are taken.
     reserved_connections: Arc<Semaphore>,
@@ -54,30 +49,13 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(options: ServerBuilder) -> Self {
         let ServerBuilder {
-            engine,
-            users,
-            administrators,
-            allows_writes,
-            autocommits,
-            is_strict_postgres,
-            has_postgres_names,
-            has_flight_transactions,
-            sends_json,
-            tls,
-            limits,
-            log,
-            ..
+            engine, users, administrators, allows_writes, tls, limits, log, ..
         } = options;
         Shared {
             engine,
             allows_writes,
             connections: Arc::new(Semaphore::new(limits.connections.min(Semaphore::MAX_PERMITS))),
             reserved_connections: Arc::new(Semaphore::new(RESERVED_CONNECTIONS)),
-            autocommits,
-            is_strict_postgres,
-            has_postgres_names,
-            has_flight_transactions,
-            sends_json,
             last_id: AtomicI32::new(0),
             activity: Activity::default(),
             administrators,
@@ -108,7 +86,7 @@ impl Shared {
         let share = self.engine.memory_limit() / self.limits.running_statements.max(1);
         let options = SessionOptions::default()
             .restricted(true)
-            .infer_common_types(self.is_strict_postgres)
+            .infer_common_types(true)
             .read_only(is_read_only)
             .memory_bytes(self.limits.statement_memory_bytes.unwrap_or(share));
         self.engine.session_with(options)

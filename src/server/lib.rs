@@ -70,11 +70,6 @@ pub struct ServerBuilder {
     address: SocketAddr,
     flight_address: Option<SocketAddr>,
     allows_writes: bool,
-    autocommits: bool,
-    is_strict_postgres: bool,
-    has_postgres_names: bool,
-    has_flight_transactions: bool,
-    sends_json: bool,
     allows_plaintext: bool,
     tls: Option<Tls>,
     limits: Limits,
@@ -100,50 +95,6 @@ impl ServerBuilder {
     #[must_use]
     pub fn allow_writes(mut self, is_on: bool) -> Self {
         self.allows_writes = is_on;
-        self
-    }
-
-    /// Commits each statement when it ends, even between `BEGIN` and `COMMIT`. An error then does
-    /// not end the block, and a `ROLLBACK` after a write fails.
-    ///
-    /// It does not affect Flight SQL.
-    #[must_use]
-    pub fn autocommit(mut self, is_on: bool) -> Self {
-        self.autocommits = is_on;
-        self
-    }
-
-    /// Runs the statements of one message, or those before a Sync, in one transaction, and infers
-    /// the types of more parameters, as PostgreSQL does. [`Self::autocommit`] takes precedence.
-    #[must_use]
-    pub fn strict_postgres(mut self, is_on: bool) -> Self {
-        self.is_strict_postgres = is_on;
-        self
-    }
-
-    /// Names computed columns as PostgreSQL does: `count(*)` is `count`, and `1 + 1` is `?column?`.
-    ///
-    /// It does not affect Flight SQL.
-    #[must_use]
-    pub fn postgres_names(mut self, is_on: bool) -> Self {
-        self.has_postgres_names = is_on;
-        self
-    }
-
-    /// Offers the transaction calls of Flight SQL. A client that turns autocommit off, as ADBC for
-    /// Python does by default, must then commit its changes.
-    ///
-    /// Their isolation level is `READ COMMITTED`.
-    #[must_use]
-    pub fn flight_transactions(mut self, is_on: bool) -> Self {
-        self.has_flight_transactions = is_on;
-        self
-    }
-
-    /// Sends JSON values to PostgreSQL clients as `json`, which drivers decode, instead of `text`.
-    #[must_use]
-    pub fn send_json(mut self, is_on: bool) -> Self {
-        self.sends_json = is_on;
         self
     }
 
@@ -254,11 +205,6 @@ impl Server {
             address: ([127, 0, 0, 1], DEFAULT_PORT).into(),
             flight_address: None,
             allows_writes: false,
-            autocommits: false,
-            is_strict_postgres: false,
-            has_postgres_names: false,
-            has_flight_transactions: false,
-            sends_json: false,
             allows_plaintext: false,
             tls: None,
             limits: Limits::default(),

@@ -1,4 +1,4 @@
-//! `swath serve --postgres-names`: gives computed columns the names that they have in PostgreSQL.
+//! Gives computed columns the names that they have in PostgreSQL, for the clients of its protocol.
 //!
 //! ```text
 //! SELECT count(*), day::text, 1 + 1   SELECT count(*) AS "count", day::text AS "day", 1 + 1 AS "?column?"

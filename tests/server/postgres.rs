@@ -248,3 +248,47 @@ fn a_catalog_query_rejects_a_variable_that_is_set() {
         SELECT table_name FROM information_schema.tables WHERE table_name = getvariable('v')";
     assert_eq!(client.first_value(tables), "t");
 }
+
+#[test]
+fn the_statements_of_a_message_commit_together() {
+    let server = super::start(Engine::builder());
+    let client = Client::connect(&server);
+    let table = "CREATE OR REPLACE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (1), (2)";
+    for (message, succeeds, ids) in [
+        ("DELETE FROM t; INSERT INTO t VALUES (3)", true, "3"),
+        ("DELETE FROM t; INSERT INTO t VALUES (3), (3)", false, "1,2"),
+        ("DROP TABLE t; FROM missing", false, "1,2"),
+        ("DELETE FROM t; ROLLBACK", true, "1,2"),
+        ("DELETE FROM t; DISCARD ALL", false, "1,2"),
+        ("DELETE FROM t WHERE id = 1; COMMIT; DELETE FROM t; FROM missing", false, "2"),
+        ("DELETE FROM t; BEGIN ISOLATION LEVEL REPEATABLE READ; COMMIT; SELECT 1", false, "1,2"),
+        ("SET VARIABLE v = 1; SET TimeZone = 'UTC'; DELETE FROM t WHERE id = $v", true, "2"),
+    ] {
+        client.query(table).expect("a table");
+        assert_eq!(client.query(message).is_ok(), succeeds, "{message}");
+        client.query("ROLLBACK").expect("a rollback");
+        let found = client.first_value("SELECT string_agg(id::TEXT, ',' ORDER BY id) FROM t");
+        assert_eq!(found, ids, "{message}");
+    }
+}
+
+#[test]
+fn a_transaction_refuses_a_write_that_it_could_not_undo() {
+    let server = super::start(crate::stores::objects::with_store(Engine::builder()));
+    let client = Client::connect(&server);
+    let directory = "'s3://test/served_plain/'";
+    let insert = format!("INSERT INTO {directory} VALUES (2)");
+    client.query(&format!("COPY (SELECT 1 AS id) TO {directory}")).expect("a directory");
+    for (message, succeeds, count) in [
+        (format!("{insert}; FROM missing"), false, "1"),
+        (format!("BEGIN; {insert}"), false, "1"),
+        (insert.clone(), true, "2"),
+        (format!("SET TimeZone = 'UTC'; {insert}"), true, "3"),
+        (format!("SET swath.immediate_file_writes = on; BEGIN; {insert}; COMMIT"), true, "4"),
+    ] {
+        assert_eq!(client.query(&message).is_ok(), succeeds, "{message}");
+        client.query("ROLLBACK").expect("a rollback");
+        let found = client.first_value(&format!("SELECT count(*) FROM {directory}"));
+        assert_eq!(found, count, "{message}");
+    }
+}

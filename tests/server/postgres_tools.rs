@@ -119,9 +119,8 @@ fn an_index_has_vectors_and_attributes() {
 }
 
 #[test]
-fn columns_have_the_names_of_postgres_on_request() {
-    let server =
-        super::configure(Engine::builder()).postgres_names(true).start().expect("a server");
+fn columns_have_the_names_of_postgres() {
+    let server = super::start(Engine::builder());
     let client = connect(&server);
     for (sql, expected) in [
         ("SELECT COUNT(*), sum(id), sum(weight) FROM parcels ORDER BY count", "count|sum|sum"),
@@ -138,15 +137,11 @@ fn columns_have_the_names_of_postgres_on_request() {
     ] {
         assert_eq!(column_names(&client, sql), expected, "{sql}");
     }
-
-    let server = super::start(Engine::builder());
-    assert_eq!(column_names(&connect(&server), "SELECT count(*), 1 FROM parcels"), "count(*)|1");
 }
 
 #[test]
 fn a_parameter_of_a_set_operation_has_the_type_of_the_other_side() {
-    let server =
-        super::configure(Engine::builder()).strict_postgres(true).start().expect("a server");
+    let server = super::start(Engine::builder());
     let client = connect(&server);
     for operator in ["UNION", "EXCEPT", "EXCEPT ALL", "INTERSECT", "INTERSECT ALL"] {
         let sql = format!("SELECT weight, $2 FROM parcels {operator} SELECT $1, id FROM parcels");

@@ -17,16 +17,13 @@ use super::session::{Call, Prepared};
 use super::{listings, type_info};
 use crate::error::{ClientError, Result, sqlstate};
 
-const ACTIONS: [(&str, &str); 5] = [
+const ACTIONS: [(&str, &str); 7] = [
+    ("BeginTransaction", "Begins a transaction."),
     ("CancelFlightInfo", "Cancels a statement."),
     ("CancelQuery", "Cancels a statement. Deprecated in favor of CancelFlightInfo."),
     ("ClosePreparedStatement", "Closes a prepared statement."),
     ("CloseSession", "Ends the session and invalidates its token."),
     ("CreatePreparedStatement", "Creates a prepared statement."),
-];
-
-const TRANSACTION_ACTIONS: [(&str, &str); 2] = [
-    ("BeginTransaction", "Begins a transaction."),
     ("EndTransaction", "Commits or rolls back a transaction."),
 ];
 
@@ -47,12 +44,8 @@ impl FlightService for WithDiscovery {
         handle_get_schema(request).await
     }
 
-    async fn list_actions(&self, request: Request<Empty>) -> Reply<Self::ListActionsStream> {
-        let mut actions = ACTIONS.to_vec();
-        if Call::from_request(&request)?.client.server.has_flight_transactions {
-            actions.extend(TRANSACTION_ACTIONS);
-        }
-        let actions: Vec<_> = actions
+    async fn list_actions(&self, _: Request<Empty>) -> Reply<Self::ListActionsStream> {
+        let actions: Vec<_> = ACTIONS
             .into_iter()
             .map(|(name, text)| ActionType { r#type: name.into(), description: text.into() })
             .collect();

@@ -73,11 +73,7 @@ pub(super) fn capabilities(
     info.append(SqlInfo::FlightSqlServerReadOnly, !session.client.may_write);
     info.append(SqlInfo::FlightSqlServerSql, true);
     info.append(SqlInfo::FlightSqlServerSubstrait, false);
-    let transactions = match session.client.server.has_flight_transactions {
-        true => SqlSupportedTransaction::Transaction,
-        false => SqlSupportedTransaction::None,
-    };
-    info.append(SqlInfo::FlightSqlServerTransaction, transactions as i32);
+    info.append(SqlInfo::FlightSqlServerTransaction, SqlSupportedTransaction::Transaction as i32);
     info.append(SqlInfo::FlightSqlServerCancel, true);
     info.append(SqlInfo::SqlIdentifierQuoteChar, "\"");
     command.into_builder(&info.build().map_err(invalid)?).build().map_err(invalid)

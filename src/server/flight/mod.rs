@@ -16,6 +16,7 @@ mod session;
 mod status;
 mod transaction;
 mod type_info;
+mod update;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -16,7 +16,7 @@ use arrow_flight::{
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
 use prost::Message;
-use swath_engine::{Description, Effect, Params, TransactionStatus};
+use swath_engine::{Description, Effect, Params};
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -24,6 +24,7 @@ use super::framing::RawBody;
 use super::portable::portable_field;
 use super::results::{OpenResult, portable_schema};
 use super::session::{Call, Prepared, new_handle};
+use super::update::run_update;
 use super::{listings, parameters, type_info};
 use crate::error::{ClientError, Result, sqlstate};
 
@@ -173,35 +174,9 @@ impl FlightSqlService for Service {
     ) -> Result<i64, Status> {
         let call = Call::from_request(&request)?;
         let prepared = call.prepared(&command.prepared_statement_handle)?;
-        let run = async |params| call.start(&prepared, params).await?.into_count().await;
-        if prepared.parameter_keys.is_empty() {
-            return Ok(run(Params::new()).await?.cast_signed());
-        }
-        let mut batches =
-            pin!(parameters::batches(request.into_inner(), call.client.server.limits.idle_timeout));
-        let (mut run_count, mut row_count, mut has_batches) = (0_u64, 0, false);
-        let run_all = async {
-            while let Some(batch) = batches.try_next().await? {
-                has_batches = true;
-                for row in 0..batch.num_rows() {
-                    row_count += run(parameters::row(&prepared, &batch, row)?).await?;
-                    run_count += 1;
-                }
-            }
-            Ok(())
-        };
-        let result: Result<()> = run_all.await;
-        result.map_err(|error| match call.client.session.transaction_status() {
-            TransactionStatus::Idle => {
-                error.detail(format!("rows of parameters already committed: {run_count}"))
-            }
-            _ => error,
-        })?;
-        if !has_batches {
-            // Some clients bind the values in a call of its own.
-            row_count = run(prepared.params.clone()).await?;
-        }
-        Ok(row_count.cast_signed())
+        let batches =
+            parameters::batches(request.into_inner(), call.client.server.limits.idle_timeout);
+        Ok(run_update(call, prepared, batches.boxed()).await?.cast_signed())
     }
 
     async fn do_action_begin_transaction(
@@ -210,9 +185,6 @@ impl FlightSqlService for Service {
         request: Request<Action>,
     ) -> Result<sql::ActionBeginTransactionResult, Status> {
         let call = Call::from_request(&request)?;
-        if !call.client.server.has_flight_transactions {
-            return Err(Status::unimplemented("start the server with --flight-transactions"));
-        }
         Ok(sql::ActionBeginTransactionResult { transaction_id: call.begin_transaction().await? })
     }
 

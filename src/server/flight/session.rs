@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use swath_engine::{AnswerKind, Params, Statement};
-use tokio::sync::{MutexGuard, OwnedSemaphorePermit};
+use tokio::sync::{MutexGuard, OwnedSemaphorePermit, RwLock};
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
@@ -94,6 +94,7 @@ impl Sessions {
             client,
             token: format!("{:032x}", rand::random::<u128>()),
             transaction_id: Mutex::default(),
+            batch_lock: Arc::default(),
             turn: tokio::sync::Mutex::default(),
             state: Mutex::new(state),
         });
@@ -123,6 +124,9 @@ pub(super) struct FlightSession {
     pub token: String,
     /// Set while a transaction that BeginTransaction has started is open.
     pub transaction_id: Mutex<Option<Bytes>>,
+    /// Held exclusively while an update runs for several rows of parameters, so that no other call
+    /// joins its transaction.
+    pub batch_lock: Arc<RwLock<()>>,
     /// Held while a statement starts, so that one client cannot fill the queue.
     turn: tokio::sync::Mutex<()>,
     state: Mutex<State>,
@@ -300,6 +304,16 @@ impl FlightSession {
 
     /// Starts a statement. One that has no rows to stream runs to its end.
     pub(super) async fn start(&self, prepared: &Prepared, params: Params) -> Result<OpenResult> {
+        let _shared = self.batch_lock.read().await;
+        self.start_locked(prepared, params).await
+    }
+
+    /// [`Self::start`] for a caller that holds `batch_lock`.
+    pub(super) async fn start_locked(
+        &self,
+        prepared: &Prepared,
+        params: Params,
+    ) -> Result<OpenResult> {
         let log = self.client.log(&prepared.sql);
         let start = async {
             let effect = self.client.authorize(&prepared.statement)?;

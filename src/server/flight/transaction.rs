@@ -1,7 +1,4 @@
 //! The transaction calls of Flight SQL. A session has one transaction, which is that of the engine.
-//!
-//! A server offers them only on request. ADBC for Python uses them whenever they exist, so a program
-//! that never commits would lose its rows, and the protocol has no way to tell it.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -11,10 +8,13 @@ use swath_engine::{Effect, Params, TransactionStatus};
 use super::session::{FlightSession, Prepared, new_handle};
 use crate::error::{ClientError, Result, sqlstate};
 
+pub(super) const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED";
+
 impl FlightSession {
     /// Returns the ID of the transaction.
     pub(super) async fn begin_transaction(&self) -> Result<Bytes> {
-        self.run_control("BEGIN ISOLATION LEVEL READ COMMITTED").await?;
+        let _shared = self.batch_lock.read().await;
+        self.run_control(BEGIN).await?;
         Ok(self.transaction_id.lock().insert(new_handle()).clone())
     }
 
@@ -24,7 +24,7 @@ impl FlightSession {
     }
 
     /// It takes no slot, so that a full queue cannot reject a rollback.
-    fn run_control(&self, sql: &'static str) -> BoxFuture<'_, Result<()>> {
+    pub(super) fn run_control(&self, sql: &'static str) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let (session, log) = (&self.client.session, self.client.log(sql));
             session.set_lock_timeout(Some(self.client.server.limits.statement_timeout));

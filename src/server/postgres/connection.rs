@@ -33,11 +33,8 @@ pub(super) struct Connection {
     pub session_search_path: Vec<String>,
     pub catalog: Catalog,
     pub transaction: Option<Transaction>,
-    /// Whether the session of the engine lets a transaction write to files.
-    pub allows_file_writes: bool,
-    /// The number of statements that have committed a change by themselves.
-    pub write_count: u64,
-    pub write_count_when_ready: u64,
+    /// Whether a write of this request has committed by itself, before its rows were sent.
+    pub has_committed_write: bool,
     pub statements: HashMap<String, Arc<Prepared>>,
     /// Includes the cursors that DECLARE has opened.
     pub portals: HashMap<String, Portal>,
@@ -66,9 +63,7 @@ impl Connection {
             session_time_zone: "UTC".to_string(),
             session_search_path: Vec::new(),
             transaction: None,
-            allows_file_writes: false,
-            write_count: 0,
-            write_count_when_ready: 0,
+            has_committed_write: false,
             statements: HashMap::new(),
             portals: HashMap::new(),
             last_described: None,
@@ -123,7 +118,7 @@ impl Connection {
             match result {
                 Err(error) if error.is_fatal => return Err(error),
                 Err(error) => {
-                    self.wire.send_error(&self.with_committed_writes(error));
+                    self.wire.send_error(&self.with_committed_write(error));
                     self.fail_transaction();
                     skips_until_sync = true;
                 }
@@ -201,6 +196,7 @@ impl Connection {
         self.wire.send(&ReadyForQuery::new(status))?;
         *self.cancel_target.lock() = None;
         self.client.entry.set_application_name(self.settings.lock().get("application_name"));
+        self.has_committed_write = false;
         self.is_ready = true;
         self.release_slots();
         self.wire.flush().await
@@ -212,8 +208,7 @@ impl Connection {
         self.portals.remove("");
         let session = self.client.session.clone();
         let is_from_fdw = self.settings.lock().is_postgres_fdw();
-        let has_postgres_names = self.client.server.has_postgres_names;
-        let script = Script { session: &session, text, is_from_fdw, has_postgres_names };
+        let script = Script { session: &session, text, is_from_fdw };
         let commands = self.client.parse(text, || script.parse()).await?;
         if commands.is_empty() {
             return self.wire.send(&EmptyQueryResponse::new());

@@ -61,9 +61,7 @@ impl Connection {
         }
         self.check_room_for_statement(&name, &text)?;
         let is_from_fdw = self.settings.lock().is_postgres_fdw();
-        let has_postgres_names = self.client.server.has_postgres_names;
-        let script =
-            Script { session: &self.client.session, text: &text, is_from_fdw, has_postgres_names };
+        let script = Script { session: &self.client.session, text: &text, is_from_fdw };
         let parse_one = || match script.parse()? {
             commands if commands.len() > 1 => Err(ClientError::new(
                 sqlstate::SYNTAX_ERROR,
@@ -220,8 +218,7 @@ impl Connection {
                 let description = self.describe_query(query, &types).await?;
                 types = infer_types(query, &types, &description);
                 if returns_rows && description.kind() != AnswerKind::Done {
-                    columns =
-                        self.columns_of(query, description.schema(), description.logical_types());
+                    columns = query.columns(description.schema(), description.logical_types());
                 }
             }
         }
@@ -243,7 +240,7 @@ impl Connection {
             }
             (None, Command::Query(query)) if self.may_return_rows(query) => {
                 let description = self.describe_with(query, &portal.params.values).await?;
-                self.columns_of(query, description.schema(), description.logical_types())
+                query.columns(description.schema(), description.logical_types())
             }
             (None, command) => self.command_columns(command),
         };
@@ -291,7 +288,8 @@ impl Connection {
         let name = execute.name.unwrap_or_default();
         let mut portal = self.portals.remove(&name).ok_or_else(|| undefined_cursor(&name))?;
         let limit = u64::try_from(execute.max_rows).ok().filter(|limit| *limit > 0);
-        self.begin_implicit(self.wire.is_sync_next());
+        let is_last = self.wire.is_sync_next();
+        self.begin_implicit(is_last);
         self.run_portal(&mut portal, limit.unwrap_or(u64::MAX)).await?;
         self.portals.insert(name, portal);
         Ok(())

@@ -215,7 +215,6 @@ impl Connection {
         let count = count.map_err(|error| query.locate(error))?;
         portal.count_rows(count);
         let tag = query.tag(started.gives_count.then_some(count));
-        self.record_effect(started.effect);
         if started.effect == Effect::Write
             && started.kind == AnswerKind::Done
             && tag.starts_with("CREATE")
@@ -321,7 +320,6 @@ impl Connection {
         self.client.session = self.client.server.new_session(!self.client.may_write);
         self.session_time_zone = "UTC".to_string();
         self.session_search_path.clear();
-        self.allows_file_writes = false;
         self.settings.lock().reset_all();
         self.statements.clear();
         self.portals.clear();

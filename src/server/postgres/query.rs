@@ -28,7 +28,6 @@ pub(super) struct Script<'a> {
     pub session: &'a Session,
     pub text: &'a str,
     pub is_from_fdw: bool,
-    pub has_postgres_names: bool,
 }
 
 #[derive(Debug)]
@@ -45,7 +44,7 @@ pub(super) struct Query {
     pub parameter_keys: Vec<String>,
     /// Sent once it has started.
     pub notices: Vec<&'static str>,
-    /// PostgreSQL's names of its first columns, if the server uses those.
+    /// PostgreSQL's names of its first columns.
     postgres_names: Vec<String>,
 }
 
@@ -73,7 +72,7 @@ impl<'a> Script<'a> {
 
     /// Parses a text that holds one statement for the engine.
     pub(super) fn query(&self, text: &str) -> Result<Query> {
-        let catalog = CatalogQuery::recognize(text, self.session, self.has_postgres_names);
+        let catalog = CatalogQuery::recognize(text, self.session);
         let offset = self.offset_of(text).filter(|_| catalog.is_none());
         let sql = catalog.as_ref().map_or(text, |catalog| &catalog.sql);
         let keyless = catalog.as_ref().and_then(|catalog| catalog.keyless_sql.as_ref());
@@ -107,8 +106,7 @@ impl<'a> Script<'a> {
         }
         let keys = (1..=count.unwrap_or(0)).map(|number| number.to_string()).chain(names);
         let parameter_keys = keys.collect();
-        let postgres_names =
-            if self.has_postgres_names { name_columns(&mut statement) } else { Vec::new() };
+        let postgres_names = name_columns(&mut statement);
         if self.is_from_fdw && catalog.is_none() {
             adapt_expressions(&mut statement)?;
         }

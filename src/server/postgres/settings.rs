@@ -133,7 +133,6 @@ pub(super) struct Settings {
     local: Values,
     /// The level of the engine's transaction, once that has begun.
     pub running_level: Option<IsolationLevel>,
-    autocommits: bool,
     may_write: bool,
     timeout_max: Duration,
 }
@@ -151,7 +150,6 @@ impl Settings {
             session: Values::new(),
             local: Values::new(),
             running_level: None,
-            autocommits: client.server.autocommits,
             may_write: client.may_write,
             timeout_max: limits.statement_timeout,
         };
@@ -335,9 +333,6 @@ impl Settings {
                 _ => Err(invalid(&format!("use an integer from {min} to {max}"))),
             },
             Accepts::Isolation => match IsolationLevel::named(value) {
-                Some(level) if self.autocommits && level != IsolationLevel::ReadCommitted => {
-                    Err(only())
-                }
                 Some(level) => Ok(level.to_string()),
                 None => Err(invalid("use 'read committed', 'repeatable read' or 'serializable'")),
             },

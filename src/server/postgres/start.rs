@@ -1,6 +1,5 @@
 //! Starting a query in the engine, in the client's session or in that of `pg_catalog`.
 
-use arrow::datatypes::Schema;
 use swath_engine::{AnswerKind, Effect, ErrorCode, Params, Session, Statement};
 
 use super::connection::Connection;
@@ -69,17 +68,8 @@ impl Connection {
             self.wire.while_connected(stream).await.map_err(|error| query.locate(error))?;
         query.notices.iter().for_each(|notice| self.inform(notice));
         let (kind, gives_count) = (stream.kind(), stream.gives_count());
-        let columns = self.columns_of(query, stream.schema(), &stream.logical_types());
+        let columns = query.columns(stream.schema(), &stream.logical_types());
         Ok((execution, Started { effect, kind, gives_count, columns }))
-    }
-
-    pub(super) fn columns_of(
-        &self,
-        query: &Query,
-        schema: &Schema,
-        logical_types: &[Option<String>],
-    ) -> Vec<Column> {
-        query.columns(schema, if self.client.server.sends_json { logical_types } else { &[] })
     }
 
     pub(super) async fn start_rows(&mut self, query: &Query, params: &Bindings) -> Result<Rows> {
@@ -102,7 +92,9 @@ impl Connection {
         query: &Query,
         execution: &mut Execution,
     ) -> Result<Session> {
-        self.begin_in_engine().await?;
+        if self.uses_transaction(query) {
+            self.begin_in_engine().await?;
+        }
         self.client.session.read_strings_as_bytea();
         self.check_qualified(query)?;
         self.check_variables(query)?;
@@ -130,6 +122,13 @@ impl Connection {
             self.wire.while_connected(execution.query(&session, &define)).await?;
         }
         Ok(session)
+    }
+
+    /// As in PostgreSQL, a transaction can still choose its isolation level after a SET.
+    fn uses_transaction(&self, query: &Query) -> bool {
+        self.effect(query) != Effect::Setting
+            || query.statement.assigned_variable().is_some()
+            || query.statement.transaction_step().is_some()
     }
 
     /// The engine searches `public` even if the search path is empty.

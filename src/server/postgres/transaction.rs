@@ -2,10 +2,8 @@
 //! whether an error has ended them. The engine's transaction begins with the first statement that
 //! needs it.
 //!
-//! With `--strict-postgres`, the statements of a request that has no BEGIN form an implicit block.
-//!
-//! With `--autocommit`, each statement commits when it ends. A rollback then succeeds only if
-//! nothing was written since the point that it returns to.
+//! The statements of a request that has no BEGIN form an implicit block. A request is a simple
+//! query, or the messages up to a Sync.
 
 use swath_engine::{Effect, IsolationLevel, Params, TransactionStatus};
 
@@ -35,17 +33,14 @@ pub(super) struct TransactionModes {
 
 #[derive(Debug)]
 pub(super) struct Transaction {
-    start: Checkpoint,
-    savepoints: Vec<(String, Checkpoint)>,
+    /// What a rollback restores.
+    start: Settings,
+    savepoints: Vec<(String, Settings)>,
     /// Whether it ends with the request of the client.
     is_implicit: bool,
+    /// Whether the current statement would need no block if the request had no other.
+    may_run_alone: bool,
     pub is_failed: bool,
-}
-
-#[derive(Debug, Clone)]
-struct Checkpoint {
-    write_count: u64,
-    settings: Settings,
 }
 
 impl Connection {
@@ -62,6 +57,7 @@ impl Connection {
                     Some(_) => self.warn("a transaction is already in progress"),
                     None => self.begin(false),
                 }
+                self.settings.lock().begin_transaction();
                 self.set_modes(modes, false).map(|()| "BEGIN")
             }
             TransactionCommand::SetModes { modes, is_default } => {
@@ -69,22 +65,17 @@ impl Connection {
             }
             TransactionCommand::Commit { chains } if !self.is_failed() => {
                 let committed = self.end_in_engine("COMMIT").await;
-                if let (Err(_), Some(open)) = (&committed, &self.transaction) {
-                    *self.settings.lock() = open.start.settings.clone();
+                if committed.is_err() {
+                    self.restore_settings();
                 }
                 self.end_block(chained.filter(|_| *chains && committed.is_ok()));
                 committed.map(|()| "COMMIT")
             }
             TransactionCommand::Commit { chains } | TransactionCommand::Rollback { chains } => {
-                // A script of several statements is an implicit transaction.
-                let start = self.transaction.as_ref().map(|open| open.start.clone());
-                let start = start.unwrap_or_else(|| Checkpoint {
-                    write_count: self.write_count_when_ready,
-                    ..self.checkpoint()
-                });
-                let restored = self.end_in_engine("ROLLBACK").await.and(self.restore(start));
+                let undone = self.end_in_engine("ROLLBACK").await;
+                self.restore_settings();
                 self.end_block(chained.filter(|_| *chains));
-                restored.map(|()| "ROLLBACK")
+                undone.map(|()| "ROLLBACK")
             }
             TransactionCommand::Savepoint(name) => {
                 let idx = self.savepoints()?.len();
@@ -95,8 +86,8 @@ impl Connection {
                 }
                 self.begin_in_engine().await?;
                 self.run_in_engine(&format!("SAVEPOINT s{idx}")).await?;
-                let checkpoint = self.checkpoint();
-                self.savepoints()?.push((name.clone(), checkpoint));
+                let settings = self.settings.lock().clone();
+                self.savepoints()?.push((name.clone(), settings));
                 Ok("SAVEPOINT")
             }
             TransactionCommand::Release(name) => {
@@ -109,10 +100,10 @@ impl Connection {
                 let savepoints = self.savepoints()?;
                 let idx = position_of(savepoints, name)?;
                 savepoints.truncate(idx + 1);
-                let checkpoint = savepoints[idx].1.clone();
+                let settings = savepoints[idx].1.clone();
+                *self.settings.lock() = settings;
                 self.transaction.iter_mut().for_each(|open| open.is_failed = false);
-                let undone = self.run_in_engine(&format!("ROLLBACK TO s{idx}")).await;
-                undone.and(self.restore(checkpoint)).map(|()| "ROLLBACK")
+                self.run_in_engine(&format!("ROLLBACK TO s{idx}")).await.map(|()| "ROLLBACK")
             }
         }
     }
@@ -120,11 +111,13 @@ impl Connection {
     /// Opens an implicit block if the next statement needs one. `is_last` says that the request
     /// ends with it. Alone, it is atomic without a block, and restarts after a conflict.
     pub(super) fn begin_implicit(&mut self, is_last: bool) {
-        let (server, level) = (&self.client.server, self.settings.lock().level(ISOLATION));
-        let is_needed = level == IsolationLevel::Serializable
-            || server.is_strict_postgres && (!is_last || level != IsolationLevel::ReadCommitted);
-        if is_needed && !server.autocommits && self.transaction.is_none() {
+        let level = self.settings.lock().level(ISOLATION);
+        let may_run_alone = is_last && level == IsolationLevel::ReadCommitted;
+        if !may_run_alone && self.transaction.is_none() {
             self.begin(true);
+        }
+        if let Some(open) = &mut self.transaction {
+            open.may_run_alone = may_run_alone;
         }
     }
 
@@ -140,6 +133,7 @@ impl Connection {
         };
         match (result, self.run_transaction_command(&command).await) {
             (Err(error), Err(kept)) if !kept.is_fatal => Err(error.detail(kept.message.clone())),
+            (Ok(()), Err(error)) => self.client.log("COMMIT").finish(Err(error)),
             (result, ended) => ended.and(result),
         }
     }
@@ -148,21 +142,17 @@ impl Connection {
         self.client.session.transaction_status() != TransactionStatus::Idle
     }
 
-    /// Begins the transaction of an open block, unless it has begun.
+    /// Begins the transaction of an open block, unless it has begun or only one statement would
+    /// run in it.
     pub(super) async fn begin_in_engine(&mut self) -> Result<()> {
-        if self.transaction.is_none()
-            || self.client.server.autocommits
-            || self.has_begun_in_engine()
-        {
+        let Some(open) = &self.transaction else { return Ok(()) };
+        if open.is_implicit && open.may_run_alone || self.has_begun_in_engine() {
             return Ok(());
         }
-        let (session, params) = (self.client.session.clone(), Params::new());
+        self.settings.lock().begin_transaction();
         let level = self.settings.lock().level(ISOLATION);
-        // Many drivers put every statement in a block, also those that change files.
-        if !std::mem::replace(&mut self.allows_file_writes, true) {
-            session.query_async("SET swath.immediate_file_writes = on", &params).await?;
-        }
-        session.query_async(&format!("BEGIN ISOLATION LEVEL {level}"), &params).await?;
+        let session = self.client.session.clone();
+        session.query_async(&format!("BEGIN ISOLATION LEVEL {level}"), &Params::new()).await?;
         self.settings.lock().running_level = session.isolation_level();
         Ok(())
     }
@@ -197,7 +187,7 @@ impl Connection {
     pub(super) fn fail_transaction(&mut self) {
         let status = self.client.session.transaction_status();
         let has_changes = matches!(status, TransactionStatus::Changed | TransactionStatus::Failed);
-        let is_failed = !self.client.server.autocommits && (self.client.may_write || has_changes);
+        let is_failed = self.client.may_write || has_changes;
         self.transaction.iter_mut().for_each(|open| open.is_failed = is_failed);
     }
 
@@ -234,40 +224,36 @@ impl Connection {
         Err(ClientError::new(sqlstate::READ_ONLY, "cannot write in a read-only transaction"))
     }
 
-    /// Records a statement that has succeeded.
+    /// Records a statement that has taken effect, and has yet to send its rows.
     pub(super) fn record_effect(&mut self, effect: Effect) {
-        if matches!(effect, Effect::Read | Effect::Setting) || self.has_begun_in_engine() {
-            return;
+        if effect == Effect::Write && !self.has_begun_in_engine() {
+            self.has_committed_write = true;
         }
-        if self.transaction.as_ref().is_some_and(|open| open.start.write_count == self.write_count)
-        {
-            self.warn("the statement is already committed: ROLLBACK cannot undo it");
-        }
-        self.write_count += 1;
     }
 
-    /// Adds to an error that it did not undo the writes before it, as it would in PostgreSQL.
-    pub(super) fn with_committed_writes(&self, error: ClientError) -> ClientError {
-        let start = self.transaction.as_ref().map(|open| open.start.write_count);
-        match self.write_count - start.unwrap_or(self.write_count_when_ready) {
-            0 => error,
-            count => {
-                error.detail(format!("already committed before this error: {}", writes(count)))
-            }
+    /// Adds to an error that it did not undo the write whose rows it interrupts.
+    pub(super) fn with_committed_write(&self, error: ClientError) -> ClientError {
+        if !self.has_committed_write {
+            return error;
         }
+        error.detail("the write was already committed before this error")
     }
 
     /// Ends what lasts for a transaction, whether that was a block or a single message.
     pub(super) fn end_transaction(&mut self) {
         self.settings.lock().end_transaction();
         self.portals.retain(|_, portal| portal.is_held);
-        self.write_count_when_ready = self.write_count;
     }
 
     fn begin(&mut self, is_implicit: bool) {
-        let (start, savepoints) = (self.checkpoint(), Vec::new());
-        self.settings.lock().begin_transaction();
-        self.transaction = Some(Transaction { start, savepoints, is_implicit, is_failed: false });
+        let start = self.settings.lock().clone();
+        self.transaction = Some(Transaction {
+            start,
+            savepoints: Vec::new(),
+            is_implicit,
+            may_run_alone: false,
+            is_failed: false,
+        });
     }
 
     /// `chained` has the modes of the block that follows at once, if one does.
@@ -288,24 +274,13 @@ impl Connection {
         TransactionModes { is_read_only, level: Some(settings.level(ISOLATION)) }
     }
 
-    fn checkpoint(&self) -> Checkpoint {
-        Checkpoint { write_count: self.write_count, settings: self.settings.lock().clone() }
-    }
-
-    fn restore(&self, checkpoint: Checkpoint) -> Result<()> {
-        *self.settings.lock() = checkpoint.settings;
-        match self.write_count - checkpoint.write_count {
-            0 => Ok(()),
-            count => {
-                let message = format!("cannot roll back: {} already committed", writes(count));
-                Err(ClientError::new(sqlstate::NOT_SUPPORTED, message).hint(
-                    "each statement commits when it ends; undo the changes with other statements",
-                ))
-            }
+    fn restore_settings(&self) {
+        if let Some(open) = &self.transaction {
+            *self.settings.lock() = open.start.clone();
         }
     }
 
-    fn savepoints(&mut self) -> Result<&mut Vec<(String, Checkpoint)>> {
+    fn savepoints(&mut self) -> Result<&mut Vec<(String, Settings)>> {
         let explicit = self.transaction.as_mut().filter(|open| !open.is_implicit);
         explicit.map(|open| &mut open.savepoints).ok_or_else(|| {
             ClientError::new(sqlstate::NO_TRANSACTION, "savepoints require a transaction")
@@ -319,33 +294,18 @@ impl Connection {
             false => (ISOLATION, READ_ONLY),
         };
         if let Some(level) = modes.level {
-            let set = self.settings.lock().set(isolation, Some(&level.to_string()), false);
-            let kept = self.settings.lock().level(isolation).to_string().to_uppercase();
-            match set {
-                Err(_) if self.client.server.autocommits => self.warn(&format!(
-                    "the isolation level is {kept}: each statement sees the latest files"
-                )),
-                // Released versions accept these levels at any time.
-                Err(error) if level != IsolationLevel::Serializable => {
-                    self.warn(&format!("{}; it stays {kept}", error.message));
-                }
-                set => set?,
-            }
+            self.settings.lock().set(isolation, Some(&level.to_string()), false)?;
         }
         let Some(is_read_only) = modes.is_read_only else { return Ok(()) };
         self.settings.lock().set(setting, Some(if is_read_only { "on" } else { "off" }), false)
     }
 }
 
-fn position_of(savepoints: &[(String, Checkpoint)], name: &str) -> Result<usize> {
+fn position_of(savepoints: &[(String, Settings)], name: &str) -> Result<usize> {
     savepoints.iter().rposition(|(known, _)| known == name).ok_or_else(|| {
         ClientError::new(
             sqlstate::UNDEFINED_SAVEPOINT,
             format!("savepoint `{name}` does not exist"),
         )
     })
-}
-
-fn writes(count: u64) -> String {
-    format!("{count} {}", if count == 1 { "write" } else { "writes" })
 }

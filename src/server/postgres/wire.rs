@@ -50,7 +50,11 @@ impl Wire {
     }
 
     /// Whether the next message has arrived and is a Sync.
-    pub(super) fn is_sync_next(&self) -> bool {
+    pub(super) fn is_sync_next(&mut self) -> bool {
+        if self.input.is_empty() {
+            // The last read may have ended between two messages. The next one reports a disconnect.
+            let _ = futures::FutureExt::now_or_never(self.read_more());
+        }
         self.input.first() == Some(&b'S')
     }
 

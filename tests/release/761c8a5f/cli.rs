@@ -85,8 +85,6 @@ fn flags_are_accepted() {
     let dir = fixtures.path();
     let args = ["--embed-json", "--format", "jsonl", "SELECT json_array(1) AS a"];
     assert_eq!(stdout(dir, &args), r#"{"a":[1]}"#);
-    // The server waits. An unknown flag before --help is still an error.
-    stdout(dir, &["serve", "--autocommit", "--send-json", "--help"]);
 }
 
 #[test]

@@ -1,20 +1,17 @@
 //! What the release added to the PostgreSQL protocol.
 
-use swath::server::{Access, Server, ServerBuilder, Users};
+use swath::server::{Access, Server, Users};
 use swath::{Engine, Result};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 /// Runs a test with two clients of a server on a scratch copy of the catalog.
-fn with_clients(
-    configure: fn(ServerBuilder) -> ServerBuilder,
-    test: impl AsyncFnOnce(Client, Client),
-) -> Result<()> {
+fn with_clients(test: impl AsyncFnOnce(Client, Client)) -> Result<()> {
     let dir = super::fixtures();
     let engine = Engine::builder().threads(2).catalog(dir.path().join("catalog")).build()?;
     let mut users = Users::default();
     users.add("swath", "secret", Access::Write)?;
     let builder = Server::builder(engine, users).listen(([127, 0, 0, 1], 0).into());
-    let server = configure(builder.allow_writes(true)).start()?;
+    let server = builder.allow_writes(true).start()?;
     let url = format!("postgresql://swath:secret@{}", server.address());
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -57,16 +54,7 @@ fn other_clients_see_only_committed_changes() -> Result<()> {
         check(&writer, "COMMIT", "").await;
         check(&reader, "SELECT id FROM orders", "2").await;
     };
-    with_clients(|builder| builder, test)
-}
-
-#[test]
-fn autocommit_commits_each_statement() -> Result<()> {
-    let test = async |writer: Client, reader: Client| {
-        check(&writer, "BEGIN; DELETE FROM orders WHERE id = 1", "").await;
-        check(&reader, "SELECT id FROM orders", "2").await;
-    };
-    with_clients(|builder| builder.autocommit(true), test)
+    with_clients(test)
 }
 
 #[test]
@@ -79,5 +67,5 @@ fn a_client_gets_types_keys_and_schemas() -> Result<()> {
             .await;
         check(&client, "SELECT count(*) FROM pg_namespace WHERE nspname = 'lab'", "1").await;
     };
-    with_clients(|builder| builder.send_json(true), test)
+    with_clients(test)
 }

@@ -89,11 +89,6 @@ mod signatures {
     use std::path::PathBuf;
 
     use swath::cluster::{self, ExecutorOptions, Running};
-    use swath::server::ServerBuilder;
-
-    fn configure(builder: ServerBuilder) -> ServerBuilder {
-        builder.strict_postgres(true).flight_transactions(true)
-    }
 
     async fn execute(options: ExecutorOptions, writable: &[PathBuf]) -> swath::Result<()> {
         cluster::run_executor_with_writes(options, writable, |_: Running| {}, || false).await

@@ -32,7 +32,6 @@ fn flags_are_accepted() {
         assert_eq!(stdout(dir, &["-csv", "head", "lake", flag, "1"]).lines().count(), 2);
     }
     // These would wait. An unknown flag before --help is still an error.
-    stdout(dir, &["serve", "--strict-postgres", "--flight-transactions", "--help"]);
     stdout(dir, &["executor", "--allow-write", ".", "--help"]);
     stdout(dir, &["cluster", "up", "--allow-write", ".", "--help"]);
 }

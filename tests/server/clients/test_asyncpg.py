@@ -90,9 +90,8 @@ def test_a_pool_resets_its_connections(server):
     assert asyncio.run(use_pool()) == list(range(12))
 
 
-@pytest.mark.parametrize("is_strict", [False, True])
-def test_strict_mode_infers_the_types_of_more_parameters(serve, tmp_path, is_strict):
-    server = serve("--allow-writes", "--catalog", tmp_path / "catalog", *["--strict-postgres"] * is_strict)
+def test_parameters_take_the_type_of_the_values_beside_them(serve, tmp_path):
+    server = serve("--allow-writes", "--catalog", tmp_path / "catalog")
     cases = {
         "SELECT id FROM t WHERE v = coalesce($1, v)": ["int4"],
         "SELECT id FROM t WHERE day < greatest($1, day)": ["date"],
@@ -120,8 +119,4 @@ def test_strict_mode_infers_the_types_of_more_parameters(serve, tmp_path, is_str
         await connection.close()
         return found
 
-    found = asyncio.run(describe())
-    if is_strict:
-        assert found == cases
-    else:
-        assert found["SELECT id FROM t WHERE v = coalesce($1, v)"] == ["text"]
+    assert asyncio.run(describe()) == cases

@@ -66,7 +66,7 @@ def test_binary_uuid_and_json_are_decoded_in_both_forms(connection):
         with connection.cursor().copy("COPY v FROM STDIN (FORMAT binary)") as copy:
             copy.set_types(types)
             copy.write_row(row)
-    assert rows(connection, "v") == [(str(key), "[1]")] * 2
+    assert rows(connection, "v") == [(str(key), [1])] * 2
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,7 @@ def test_listed_types_and_actions_exist(server):
         assert strings["type_name"].to_pylist() == ["VARCHAR"]
         actions = {action.type for action in client.list_actions(token)}
         assert {"CancelFlightInfo", "CloseSession"} <= actions
-        assert "BeginTransaction" not in actions
+        assert "BeginTransaction" in actions
 
 
 def test_a_session_survives_a_reconnect_without_holding_a_connection(serve):

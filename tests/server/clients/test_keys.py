@@ -55,9 +55,8 @@ def test_catalog_queries_find_keys_or_fail(keyed):
         assert connection.execute(tableoids).fetchone() == (1259, 2615)
 
 
-def test_json_is_sent_as_json_on_request(server, serve):
+def test_json_is_sent_as_json(server):
     query = "SELECT '[1]'::JSON, '[1]', %s::INT"
-    with server.connect() as released, serve("--send-json").connect() as connection:
+    with server.connect() as connection:
         for binary in (False, True):
-            assert released.execute(query, [1], binary=binary).fetchone() == ("[1]", "[1]", 1)
             assert connection.execute(query, [1], binary=binary).fetchone() == ([1], "[1]", 1)

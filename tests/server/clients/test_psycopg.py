@@ -186,28 +186,11 @@ def test_writes_report_their_counts(writable):
         ]
 
 
-def test_with_autocommit_rollback_fails_after_a_write(serve, tmp_path):
-    writable = serve(".", "--allow-writes", "--autocommit", "--catalog", tmp_path / "catalog")
-    writable.connect().execute("CREATE TABLE items AS SELECT 1 AS id")
+def test_a_read_only_transaction_refuses_writes(writable):
     with writable.connect(autocommit=False) as connection:
-        notices = collect_notices(connection)
-        connection.execute("SELECT 1")
-        connection.rollback()
-        connection.execute("INSERT INTO items (id) VALUES (2)")
-        assert "cannot undo" in notices[0]
-        connection.execute("SAVEPOINT after_write; SELECT 1; ROLLBACK TO after_write")
-        with pytest.raises(errors.FeatureNotSupported, match="1 write already committed"):
-            connection.rollback()
-        assert connection.execute("SELECT count(*) FROM items").fetchone() == (2,)
-        connection.commit()
         connection.read_only = True
         with pytest.raises(errors.ReadOnlySqlTransaction):
             connection.execute("DELETE FROM items")
-    with writable.connect() as connection:
-        with pytest.raises(errors.FeatureNotSupported):
-            connection.execute("DELETE FROM items WHERE id = 2; ROLLBACK")
-        with pytest.raises(errors.UndefinedTable, match="already committed before this error"):
-            connection.execute("DELETE FROM items; FROM missing")
 
 
 def test_temporary_objects_belong_to_their_connection(server):

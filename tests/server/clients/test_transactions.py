@@ -102,7 +102,7 @@ def test_the_reported_level_is_the_one_given(writable):
             ("BEGIN ISOLATION LEVEL SERIALIZABLE; COMMIT AND CHAIN", "serializable"),
             ("BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "serializable"),
             ("BEGIN; SET transaction_isolation = 'repeatable read'", "repeatable read"),
-            ("BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "read committed"),
+            ("SET swath.max_scan_bytes = '1GB'; BEGIN ISOLATION LEVEL REPEATABLE READ", "repeatable read"),
             ("BEGIN; SET default_transaction_isolation = 'serializable'", "read committed"),
             ("SET default_transaction_isolation = 'serializable'; BEGIN", "serializable"),
             ("SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ; BEGIN", "repeatable read"),
@@ -114,23 +114,25 @@ def test_the_reported_level_is_the_one_given(writable):
             for query in ("SHOW transaction_isolation", "SELECT current_setting('transaction_isolation') FROM items"):
                 assert reader.execute(query).fetchone() == (level,), start
             reader.execute("ROLLBACK; RESET ALL")
-        with pytest.raises(errors.ActiveSqlTransaction):
-            reader.execute("BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+        for level in ("REPEATABLE READ", "SERIALIZABLE"):
+            with pytest.raises(errors.ActiveSqlTransaction):
+                reader.execute(f"BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL {level}")
+            reader.execute("ROLLBACK")
 
 
-@pytest.mark.parametrize("is_strict", [False, True])
-def test_a_request_is_one_transaction_in_strict_mode(serve, tmp_path, is_strict):
-    server = serve("--allow-writes", "--catalog", tmp_path / "catalog", *["--strict-postgres"] * is_strict)
+def test_a_request_is_one_transaction(serve, tmp_path):
+    server = serve("--allow-writes", "--catalog", tmp_path / "catalog")
     one, two = "INSERT INTO items VALUES (1)", "INSERT INTO items VALUES (2)"
     with server.connect() as writer, server.connect() as reader:
-        for statements, kept, strictly_kept in [
-            ([one, two], [1, 2], [1, 2]),
-            ([one, one], [1], []),
-            ([one, "FROM missing", two], [1], []),
-            ([one, "COMMIT", two, two], [1, 2], [1]),
-            ([one, "BEGIN", two, "ROLLBACK"], [1], []),
-            ([one, "SAVEPOINT s"], [1], []),
-            (["BEGIN", one, "COMMIT", two, two], [1, 2], [1]),
+        for statements, kept in [
+            ([one, two], [1, 2]),
+            ([one, one], []),
+            ([one, "FROM missing", two], []),
+            ([one, "COMMIT", two, two], [1]),
+            ([one, "BEGIN", two, "ROLLBACK"], []),
+            ([one, "SAVEPOINT s"], []),
+            (["BEGIN", one, "COMMIT", two, two], [1]),
+            ([one, "SET TimeZone = 'UTC'", "COPY items TO 'items.csv'", two], [1, 2]),
         ]:
             for is_pipeline in (False, True):
                 writer.execute("CREATE OR REPLACE TABLE items (id INTEGER PRIMARY KEY)")
@@ -138,11 +140,11 @@ def test_a_request_is_one_transaction_in_strict_mode(serve, tmp_path, is_strict)
                     for sql in statements if is_pipeline else [";".join(statements)]:
                         writer.execute(sql, prepare=False)
                 assert writer.info.transaction_status == pq.TransactionStatus.IDLE
-                assert ids(reader) == (strictly_kept if is_strict else kept), statements
+                assert ids(reader) == kept, statements
 
 
 def test_adbc_commits_and_rolls_back(serve, tmp_path):
-    server = serve("--allow-writes", "--catalog", tmp_path / "catalog", "--flight-transactions")
+    server = serve("--allow-writes", "--catalog", tmp_path / "catalog")
     with server.connect() as reader, server.flight(autocommit=False) as writer, writer.cursor() as cursor:
         reader.execute("CREATE TABLE items (id INTEGER PRIMARY KEY)")
         for end, expected in [(writer.rollback, []), (writer.commit, [1, 2])]:
@@ -163,9 +165,29 @@ def test_adbc_commits_and_rolls_back(serve, tmp_path):
         assert ids(reader) == [1, 2]
 
 
-def test_an_adbc_program_that_never_commits_keeps_its_rows(writable):
-    with pytest.warns(Warning, match="autocommit"):
-        writer = writable.flight(autocommit=False)
-    with writer, writer.cursor() as cursor, writable.connect() as reader:
-        cursor.execute("INSERT INTO items (id) VALUES (2)")
-        assert ids(reader) == [1, 2]
+def test_executemany_commits_whole_with_autocommit(writable):
+    with writable.connect() as reader, writable.flight() as flight:
+        for connection, placeholder in [(reader, "%s"), (flight, "?")]:
+            with connection.cursor() as cursor, pytest.raises((errors.Error, adbc_driver_manager.Error)):
+                cursor.executemany(f"INSERT INTO items (id) VALUES ({placeholder})", [(2,), (None,), (3,)])
+            assert ids(reader) == [1]
+
+
+def test_maintenance_waits_for_the_commit_of_a_message(writable):
+    with writable.connect() as connection:
+        connection.execute("COPY (SELECT 1 AS a) TO 'lake' (FORMAT delta)")
+        with pytest.raises(errors.ActiveSqlTransaction):
+            connection.execute("INSERT INTO 'lake' VALUES (2); OPTIMIZE 'lake'")
+        connection.execute("INSERT INTO 'lake' VALUES (3); COMMIT; OPTIMIZE 'lake'; VACUUM 'lake'")
+        assert connection.execute("FROM 'lake' ORDER BY a").fetchall() == [(1,), (3,)]
+
+
+def test_a_read_only_server_has_the_transactions_of_drivers(server):
+    with server.connect() as connection:
+        connection.execute("SET TimeZone = 'UTC'; CREATE TEMP VIEW v AS FROM pairs; FROM v")
+        assert connection.execute("SELECT count(*) FROM v").fetchall() == [(10,)]
+    with server.flight(autocommit=False) as connection, connection.cursor() as cursor:
+        with pytest.raises(adbc_driver_manager.Error, match="missing"):
+            cursor.execute("FROM missing")
+        assert cursor.execute("SELECT count(*) FROM pairs").fetchall() == [(10,)]
+        connection.commit()

@@ -57,11 +57,7 @@ pub(crate) struct CatalogQuery {
 
 impl CatalogQuery {
     /// Translates a query that uses a system table or function, and none of the user's tables.
-    pub(crate) fn recognize(
-        sql: &str,
-        session: &Session,
-        has_postgres_names: bool,
-    ) -> Option<Self> {
+    pub(crate) fn recognize(sql: &str, session: &Session) -> Option<Self> {
         if sql.len() > SQL_BYTES_MAX {
             return None;
         }
@@ -77,9 +73,7 @@ impl CatalogQuery {
             return None;
         }
         // The translation replaces the expressions that the names come from.
-        if has_postgres_names {
-            name_query_columns(query);
-        }
+        name_query_columns(query);
         let vector_names = vectors::find_result_names(query);
         let keyless_sql = without_keys(query).map(|mut keyless| {
             translate(&mut keyless);

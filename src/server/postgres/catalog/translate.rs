@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem, SetExpr,
+    ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem,
     TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
 };
 
@@ -18,8 +18,8 @@ use crate::postgres::values::decode::split_array;
 /// The columns of `pg_type` that name a function, where `-` equals the OID 0.
 const FUNCTION_COLUMNS: [&str; 4] = ["typinput", "typoutput", "typreceive", "typsend"];
 
+/// The columns of the query must already have their names.
 pub(super) fn translate(query: &mut Query) {
-    name_columns(&mut query.body);
     activity::enable_cancel_calls(query);
     let _ = query.visit(&mut Translator);
 }
@@ -83,13 +83,6 @@ struct Translator;
 impl VisitorMut for Translator {
     type Break = ();
 
-    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
-        for cte in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
-            name_columns(&mut cte.query.body);
-        }
-        ControlFlow::Continue(())
-    }
-
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
         empty_tables::simplify_query(query);
         ControlFlow::Continue(())
@@ -102,9 +95,6 @@ impl VisitorMut for Translator {
     }
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
-        if let TableFactor::Derived { subquery, .. } = factor {
-            name_columns(&mut subquery.body);
-        }
         if let TableFactor::UNNEST { array_exprs, .. } = factor {
             for list in array_exprs.iter_mut().filter(|it| column_name(it) == "indoption") {
                 let item = Box::new(DataType::SmallInt(None));
@@ -265,27 +255,4 @@ fn array_literal(expr: &Expr) -> Option<Expr> {
     let items = split_array(&literal.strip_prefix('\'')?.strip_suffix('\'')?.replace("''", "'"))?;
     let item = |item: Option<String>| item.map_or(Expr::value(Value::Null), |text| string(&text));
     Some(call("make_array", items.into_iter().map(item)))
-}
-
-/// Gives the result columns the names that they have in PostgreSQL.
-fn name_columns(body: &mut SetExpr) {
-    match body {
-        SetExpr::Select(select) => {
-            for item in &mut select.projection {
-                if let SelectItem::UnnamedExpr(expr) = item
-                    && let name = column_name(expr)
-                    && name != "?column?"
-                    && !matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_))
-                {
-                    *item = SelectItem::ExprWithAlias {
-                        expr: expr.clone(),
-                        alias: Ident::with_quote('"', name),
-                    };
-                }
-            }
-        }
-        SetExpr::Query(query) => name_columns(&mut query.body),
-        SetExpr::SetOperation { left, .. } => name_columns(left),
-        _ => {}
-    }
 }
