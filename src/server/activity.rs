@@ -1,6 +1,7 @@
 //! Who is logged in and what they run, for `pg_stat_activity` and `pg_cancel_backend`.
 //!
-//! Invariant: only an administrator sees or cancels the statements of another user.
+//! Invariant: only an administrator sees or cancels the statements of another user, and nobody
+//! sees their literals.
 
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
@@ -13,7 +14,7 @@ use parking_lot::Mutex;
 use super::client::Login;
 use super::error::{ClientError, sqlstate};
 use super::execution::Canceller;
-use super::log::shorten;
+use super::log::{MaskedSql, shorten};
 
 /// A client at one moment.
 #[derive(Debug, Clone)]
@@ -26,6 +27,7 @@ pub(super) struct Backend {
     pub connected_at: SystemTime,
     /// The current statement, or else the last one.
     pub query: String,
+    masked_query: MaskedSql,
     pub query_started_at: Option<SystemTime>,
     /// Whether a statement is running or queued.
     pub is_active: bool,
@@ -59,9 +61,10 @@ impl Entry {
         self.backend.lock().idle_state = state;
     }
 
-    pub(super) fn set_query(&self, sql: &str) {
+    pub(super) fn set_query(&self, sql: &str, masked: MaskedSql) {
         let mut backend = self.backend.lock();
         backend.query = shorten(sql);
+        backend.masked_query = masked;
         backend.query_started_at = Some(SystemTime::now());
     }
 
@@ -96,6 +99,7 @@ impl Activity {
             application_name: String::new(),
             connected_at: SystemTime::now(),
             query: String::new(),
+            masked_query: MaskedSql::default(),
             query_started_at: None,
             is_active: false,
             is_queued: false,
@@ -119,7 +123,14 @@ pub(super) struct ActivityView {
 
 impl ActivityView {
     pub(super) fn backends(&self) -> Vec<Backend> {
-        self.entries().iter().map(|entry| entry.snapshot()).collect()
+        let show = |entry: &Arc<Entry>| {
+            let mut backend = entry.snapshot();
+            if backend.user != self.user {
+                backend.query = backend.masked_query.as_str().to_string();
+            }
+            backend
+        };
+        self.entries().iter().map(show).collect()
     }
 
     /// Cancels what a client is running, if anything. Returns whether there is such a client.

@@ -13,7 +13,7 @@ use super::activity::{Activity, ActivityView, Entry};
 use super::error::{ClientError, Result, sqlstate};
 use super::execution::Execution;
 use super::limits::RESERVED_CONNECTIONS;
-use super::log::{Log, LogEntry};
+use super::log::{Log, LogEntry, MaskedSql};
 use super::queue::Queue;
 use super::throttle::Throttle;
 use super::tls::Tls;
@@ -161,10 +161,14 @@ impl Client {
         }
     }
 
-    /// Records the start of a statement.
+    /// Records the start of a statement that was parsed.
     pub(super) fn log(&self, sql: &str) -> LogEntry {
-        self.entry.set_query(sql);
-        LogEntry::new(self.server.log.clone(), Arc::clone(&self.label), sql)
+        self.log_as(sql, MaskedSql::new(sql))
+    }
+
+    fn log_as(&self, sql: &str, masked: MaskedSql) -> LogEntry {
+        self.entry.set_query(sql, masked.clone());
+        LogEntry::new(self.server.log.clone(), Arc::clone(&self.label), masked)
     }
 
     /// Runs the parser of a text. Only a failure is logged.
@@ -176,7 +180,7 @@ impl Client {
         };
         // Even a short text can keep the parser busy for a while.
         let parsed = admitted.and_then(|()| tokio::task::block_in_place(parse));
-        parsed.or_else(|error| self.log(sql).finish(Err(error)))
+        parsed.or_else(|error| self.log_as(sql, MaskedSql::unparsed()).finish(Err(error)))
     }
 
     /// The effect of a statement, if the client may run it. The session enforces this too, but does

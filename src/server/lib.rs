@@ -134,7 +134,7 @@ impl ServerBuilder {
         self
     }
 
-    /// Receives one line for each statement and each rejected login.
+    /// Receives one line for each statement, without its literals, and for each rejected login.
     #[must_use]
     pub fn log(mut self, write: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.log = Log::new(write);

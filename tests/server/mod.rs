@@ -1,4 +1,5 @@
 mod flight;
+mod log;
 mod postgres;
 mod postgres_tools;
 

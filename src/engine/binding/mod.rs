@@ -9,7 +9,7 @@
 //! | Follow the transaction of a client | [`TransactionStep`] |
 //! | Let clients take turns in one session | [`UpdateCheck`] |
 //! | Reject the notes of a write before it commits | [`with_note_check`](crate::Statement::with_note_check) |
-//! | Log a statement | [`mask_secrets`] |
+//! | Log a statement | [`mask_literals`], [`mask_secrets`] |
 //! | Show values and types as swath does | [`array_formatter`], [`Zone`], [`sql_type_name`] |
 //! | Pass in the values of a client | [`one_nan`], [`parse_uuid`] |
 //! | Accept the dialect of PostgreSQL | [`postgres`] |
@@ -23,6 +23,7 @@ pub use swath_common::sql_type::sql_type_name;
 pub use swath_common::values::canonical_nan::one_nan;
 pub use swath_common::values::uuid_text::parse_uuid;
 pub use swath_common::zone::{Zone, array_formatter};
+pub use swath_sql::parser::mask_literals;
 
 pub use self::statement::TransactionStep;
 pub use crate::runtime::update_check::UpdateCheck;

@@ -9,6 +9,7 @@ mod errors;
 mod foreign_clauses;
 pub(crate) mod grammar;
 mod lexer;
+mod literals;
 pub mod location_parameters;
 pub mod markers;
 mod names;
@@ -25,6 +26,7 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 use dialect::SwathDialect;
+pub use literals::mask_literals;
 pub use split::split_statements;
 use swath_common::error::{Detail, Error, ErrorCode, Result};
 

@@ -10,13 +10,13 @@ RUNNING = "FROM pg_stat_activity WHERE state = 'active' AND pid <> pg_backend_pi
 
 
 @contextmanager
-def endless_statement(connection, observer):
+def endless_statement(connection, observer, shown=ENDLESS):
     """Gives the process ID of a running statement, which the block must cancel."""
     pid = connection.info.backend_pid
     with ThreadPoolExecutor() as pool:
         statement = pool.submit(connection.execute, ENDLESS)
         try:
-            while observer.execute(f"SELECT pid, query {RUNNING}").fetchall() != [(pid, ENDLESS)]:
+            while observer.execute(f"SELECT pid, query {RUNNING}").fetchall() != [(pid, shown)]:
                 assert not statement.done()
             yield pid
             assert isinstance(statement.exception(60), errors.QueryCanceled)
@@ -30,7 +30,8 @@ def test_only_an_administrator_sees_and_cancels_other_users(serve, tmp_path):
     root, ann, bob = (
         server.connect(user=name, password=f"{name}'s päss") for name in ["root", "ann", "bob"]
     )
-    with root, ann, bob, endless_statement(ann, root) as pid:
+    without_literals = "SELECT max(i * ? % ?) FROM range(?) t(i)"
+    with root, ann, bob, endless_statement(ann, root, without_literals) as pid:
         assert bob.execute("SELECT usename FROM pg_stat_activity").fetchall() == [("bob",)]
         assert bob.execute("SELECT pg_cancel_backend(%s)", [pid]).fetchall() == [(False,)]
         canceled = root.execute(f"SELECT usename, pg_cancel_backend(pid) {RUNNING}")
