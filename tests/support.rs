@@ -4,10 +4,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+/// The configuration directory of the programs that tests start. Schedulers create their key there.
+pub(crate) const CONFIG_HOME: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/config");
+
 /// The program, in an environment without the user's settings.
 pub(crate) fn isolated_swath() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
-    command.env_clear();
+    command.env_clear().env("XDG_CONFIG_HOME", CONFIG_HOME);
     if cfg!(windows) {
         // Sockets and temporary files need these.
         let names = ["SystemRoot", "TEMP", "TMP"].into_iter();

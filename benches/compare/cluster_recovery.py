@@ -28,7 +28,7 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from services import HOST, service
+from services import HOST, isolate_cluster_key, service
 
 EXECUTOR_COUNT = 4
 FILE_COUNT = 16
@@ -206,6 +206,7 @@ class Run(contextlib.ExitStack):
     def start_cluster(self) -> None:
         self.directory.mkdir()
         address = f"{HOST}:{self.port}"
+        isolate_cluster_key()
         command = [self.program, "scheduler", f"--listen={address}", *self.log_flags]
         self.enter_context(service(command, "scheduler df://", self.directory / "scheduler.log"))
         for number, work_dir in enumerate(self.work_dirs):

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import engines
-from services import HOST, service
+from services import HOST, isolate_cluster_key, service
 
 
 @dataclass
@@ -36,6 +36,7 @@ class Cluster(contextlib.ExitStack):
         super().__init__()
         self.program, self.address, self.executor_flags = program, f"{HOST}:{port}", executor_flags
         self.executors: list[subprocess.Popen[bytes]] = []
+        isolate_cluster_key()
         command = [program, "scheduler", f"--listen={self.address}"]
         self.scheduler = self.enter_context(service(command, f"scheduler df://{self.address}"))
 

@@ -1,6 +1,7 @@
 """Server processes that a benchmark starts and stops."""
 
 import contextlib
+import os
 import pathlib
 import subprocess
 import tempfile
@@ -9,6 +10,12 @@ from collections.abc import Iterator
 
 HOST = "127.0.0.1"
 START_SECONDS_MAX = 30
+CONFIG_HOME = pathlib.Path(__file__).resolve().parents[2] / "target" / "bench-config"
+
+
+def isolate_cluster_key() -> None:
+    """Makes the processes that start from now on keep their cluster key outside the user's home."""
+    os.environ["XDG_CONFIG_HOME"] = str(CONFIG_HOME)
 
 
 @contextlib.contextmanager

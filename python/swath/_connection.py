@@ -454,7 +454,7 @@ def connect(
         memory: The memory limit, such as "4GB", or a number of bytes.
         threads: The number of threads; by default one per core.
         cluster: The address of a scheduler, such as "df://host:50050".
-        cluster_key: The key file of the cluster; by default $SWATH_CLUSTER_KEY.
+        cluster_key: The key file of the cluster; by default $SWATH_CLUSTER_KEY, or ~/.config/swath/cluster.key.
         timeout: The time limit of each statement, in seconds.
         spill_dir: The directory for spill files.
         allow_dirs: The only directories and URLs that statements may read and write.
@@ -488,7 +488,7 @@ def connect(
         "threads": threads,
         "timeout_ms": None if timeout is None else max(1, round(min(timeout, 1e9) * 1000)),
         "cluster": cluster,
-        "cluster_key": cluster_key or (cluster and os.environ.get("SWATH_CLUSTER_KEY")) or None,
+        "cluster_key": cluster_key or None,
         "spill_dir": spill_dir,
         "cache_dir": _cache_dir(home) if cache else None,
         "home": home if os.path.isabs(home) else None,

@@ -14,6 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 def isolated(monkeypatch, tmp_path):
     monkeypatch.chdir(ROOT)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.setenv("PYTHONPATH", str(pathlib.Path(swath.__file__).resolve().parents[1]), prepend=os.pathsep)
     monkeypatch.delenv("SWATH_CLUSTER_KEY", raising=False)
     yield

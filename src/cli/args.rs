@@ -166,7 +166,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "ADDRESS", help_heading = CLUSTER)]
     pub(super) cluster: Option<String>,
 
-    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
+    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY, or ~/.config/swath/cluster.key]
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "FILE", help_heading = CLUSTER)]
     pub(super) cluster_key: Option<PathBuf>,

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use clap::Subcommand;
 use swath_cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
-    Submission, serve_executor, serve_scheduler,
+    Submission, key_file_from_env, serve_executor, serve_scheduler,
 };
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
@@ -41,13 +41,13 @@ const JOB_POLL: Duration = Duration::from_millis(200);
 pub(super) enum Role {
     /// Start a scheduler, which assigns tasks to executors
     Scheduler {
-        /// Address to listen on; anyone who can connect can read all files that executors can read
+        /// Address to listen on; anyone who has the key can read all files that executors can read
         #[arg(long, value_name = "HOST:PORT", value_parser = address, default_value_t = SocketAddr::from(([127, 0, 0, 1], PORT_DEFAULT)))]
         listen: SocketAddr,
         /// Host name that executors and clients connect to [default: the listen address]
         #[arg(long, value_name = "HOST")]
         advertise: Option<String>,
-        /// Enable the job queue and store it in this directory; anyone who can connect can then write files
+        /// Enable the job queue and store it in this directory; anyone who has the key can then write files
         #[arg(long, value_name = "DIR")]
         jobs: Option<PathBuf>,
         /// Restrict the file access of jobs to this directory; can be repeated
@@ -61,7 +61,7 @@ pub(super) enum Role {
         /// Address of the scheduler
         #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:50050")]
         scheduler: String,
-        /// Address to listen on; anyone who can connect can read all files that the executor can read
+        /// Address to listen on; anyone who has the key can read all files that the executor can read
         #[arg(long, value_name = "HOST", value_parser = host, default_value = "127.0.0.1")]
         listen: IpAddr,
         /// Port for serving shuffle data and results [default: any free port]
@@ -163,27 +163,33 @@ pub(super) struct At {
 
 impl At {
     fn cluster(&self) -> Result<Cluster> {
-        Ok(Cluster::new(&self.cluster)?.with_key(self.key.read()?))
+        // A client without a home learns from the connection that it needs a key.
+        let key = self.key.read_named()?.unwrap_or_else(|| Key::from_env().unwrap_or_default());
+        Ok(Cluster::new(&self.cluster)?.with_key(key))
     }
 }
 
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct KeyFile {
-    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
+    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY, or ~/.config/swath/cluster.key]
     #[arg(long, value_name = "FILE")]
     cluster_key: Option<PathBuf>,
 }
 
 impl KeyFile {
+    fn read_named(&self) -> Result<Option<Key>> {
+        key_file(self.cluster_key.as_deref()).map(|path| Key::read(&path)).transpose()
+    }
+
+    /// The key of a scheduler or an executor.
     fn read(&self) -> Result<Key> {
-        key_file(self.cluster_key.as_deref()).map_or(Ok(Key::default()), |path| Key::read(&path))
+        self.read_named()?.map_or_else(Key::from_env, Ok)
     }
 }
 
-/// The file that a flag names, or else the environment.
+/// The file that a flag names, or else the environment. Without one, the user's key applies.
 pub(super) fn key_file(flag: Option<&Path>) -> Option<PathBuf> {
-    let named = || std::env::var_os("SWATH_CLUSTER_KEY").filter(|path| !path.is_empty());
-    flag.map(Path::to_path_buf).or_else(|| named().map(PathBuf::from))
+    flag.map(Path::to_path_buf).or_else(key_file_from_env)
 }
 
 #[derive(Debug, Clone, clap::Args)]
@@ -200,7 +206,7 @@ pub(super) struct Limits {
     /// Restrict the file access of tasks to this directory; can be repeated
     #[arg(long = "allow-dir", value_name = "DIR")]
     allowed_dirs: Vec<PathBuf>,
-    /// Let tasks create files below this directory or object store URL, for anyone who can connect; can be repeated [default: the client writes]
+    /// Let tasks create files below this directory or object store URL, for anyone who has the key; can be repeated [default: the client writes]
     #[arg(long = "allow-write", value_name = "DIR")]
     writable_dirs: Vec<PathBuf>,
 }

@@ -34,6 +34,7 @@ use std::sync::Arc;
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::platform::root::PINS_DIRECTORIES;
+use swath_common::platform::user_directories::{config_directory, home, xdg_directory};
 use swath_common::units::format_bytes;
 use swath_dataset::cache::metadata_cache::MetadataCache;
 use swath_engine::Engine;
@@ -44,7 +45,7 @@ use swath_storage::disk_cache::DiskCacheStats;
 use self::args::{Args, Color, NotesForm, ProgressArg};
 use self::invocation::{Invocation, Service};
 use self::subcommands::{CacheAction, Task};
-use crate::console::platform::process::{home, run_main};
+use crate::console::platform::process::run_main;
 use crate::console::{
     Interrupt, OpenTransaction, ProgressForm, Report, Screen, Settings, is_dumb, parse_separator,
     terminal_width, watch,
@@ -437,20 +438,11 @@ fn history_path() -> Option<PathBuf> {
 
 /// The startup script of the shell.
 fn rc_path() -> Option<PathBuf> {
-    Some(xdg_directory("XDG_CONFIG_HOME", ".config")?.join("rc.sql"))
+    Some(config_directory()?.join("rc.sql"))
 }
 
 fn cache_dir() -> Option<PathBuf> {
     xdg_directory("XDG_CACHE_HOME", ".cache")
-}
-
-/// The `swath` directory in the XDG directory that `variable` names, or else in `~/below_home`.
-fn xdg_directory(variable: &str, below_home: &str) -> Option<PathBuf> {
-    let base = std::env::var_os(variable)
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute())
-        .or_else(|| Some(home()?.join(below_home)))?;
-    Some(base.join("swath"))
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
 pub use network::flight_actions::{Member, WriteAccess};
-pub use network::tls::Key;
+pub use network::key::{Key, key_file_from_env};
 use swath_exec::spill::LowMemoryMode;
 
 pub use self::client::{Cluster, JobClient};

@@ -865,7 +865,11 @@ fn a_watched_statement_runs_again_after_a_change() {
 
 #[test]
 fn the_prompt_names_the_cluster_that_statements_run_on() {
-    let address = crate::cluster::statements::address().trim_start_matches("df://");
+    use crate::cluster::statements::Part;
+
+    let (_scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
+    let address = address.as_str();
+    let _executor = Part::start(&["executor", "--scheduler", address, "--cores", "1"]);
     let session = |terminal: &mut Terminal| {
         terminal.enter(&format!(".connect {address}"));
         terminal.until("statements run on ");
@@ -876,7 +880,10 @@ fn the_prompt_names_the_cluster_that_statements_run_on() {
         terminal.until("statements run locally");
         assert!(!terminal.until("swath> ").contains(address));
     };
-    in_terminals(ALL_MODES, |_| {}, session);
+    let share_key = |command: &mut Command| {
+        command.env("XDG_CONFIG_HOME", crate::support::CONFIG_HOME);
+    };
+    in_terminals(ALL_MODES, share_key, session);
 }
 
 #[test]

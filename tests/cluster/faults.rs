@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::statements::Part;
 use crate::cli::one_shot::{Run, swath};
+use crate::support::CONFIG_HOME;
 
 const REGIONS: &str =
     "SELECT region, count(*) AS n FROM 'testdata/sales' GROUP BY ALL ORDER BY ALL";
@@ -31,6 +32,7 @@ fn is_healthy(address: &str) -> bool {
 /// Starts an executor that can create files, but cannot write a byte to them.
 fn start_executor_with_full_disk(address: &str, work_dir: &Path) -> Part {
     let mut command = Command::new("sh");
+    command.env("XDG_CONFIG_HOME", CONFIG_HOME).env_remove("SWATH_CLUSTER_KEY");
     // Unless it is ignored, SIGXFSZ ends the process at its first write.
     command.args(["-c", r#"trap '' XFSZ; ulimit -f 0; exec "$0" "$@""#]);
     command.arg(env!("CARGO_BIN_EXE_swath"));

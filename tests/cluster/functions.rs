@@ -65,7 +65,7 @@ impl Fixture {
     fn new() -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let table = format!("'{}'", with_slashes(directory.path().join("one.parquet")));
-        let cluster = Engine::builder().cluster(super::statements::address()).expect("an address");
+        let cluster = super::statements::on_cluster(Engine::builder()).expect("an address");
         let cluster = cluster.build().expect("an engine").session();
         let local = Engine::open().expect("an engine").session();
         local.query(&format!("COPY (SELECT 1 AS k) TO {table}")).expect("a file");

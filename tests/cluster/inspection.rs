@@ -61,7 +61,7 @@ fn parquet_files_with_several_schemas_give_the_local_result() {
 fn compare(location: &str) {
     for sql in ["DESCRIBE 'DIR'", "FROM 'DIR' ORDER BY ALL", "SELECT count(*), max(id) FROM 'DIR'"]
     {
-        let cluster = Engine::builder().cluster(super::statements::address()).expect("an address");
+        let cluster = super::statements::on_cluster(Engine::builder()).expect("an address");
         let [remote, local] = [cluster, Engine::builder()].map(|builder| {
             let session = builder.build().expect("an engine").session();
             session.query("SET swath.threshold_divisor = 1000000").expect("a setting");

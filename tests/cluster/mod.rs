@@ -5,6 +5,7 @@ mod faults;
 mod functions;
 mod in_process;
 mod inspection;
+mod keys;
 mod operators;
 pub(crate) mod statements;
 mod status;

@@ -14,7 +14,7 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let cluster = Engine::builder().cluster(super::statements::address()).expect("an address");
+        let cluster = super::statements::on_cluster(Engine::builder()).expect("an address");
         let fixture = Fixture {
             dir: tempfile::tempdir().expect("a directory"),
             local: Engine::open().expect("an engine").session(),
@@ -418,7 +418,7 @@ fn the_threads_of_the_client_do_not_decide_the_number_of_tasks() {
     let fixture = Fixture::new();
     let sql = fixture.in_dir("EXPLAIN STAGES SELECT g, max(s) FROM 'DIR/a' GROUP BY g");
     let stages = |threads| {
-        let builder = Engine::builder().threads(threads).cluster(super::statements::address());
+        let builder = super::statements::on_cluster(Engine::builder().threads(threads));
         let engine = builder.expect("an address").build().expect("an engine");
         engine.query(&sql).expect("stages").to_string()
     };

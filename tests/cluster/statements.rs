@@ -6,9 +6,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use swath::{Engine, NoteKind};
+use swath::{Engine, EngineBuilder, NoteKind};
 
 use crate::rounds::{some_of, variations};
+use crate::support::{CONFIG_HOME, isolated_swath};
 
 /// The cluster that SWATH_TEST_CLUSTER names, or else an in-process cluster that does not write.
 pub(crate) fn address() -> &'static str {
@@ -18,8 +19,24 @@ pub(crate) fn address() -> &'static str {
     })
 }
 
+/// Makes an engine use the cluster at [`address`].
+pub(crate) fn on_cluster(mut builder: EngineBuilder) -> swath::Result<EngineBuilder> {
+    if std::env::var_os("SWATH_TEST_CLUSTER").is_some() {
+        let key = swath::cluster::Key::from_env()?;
+        builder = builder.cluster_key(key.path().expect("a file"))?;
+    }
+    builder.cluster(address())
+}
+
+/// An engine on a scheduler that [`Part::start`] has started.
+pub(super) fn engine_at(address: &str) -> Engine {
+    let key = Path::new(CONFIG_HOME).join("swath/cluster.key");
+    let builder = Engine::builder().cluster_key(key).expect("a key");
+    builder.cluster(address).expect("an address").build().expect("an engine")
+}
+
 fn engine() -> Engine {
-    Engine::builder().cluster(address()).expect("an address").build().expect("an engine")
+    on_cluster(Engine::builder()).expect("an address").build().expect("an engine")
 }
 
 #[test]
@@ -87,7 +104,7 @@ pub(crate) fn find_unlisted_fallback(answer: &swath::Answer) -> Option<String> {
 
 #[test]
 fn a_sample_of_the_files_is_run_locally_and_compared() {
-    let builder = || Engine::builder().cluster(address()).expect("an address");
+    let builder = || on_cluster(Engine::builder()).expect("an address");
     assert!(builder().verify_local(1.5).is_err() && Engine::builder().verify_local(0.5).is_err());
     let engine = builder().verify_local(0.5).expect("a share").build().expect("an engine");
     let sql = "SELECT region, sum(amount) AS total FROM 'testdata/sales'
@@ -187,11 +204,11 @@ fn a_late_value_widens_its_column_on_the_executors() {
 }
 
 /// A cluster process that is killed when the test ends.
-pub(super) struct Part(pub(super) Child);
+pub(crate) struct Part(pub(super) Child);
 
 impl Part {
-    pub(super) fn start(args: &[&str]) -> (Part, String) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    pub(crate) fn start(args: &[&str]) -> (Part, String) {
+        let mut command = isolated_swath();
         command.args(args);
         Part::spawn(command)
     }
@@ -245,8 +262,7 @@ fn the_result_is_correct_when_executors_are_killed() {
     let mut executors: Vec<Part> = (0..3).map(|_| start()).collect();
     let sql = many_rows(dir.path());
     let expected = Engine::open().expect("an engine").query(&sql).expect("here").to_string();
-    let engine = Engine::builder().cluster(&address).expect("an address").build();
-    let session = engine.expect("an engine").session();
+    let session = engine_at(&address).session();
     // An executor prints its address only once the scheduler has accepted it.
     assert_eq!(session.members().expect("a scheduler").expect("a cluster").len(), 3);
     let query_start = Instant::now();
@@ -276,8 +292,7 @@ fn the_result_is_correct_when_executors_are_killed() {
 #[test]
 fn a_missing_scheduler_or_executor_is_an_error_with_a_hint() {
     let (scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
-    let engine = || Engine::builder().cluster(&address).expect("an address").build();
-    let run_query = || engine().expect("an engine").query("SELECT * FROM 'testdata/sales'");
+    let run_query = || engine_at(&address).query("SELECT * FROM 'testdata/sales'");
     let error = run_query().expect_err("nobody works").to_string();
     assert!(error.contains("has no executors") && error.contains("swath executor"), "{error}");
     drop(scheduler);
@@ -294,11 +309,8 @@ fn jobs_are_run_retried_and_fetched_later() {
     let (scheduler, address) =
         Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", jobs_dir]);
     let swath = |args: &[&str], address: &str| {
-        let output = Command::new(env!("CARGO_BIN_EXE_swath"))
-            .args(args)
-            .args(["--cluster", address])
-            .output()
-            .expect("it runs");
+        let output =
+            isolated_swath().args(args).args(["--cluster", address]).output().expect("it runs");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_string();
         (output.status.success(), text(&output.stdout), text(&output.stderr))
     };
@@ -329,7 +341,7 @@ fn jobs_are_run_retried_and_fetched_later() {
 
 /// Runs the program in a directory against a cluster. Returns stdout followed by stderr.
 fn run_client(dir: &Path, address: &str, args: &[&str]) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    let mut command = isolated_swath();
     let output = command.args(args).args(["--cluster", address]).current_dir(dir).output();
     let output = output.expect("it runs");
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
@@ -439,7 +451,7 @@ fn all_jobs_are_confined_to_the_sandbox_of_the_scheduler() {
     ]);
     let (_executor, _) = Part::start(&["executor", "--scheduler", &address, "--cores", "1"]);
     let swath = |args: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+        let mut command = isolated_swath();
         let output = command
             .args(args)
             .args(["--cluster", &address])
@@ -456,57 +468,6 @@ fn all_jobs_are_confined_to_the_sandbox_of_the_scheduler() {
         let found = swath(&["job", id, "--wait", "--format", "csv"]);
         assert!(found.contains(expected), "{sql}: {found}");
     }
-}
-
-/// Creates a cluster key in a directory.
-fn new_key(dir: &Path) -> String {
-    let path = dir.join("cluster.key").to_str().expect("a path").to_string();
-    let status = Command::new(env!("CARGO_BIN_EXE_swath")).args(["cluster", "key", &path]).status();
-    assert!(status.expect("it runs").success());
-    path
-}
-
-#[test]
-fn connections_without_the_key_are_rejected() {
-    let (own, other) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
-    let (key, other_key) = (new_key(own.path()), new_key(other.path()));
-    let jobs_dir = own.path().join("jobs").to_str().expect("a path").to_string();
-    let with_key = ["--cluster-key", &key];
-    let scheduler = ["scheduler", "--listen", "127.0.0.1:0", "--jobs", &jobs_dir];
-    let (_scheduler, address) = Part::start(&[&scheduler[..], &with_key].concat());
-    let executor = ["executor", "--scheduler", &address, "--cores", "1"];
-    let executors = [0; 2].map(|_| Part::start(&[&executor[..], &with_key].concat()).0);
-    let run_query = |key: Option<&str>| {
-        let builder = Engine::builder().cluster(&address).expect("an address");
-        let builder = match key {
-            Some(key) => builder.cluster_key(key).expect("a key"),
-            None => builder,
-        };
-        let engine = builder.build().expect("an engine");
-        let answer =
-            engine.query("SELECT region, count(*) FROM 'testdata/sales' GROUP BY ALL ORDER BY ALL");
-        answer.map(|answer| answer.to_string()).map_err(|error| error.to_string())
-    };
-    assert!(run_query(Some(&key)).expect("rows").contains("north"));
-    for wrong in [None, Some(other_key.as_str())] {
-        let attempt_start = Instant::now();
-        let error = run_query(wrong).expect_err("no key");
-        assert!(error.contains("--cluster-key"), "{error}");
-        assert!(attempt_start.elapsed() < Duration::from_secs(10), "it waited: {error}");
-    }
-    let swath = |args: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_swath")).args(args).args(with_key).output();
-        String::from_utf8(output.expect("it runs").stdout).expect("text")
-    };
-    let at = ["--cluster", &address];
-    assert_eq!(
-        swath(&[&["submit", "SELECT 6 * 7 AS n FROM 'testdata/sales' LIMIT 1"], &at[..]].concat()),
-        "1\n"
-    );
-    let job = [&["job", "1", "--wait", "--format", "csv"], &at[..]].concat();
-    assert_eq!(swath(&job), "n\n42\n");
-    drop(executors);
-    assert!(Engine::builder().cluster_key("README.md").is_err());
 }
 
 #[test]
@@ -538,7 +499,7 @@ fn progress_counts_what_executors_have_read() {
 
 #[test]
 fn a_volatile_query_is_not_verified() {
-    let builder = Engine::builder().cluster(address()).expect("an address");
+    let builder = on_cluster(Engine::builder()).expect("an address");
     let engine = builder.verify_local(1.0).expect("a share").build().expect("an engine");
     for (query, expected) in [
         ("SELECT sum(l_quantity * random())", "not verified"),

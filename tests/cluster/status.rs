@@ -1,12 +1,13 @@
 //! What an operator sees of a cluster, and the limits that keep its executors alive.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use super::statements::Part;
 use crate::cli::one_shot::swath;
+use crate::support::isolated_swath;
 
 /// The exit code and the output of `swath cluster status --json`.
 fn status(address: &str) -> (i32, Value) {
@@ -31,7 +32,7 @@ fn the_status_lists_executors_and_statements_and_fails_without_them() {
     assert!(text.contains("executor first at 127.0.0.1:") && text.contains(", 1 core,"), "{text}");
 
     let endless = "SELECT max(i % amount) FROM 'testdata/sales', range(1000000000000) r(i)";
-    let client = Command::new(env!("CARGO_BIN_EXE_swath"))
+    let client = isolated_swath()
         .args(["--cluster", &address, &format!("SELECT 1;\n{endless}")])
         .stdout(Stdio::null())
         .spawn();

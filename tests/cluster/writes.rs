@@ -7,7 +7,7 @@ use std::time::Instant;
 use swath::{Engine, NoteKind, Session};
 use tempfile::TempDir;
 
-use super::statements::{Part, many_rows};
+use super::statements::{Part, engine_at, many_rows};
 use crate::rounds::some_of;
 use crate::stores::objects::with_store;
 
@@ -246,8 +246,7 @@ fn a_killed_executor_neither_loses_nor_doubles_a_row() {
     ];
     let mut executors = Vec::from_iter((0..3).map(|_| Part::start(&args).0));
     many_rows(source.path());
-    let engine = Engine::builder().cluster(&address).expect("an address").build();
-    let session = engine.expect("an engine").session();
+    let session = engine_at(&address).session();
     session.query("SET swath.threshold_divisor = 128").expect("a setting");
     let copy = |name: &str| {
         let sql = format!(

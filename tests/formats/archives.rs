@@ -152,8 +152,7 @@ fn stdin_is_read_again_under_each_of_its_names() {
 
 #[test]
 fn executors_read_the_members_themselves() {
-    let builder =
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
+    let builder = crate::cluster::statements::on_cluster(Engine::builder()).expect("an address");
     let engine = builder.build().expect("an engine");
     let answer = engine.query("SELECT sum(n) FROM 'testdata/archives/formats.zip'").expect("read");
     assert!(!answer.notes().iter().any(|note| note.kind == NoteKind::RanHere));

@@ -32,7 +32,7 @@ fn late_keys_and_types_count_in_a_split_file() {
     std::fs::write(&path, rows_ending_with(LATE_ROW)).expect("written");
     let values = "count(*), sum(id), max(t.user.late), count(extra)";
     let sql = format!("SELECT concat_ws(' ', {values}) FROM '{path}' t");
-    let cluster = Engine::builder().threads(3).cluster(crate::cluster::statements::address());
+    let cluster = crate::cluster::statements::on_cluster(Engine::builder().threads(3));
     for engine in [&engine, &cluster.expect("an address").build().expect("an engine")] {
         assert_contains(&engine.query(&sql).expect("a result"), "9001 40495500.5 7 1");
     }

@@ -249,10 +249,7 @@ fn missing_statistics_change_no_result() {
 
 #[test]
 fn missing_statistics_change_no_result_on_a_cluster() {
-    check(
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address"),
-        12..14,
-    );
+    check(crate::cluster::statements::on_cluster(Engine::builder()).expect("an address"), 12..14);
 }
 
 #[test]

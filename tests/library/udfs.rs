@@ -132,8 +132,7 @@ fn names_are_listed_replaced_and_reserved() {
 
 #[test]
 fn a_cluster_session_runs_registered_functions_locally() {
-    let engine =
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
+    let engine = crate::cluster::statements::on_cluster(Engine::builder()).expect("an address");
     let (remote, local) = (with_functions(&engine.build().expect("builds")), session());
     let remote = remote.expect("registers");
     for call in [

@@ -91,7 +91,7 @@ fn every_source_keeps_its_order_for_every_use() {
 
 #[test]
 fn a_cluster_keeps_the_order_for_windows_offsets_and_results() {
-    let builder = Engine::builder().cluster(crate::cluster::statements::address());
+    let builder = crate::cluster::statements::on_cluster(Engine::builder());
     let sources = [SOURCES[0], SOURCES[2], SOURCES[8]];
     let fixture = Fixture::new(builder.expect("an address"));
     fixture.check(&sources, EVERYWHERE);

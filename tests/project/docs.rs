@@ -60,6 +60,7 @@ fn run(dir: &Path, script: &str) -> Output {
         .env_clear()
         .env("PATH", format!("{}:/usr/bin:/bin", bin.display()))
         .env("XDG_CACHE_HOME", dir.join(".cache"))
+        .env("XDG_CONFIG_HOME", dir.join(".config"))
         .stdin(Stdio::null())
         .output()
         .expect("bash runs")

@@ -191,7 +191,9 @@ fn the_library_reads_no_environment_and_no_terminal() {
         // Needed for COPY .. TO '/dev/stdout'.
         let is_named = path.ends_with("common/platform/files.rs");
         // Needed for `EngineBuilder::credentials_from_env`.
-        let is_opt_in = path.ends_with("object_store/connect/environment.rs");
+        let opt_in_files =
+            ["connect/environment.rs", "network/key.rs", "platform/user_directories.rs"];
+        let is_opt_in = opt_in_files.iter().any(|file| path.ends_with(file));
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]
         {
             let is_requested = is_named && forbidden == "io::stdout()"

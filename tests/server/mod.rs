@@ -30,8 +30,7 @@ fn runtime() -> Runtime {
 
 #[test]
 fn statements_run_on_the_cluster() {
-    let builder =
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
+    let builder = crate::cluster::statements::on_cluster(Engine::builder()).expect("an address");
     let server = start(builder.verify_local(1.0).expect("a cluster"));
     let mut client = flight::Client::connect(&server);
     let sql = "SELECT id, sum(value) FROM 'queries/classic/pairs.csv' GROUP BY id ORDER BY id";

@@ -29,7 +29,7 @@ impl Database {
             Setting::PlainPlans => builder.plain_plans(true),
             Setting::SmallBatches => builder.batch_rows(7).threads(3),
             Setting::Cluster => {
-                builder.cluster(crate::cluster::statements::address()).expect("an address")
+                crate::cluster::statements::on_cluster(builder).expect("an address")
             }
             Setting::Store => crate::stores::objects::with_store(builder),
             Setting::Frugal => builder.threads(3),

@@ -319,8 +319,7 @@ fn statements_are_confined_to_directories_in_buckets() {
 fn executors_read_the_store_themselves() {
     let sql = "SELECT region, sum(amount) AS total FROM 's3://test/testdata/sales'
                GROUP BY region ORDER BY total DESC";
-    let cluster =
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
+    let cluster = crate::cluster::statements::on_cluster(Engine::builder()).expect("an address");
     let remote = with_store(cluster).build().expect("an engine").query(sql).expect("there");
     assert!(!remote.notes().iter().any(|note| note.kind == swath::NoteKind::RanHere));
     assert_eq!(remote.to_string(), engine().query(sql).expect("here").to_string());

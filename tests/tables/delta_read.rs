@@ -203,7 +203,7 @@ fn deleted_rows_stay_deleted_in_every_kind_of_scan_and_cache() {
         Engine::builder(),
         Engine::builder().plain_plans(true),
         Engine::builder().reuse(cache.path()),
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address"),
+        crate::cluster::statements::on_cluster(Engine::builder()).expect("an address"),
     ]
     .map(|builder| builder.build().expect("an engine"));
     let scattered: Vec<u16> = (0..200).map(|row| row * 200).chain([39_999]).collect();
@@ -267,8 +267,7 @@ fn mapped_columns_follow_renames_and_drops() {
     // `b` is dropped, `a` is renamed to `b`, and a new `a` is added.
     let fields = [mapped("b", "long", "a", 1), mapped("a", "long", "col-5", 5), list("y")];
     table.commit(&[metadata(&fields, &[], mode)]);
-    let cluster =
-        Engine::builder().cluster(crate::cluster::statements::address()).expect("an address");
+    let cluster = crate::cluster::statements::on_cluster(Engine::builder()).expect("an address");
     for engine in [Engine::open(), cluster.build()] {
         let engine = engine.expect("an engine");
         assert_eq!(table.rows(&engine, "FROM $t WHERE b = 1"), ["1|NULL|[{y: 3}]"]);

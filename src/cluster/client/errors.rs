@@ -8,27 +8,26 @@ use swath_common::error::{Error, ErrorCode, ErrorKind};
 use tonic::Code;
 
 use super::Cluster;
-
-/// The hint for a server that accepts the TCP connection but then fails the handshake.
-pub(crate) const KEY_HINT: &str =
-    "if the cluster uses a key, pass the same one with --cluster-key FILE or SWATH_CLUSTER_KEY";
+use crate::network::tls::{NOT_A_PEER_HINT, is_key_mismatch};
 
 impl Cluster {
     /// The error for a connection that could not be established.
     pub(super) fn connect_error(&self, cause: &str) -> Error {
         let address = &self.inner.address;
-        // An OS error means that nothing is listening, so the key is not the cause.
-        let hint = match cause.contains("os error") || !self.inner.key.is_set() {
-            true => "to start one: swath cluster up, or swath scheduler --listen HOST:PORT",
-            false => KEY_HINT,
+        if is_key_mismatch(cause) {
+            return self.inner.key.mismatch_error(address);
+        }
+        // A server that does not speak TLS.
+        let hint = if cause.contains("corrupt message") {
+            NOT_A_PEER_HINT
+        } else {
+            "to start one: swath cluster up, or swath scheduler --listen HOST:PORT"
         };
         let error = Error::data(format!("cannot reach the scheduler at {address}: {cause}"))
-            .with_code(ErrorCode::ConnectionFailure);
+            .with_code(ErrorCode::ConnectionFailure)
+            .hint(hint);
         // The cluster was working before, so the scheduler may be restarting.
-        match self.had_executors() {
-            true => error.hint(hint).transient(),
-            false => error.hint(hint),
-        }
+        if self.had_executors() { error.transient() } else { error }
     }
 
     /// The error for a failed gRPC call to the scheduler.
@@ -38,15 +37,7 @@ impl Cluster {
             return decoded;
         }
         let address = &self.inner.address;
-        let is_from_scheduler = std::error::Error::source(status).is_none();
-        // A client without the key can connect over TCP, and is disconnected afterwards.
-        let is_listening = !message.contains("tcp connect error");
         match status.code() {
-            _ if is_listening && !is_from_scheduler && !self.had_executors() => Error::data(
-                format!("the scheduler at {address} rejected the connection: {message}"),
-            )
-            .with_code(ErrorCode::ConnectionFailure)
-            .hint(KEY_HINT),
             Code::Unimplemented => Error::data(format!(
                 "the server at {address} is not a swath scheduler"
             ))

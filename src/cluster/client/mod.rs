@@ -2,7 +2,7 @@
 //!
 //! This file holds the connection and the requests to the scheduler and the executors.
 
-pub(crate) mod errors;
+mod errors;
 pub(crate) mod fetch;
 mod job;
 mod job_queue;
@@ -34,7 +34,7 @@ use super::codec::file_version::FileVersion;
 use super::network::flight_actions::{
     ActionRequest, ActionResponse, Member, WriteAccess, connect, send_action,
 };
-use super::network::tls::Key;
+use super::network::key::Key;
 
 /// The longest interval between two status requests.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);

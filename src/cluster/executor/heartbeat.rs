@@ -11,7 +11,8 @@ use tonic::transport::Channel;
 use super::state::ExecutorState;
 use super::task_errors::Stop;
 use crate::network::flight_actions::{ActionRequest, ActionResponse, Watch, connect, send_action};
-use crate::network::tls::Key;
+use crate::network::key::Key;
+use crate::network::tls::{NOT_A_PEER_HINT, is_key_mismatch};
 use crate::network::version;
 
 /// Limit (Cluster): Wait of a starting executor for its scheduler
@@ -33,13 +34,19 @@ pub(super) async fn connect_to_scheduler(scheduler: &str, key: &Key) -> Result<C
         tokio::time::sleep(RECONNECT_DELAY).await;
     }
     version::check_scheduler(scheduler, key).await?;
-    connect(scheduler, key).await.map_err(|cause| cannot_register(scheduler, &cause))
+    connect(scheduler, key).await.map_err(|cause| {
+        if is_key_mismatch(&cause) {
+            key.mismatch_error(scheduler)
+        } else {
+            cannot_register(scheduler, &cause)
+        }
+    })
 }
 
 fn cannot_register(scheduler: &str, cause: &str) -> Error {
     Error::data(format!("cannot register with the scheduler at {scheduler}: {cause}"))
         .with_code(ErrorCode::ConnectionFailure)
-        .hint(crate::client::errors::KEY_HINT)
+        .hint(NOT_A_PEER_HINT)
 }
 
 /// Runs until the scheduler refuses the executor. `registered` is called when it first accepts it.

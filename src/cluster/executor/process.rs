@@ -44,7 +44,7 @@ use crate::MESSAGE_LEN_MAX;
 use crate::codec::{Codec, functions};
 use crate::network::address::{Running, advertised_host};
 use crate::network::flight_actions::ActionService;
-use crate::network::tls::Key;
+use crate::network::key::Key;
 
 /// How long an executor may take to say goodbye and to end its tasks.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);

@@ -27,7 +27,7 @@ use super::compact::detach_buffers;
 use super::connections::Connections;
 use super::stage_boundary::wrap_input;
 use crate::client::fetch::fetch_partition;
-use crate::network::tls::Key;
+use crate::network::key::Key;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

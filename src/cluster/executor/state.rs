@@ -15,7 +15,7 @@ use tokio::sync::{Notify, watch};
 
 use super::task_errors::Stop;
 use crate::network::flight_actions::{Activity, TaskName};
-use crate::network::tls::Key;
+use crate::network::key::Key;
 use crate::network::version::VERSION;
 use crate::status::ExecutorProcess;
 

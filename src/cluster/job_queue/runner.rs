@@ -12,7 +12,7 @@ use tokio::io::AsyncReadExt;
 use super::idempotence::is_idempotent;
 use super::{JobQueue, JobRecord, JobState, Submission, now};
 use crate::client::Cluster;
-use crate::network::tls::Key;
+use crate::network::key::Key;
 
 /// The number of attempts of an idempotent job that fails with a data or cluster error.
 const ATTEMPTS_MAX: u32 = 3;

@@ -21,7 +21,7 @@ use swath_exec::stage_graph::Measured;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::tls::Key;
+use super::key::Key;
 use crate::MESSAGE_LEN_MAX;
 use crate::codec::file_version::FileVersion;
 use crate::job_queue::{JobRecord, Submission};
@@ -222,7 +222,7 @@ pub(crate) async fn connect(address: &str, key: &Key) -> Result<Channel, String>
         max_message_size: MESSAGE_LEN_MAX,
         ..GrpcClientConfig::default()
     };
-    let address = format!("{}://{address}", key.scheme());
+    let address = format!("https://{address}");
     let endpoint =
         create_grpc_client_endpoint(address, Some(&config)).map_err(|error| error.to_string())?;
     let endpoint = key.configure_client(endpoint).map_err(|error| error.to_string())?;

@@ -2,5 +2,6 @@
 
 pub(crate) mod address;
 pub(crate) mod flight_actions;
+pub(crate) mod key;
 pub(crate) mod tls;
 pub(crate) mod version;

@@ -7,7 +7,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use tonic::{Code, Request, Status};
 
 use super::flight_actions::{ActionRequest, ActionResponse, connect, send_action};
-use super::tls::Key;
+use super::key::Key;
 
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The version of a process that does not say.

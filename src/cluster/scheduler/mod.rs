@@ -52,7 +52,7 @@ use crate::network::address::{Running, advertised_host};
 use crate::network::flight_actions::{
     ActionRequest, ActionResponse, ActionService, JobSummary, Member,
 };
-use crate::network::tls::Key;
+use crate::network::key::Key;
 use crate::network::version::{self, VERSION};
 use crate::status::{self, ClusterStatus, ExecutorStatus, StageProgress};
 
@@ -90,7 +90,7 @@ pub struct SchedulerOptions {
 /// Runs a scheduler until `stop` completes. `started` is called once it is listening.
 ///
 /// # Errors
-/// When it cannot listen.
+/// When it cannot listen, or cannot read or create its key.
 pub async fn run_scheduler(
     options: SchedulerOptions,
     started: impl FnOnce(Running),
@@ -107,6 +107,14 @@ pub async fn serve_scheduler(
     started: impl FnOnce(Running),
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> Result<()> {
+    if options.jobs_dir.is_some() && !options.key.is_set() {
+        return Err(Error::usage(
+            "a job queue needs a key file, because jobs run in other processes",
+        )
+        .hint("use Key::from_env or Key::read"));
+    }
+    // An executor that is waiting reads the key as soon as the port is open.
+    options.key.load_or_create()?;
     let listen_error = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {}: {error}", options.listen))
             .hint("check that the port is free and that the address belongs to this machine")
@@ -321,7 +329,7 @@ fn handle_queue_action(
 ) -> Result<ActionResponse, Status> {
     let Some(queue) = queue else {
         let error = Error::usage("the job queue is not enabled on this scheduler").hint(
-            "start it with --jobs DIR; anyone who can connect can then write files on its machine",
+            "start it with --jobs DIR; anyone who has the key can then write files on its machine",
         );
         return Err(Status::failed_precondition(error.to_token()));
     };

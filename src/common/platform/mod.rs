@@ -1,7 +1,6 @@
 //! What differs between Linux, macOS and Windows. `docs/reference/platforms.md` lists what users see of it.
 //!
-//! Terminals, signals and the environment are in `cli/console/platform`, because the library must
-//! not touch them.
+//! Terminals and signals are in `cli/console/platform`, because the library must not touch them.
 
 #[cfg(not(any(target_os = "macos", windows)))]
 mod cgroup;
@@ -14,4 +13,5 @@ pub mod rename;
 pub mod root;
 pub mod threads;
 pub mod usage;
+pub mod user_directories;
 mod windows_syntax;

@@ -136,6 +136,9 @@ impl EngineBuilder {
     /// They are planned locally and give the same results. A statement that the cluster cannot run
     /// runs locally, with a note.
     ///
+    /// A cluster in other processes requires its key. [`EngineBuilder::credentials_from_env`] finds
+    /// the one that `swath cluster up` has created, and [`EngineBuilder::cluster_key`] names a file.
+    ///
     /// # Errors
     /// When the address is invalid.
     #[cfg(feature = "cluster")]
@@ -145,15 +148,13 @@ impl EngineBuilder {
         Ok(self)
     }
 
-    /// Authenticates to the cluster with the key in this file, and encrypts all connections.
+    /// Authenticates to the cluster with the key in this file.
     ///
     /// # Errors
     /// When the file does not hold a key.
     #[cfg(feature = "cluster")]
     pub fn cluster_key(mut self, path: impl AsRef<std::path::Path>) -> Result<Self> {
-        self.remote.key = swath_cluster::Key::read(path.as_ref())?;
-        let key = self.remote.key.clone();
-        self.remote.cluster = self.remote.cluster.map(|cluster| cluster.with_key(key));
+        self.remote.set_key(swath_cluster::Key::read(path.as_ref())?);
         Ok(self)
     }
 
@@ -233,9 +234,16 @@ impl EngineBuilder {
     /// `GOOGLE_*` and `AZURE_*` variables, AWS profiles, the default credentials of `gcloud`, and
     /// the role of the machine or container. Nothing is read until a statement uses a store.
     /// Options and credentials given with [`EngineBuilder::object_store_option`] take precedence.
+    ///
+    /// The same holds for the key of a cluster, unless `cluster_key` names one: it is the file in
+    /// `SWATH_CLUSTER_KEY`, or else `~/.config/swath/cluster.key`.
     #[must_use]
     pub fn credentials_from_env(mut self) -> Self {
         self.storage.objects = self.storage.objects.with_env();
+        #[cfg(feature = "cluster")]
+        if !self.remote.key.is_set() {
+            self.remote.set_key(swath_cluster::Key::from_env().unwrap_or_default());
+        }
         self
     }
 

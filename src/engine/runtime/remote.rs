@@ -27,6 +27,11 @@ impl Remote {
         self.cluster.is_some()
     }
 
+    pub(crate) fn set_key(&mut self, key: swath_cluster::Key) {
+        self.cluster = self.cluster.take().map(|cluster| cluster.with_key(key.clone()));
+        self.key = key;
+    }
+
     /// The same place, for one statement of a script.
     pub(crate) fn for_statement(self, script: &Arc<str>, index: Option<usize>) -> Self {
         Remote { cluster: self.cluster.map(|it| it.for_statement(script, index)), ..self }

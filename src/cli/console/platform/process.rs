@@ -1,6 +1,6 @@
-//! The setup of this process, the user's home, and the programs that it starts.
+//! The setup of this process, and the programs that it starts.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, ExitCode};
 
 pub(crate) const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
@@ -40,12 +40,6 @@ pub(crate) fn run_main(main: impl FnOnce() -> ExitCode + Send + Copy + 'static) 
         return thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
     main()
-}
-
-/// The user's home directory, if there is one.
-pub(crate) fn home() -> Option<PathBuf> {
-    let names: &[&str] = if cfg!(windows) { &["HOME", "USERPROFILE"] } else { &["HOME"] };
-    names.iter().filter_map(std::env::var_os).map(PathBuf::from).find(|home| home.is_absolute())
 }
 
 /// A command that runs `line` in the system's shell.

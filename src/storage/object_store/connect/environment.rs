@@ -1,7 +1,7 @@
 //! What the process environment and the machine say about object stores.
 //!
-//! This is the only file of the library that reads environment variables. It is used only after
-//! `EngineBuilder::credentials_from_env`, or when an option names an AWS profile.
+//! It is used only after `EngineBuilder::credentials_from_env`, or when an option names an AWS
+//! profile.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
