@@ -1,5 +1,5 @@
 //! Hides the secrets of ATTACH, CREATE SECRET, SET and URLs wherever a statement or a part of it is
-//! shown or logged.
+//! shown or logged, and finds those that a definition must not store.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -52,10 +52,25 @@ static SECRET: LazyLock<Regex> = LazyLock::new(|| {
 /// be in another string than its URL, as in `base || '?sig=...'`.
 static URL_SECRET: LazyLock<Regex> = LazyLock::new(|| {
     let password = r#"://[^\s/:@'"]*:([^\s/?'"]+)@"#;
-    let suffix = "sig|signature|credential|token|key|keyid|accessid|secret|password|auth|jwt|hmac";
-    let parameter = format!(r#"[?&][A-Za-z0-9_.-]*(?i-u:{suffix})=([^\s&'"`\\]+)"#);
+    let suffix = concat!(
+        "sig|signature|credential|token|key|keyid|accessid|secret|password|passwd|pwd|auth|",
+        "authorization|jwt|hmac",
+    );
+    let parameter = format!(r#"[?&]([A-Za-z0-9_.-]*(?i-u:{suffix})_*)=([^\s&'"`\\]+)"#);
     Regex::new(&format!("{password}|{parameter}")).expect("a valid pattern")
 });
+/// The names among those parameters that can only be credentials, unlike `sort_key` or `key`.
+static CREDENTIAL_NAME: LazyLock<Regex> = LazyLock::new(|| {
+    let key = "(?:api|app|access|account|auth|private|secret|subscription)[_-]?key";
+    let other = "sig|signature|credential|token|keyid|accessid|secret|password|passwd|pwd|jwt|hmac";
+    let pattern = format!("(?i)(?:{key}|{other}|auth|authorization)_*$");
+    Regex::new(&pattern).expect("a valid pattern")
+});
+/// What stands for a value in a pattern of LIKE, a format string or a regular expression.
+static PLACEHOLDER: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"^(?:%s?$|\{\w*\}|[(\[]|\.[*+])").expect("a valid pattern"));
+/// A generated key has at least this many characters.
+const GENERATED_LEN_MIN: usize = 16;
 
 /// A function or an ATTACH that may have a connection string of PostgreSQL.
 static CONNECTS: LazyLock<Regex> = LazyLock::new(|| {
@@ -101,12 +116,31 @@ pub fn mask_url_secrets(text: String) -> String {
         return text;
     }
     let (mut masked, mut end) = (String::new(), 0);
-    for secret in URL_SECRET.captures_iter(&text).filter_map(|it| it.get(1).or(it.get(2))) {
+    for secret in URL_SECRET.captures_iter(&text).filter_map(|it| it.get(1).or(it.get(3))) {
         masked.push_str(&text[end..secret.start()]);
         masked.extend(secret.as_str().chars().map(|_| '*'));
         end = secret.end();
     }
     masked + &text[end..]
+}
+
+/// Whether a text has the signature, token or password of a URL.
+///
+/// Masking a harmless value costs nothing, but refusing one does. So where the name of a parameter
+/// leaves a doubt, or no URL is in sight, the value must also look like a generated key.
+pub fn has_url_secret(text: &str) -> bool {
+    let has_url = text.contains("://");
+    URL_SECRET.captures_iter(text).any(|found| {
+        let value = found.get(1).or(found.get(3)).map_or("", |value| value.as_str());
+        let is_credential = found.get(2).is_none_or(|name| CREDENTIAL_NAME.is_match(name.as_str()));
+        !PLACEHOLDER.is_match(value) && (has_url && is_credential || looks_generated(value))
+    })
+}
+
+fn looks_generated(value: &str) -> bool {
+    value.len() >= GENERATED_LEN_MIN
+        && value.contains(|character: char| character.is_ascii_digit())
+        && !value.contains(['.', '/'])
 }
 
 /// Masks the values of the options and settings that hold credentials.
@@ -191,6 +225,39 @@ mod tests {
                 mask_secrets(&template.replace('#', "é%2B=")),
                 template.replace('#', "*****")
             );
+        }
+    }
+
+    #[test]
+    fn a_url_has_a_secret_only_if_it_has_a_credential() {
+        for query in [
+            "X-Amz-Expires=9&X-Amz-Signature=a1",
+            "AWSAccessKeyId=a&Signature=%2Ba&Expires=9",
+            "X-Goog-Signature=a1",
+            "GoogleAccessId=a@b&Expires=9&Signature=a1",
+            "sv=2024-01-01&sp=r&sig=a%3D",
+            "Policy=a&Signature=a~_&Key-Pair-Id=b",
+            "format=csv&access_token=a1",
+            "__token__=a1",
+            "apiKey=a1",
+            "key=a1b2c3d4e5f6g7h8i9",
+        ] {
+            let sql = format!("FROM 'https://h/a.csv?{query}'");
+            assert!(has_url_secret(&sql) && mask_secrets(&sql) != sql, "{sql}");
+        }
+        for sql in ["FROM 'https://me:pass@h/a'", "SELECT base || '?sv=1&sig=a1b2c3d4e5f6g7h8i9'"] {
+            assert!(has_url_secret(sql), "{sql}");
+        }
+        for sql in [
+            "FROM 'https://h:80/a@b?format=csv&design=1&author=me&versionId=a1b2c3d4e5f6g7h8i9'",
+            "FROM 'https://h/a?sort_key=transaction_timestamp&key=reports/2024/sales.csv&monkey=1'",
+            "FROM 'abfss://container@account/a'",
+            "FROM read_csv('https://h/a?token=' || getvariable('token'))",
+            "SELECT format('https://h/a?token={}', a), printf('https://me:%s@h/a?sig=%s', a, b)",
+            "WHERE url LIKE 'https://%?token=%' OR regexp_matches(url, '&sig=([a-z0-9]+)')",
+            "SELECT a&token=1",
+        ] {
+            assert!(!has_url_secret(sql), "{sql}");
         }
     }
 

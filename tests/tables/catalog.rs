@@ -524,6 +524,36 @@ fn the_sandbox_applies_to_views_but_not_to_the_catalog() {
 }
 
 #[test]
+fn no_definition_stores_a_signed_url() {
+    let dir = scratch();
+    let session = open(dir.path());
+    let signed = "https://example.invalid/a.csv?X-Amz-Signature=dummy4711";
+    rows(&session, "CREATE TABLE altered (url VARCHAR)");
+    for template in [
+        "CREATE VIEW v AS SELECT '@' AS url",
+        "CREATE MATERIALIZED VIEW m AS SELECT '@' AS url",
+        "CREATE MACRO scalar_url() AS '@'",
+        "CREATE MACRO default_url(url := '@') AS url",
+        "CREATE MACRO table_url() AS TABLE SELECT '@' AS url",
+        "CREATE TABLE t (url VARCHAR DEFAULT '@')",
+        "ALTER TABLE altered ALTER COLUMN url SET DEFAULT '@'",
+        "COMMENT ON TABLE altered IS '@'",
+    ] {
+        let error = session.query(&template.replace('@', signed)).expect_err(template).to_string();
+        assert!(error.contains("signature") && !error.contains("dummy4711"), "{template}: {error}");
+        rows(&session, &template.replace('@', "https://example.invalid/a?format=csv&sort_key=id"));
+    }
+    rows(&session, &format!("CREATE VIEW commented AS SELECT /* {signed} */ 1 AS n"));
+    check(&session, "SELECT count(*) FROM duckdb_views() WHERE contains(sql, 'dummy4711')", "0");
+    check(&session, &format!("CREATE TEMP VIEW own AS SELECT '{signed}' AS url; FROM own"), signed);
+
+    // A catalog that already has such a view opens.
+    let definition = format!("CREATE VIEW earlier AS SELECT '{signed}' AS url;\n");
+    fs::write(dir.path().join("views/earlier.sql"), definition).expect("written");
+    check(&open(dir.path()), "FROM earlier", signed);
+}
+
+#[test]
 fn format_version_1_can_be_read() {
     let dir = scratch_copy("testdata/catalog");
     let session = open(&dir.path().join("v1"));

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::TableReference;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::secrets::{has_url_secret, mask_connection_passwords};
 use swath_sql::ast::ObjectName;
 use swath_sql::ast::inspect::is_subquery;
 use swath_sql::ast::visit::has;
@@ -143,6 +144,22 @@ pub(crate) fn not_storable(kind: Kind) -> Error {
         .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
 }
 
+/// Refuses a definition with a credential, which every reader of the catalog could use.
+pub(crate) fn check_no_secret(kind: Kind, text: &str) -> Result<()> {
+    if mask_connection_passwords(text) != text {
+        return Err(Error::sql("cannot store a password in the catalog").hint(
+            "take it out of the connection string, and give it with CREATE SECRET (TYPE postgres, ...) or PGPASSWORD",
+        ));
+    }
+    if has_url_secret(text) {
+        let keyword = kind.name().to_uppercase();
+        return Err(Error::sql("cannot store a URL with a signature or another credential in the catalog")
+            .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
+            .hint("or use a location such as s3://bucket/file, with credentials from the environment or CREATE SECRET"));
+    }
+    Ok(())
+}
+
 impl SessionCatalog {
     pub(crate) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
         self.snapshot().ok_or_else(|| Error::internal("no catalog is open"))
@@ -232,6 +249,7 @@ pub(crate) fn table_text(
     store: &Store,
 ) -> Result<String> {
     let text = format_table(name, schema, types, declared)?;
+    check_no_secret(Kind::Table, &text)?;
     let constraints = |of: &Declarations| of.format_items(Vec::new(), schema);
     let is_same = matches!(reload(Kind::Table, &text, store), Some(Object::Table(table))
         if table.schema().is_ok_and(|loaded| loaded == *schema)

@@ -1,8 +1,7 @@
 //! Stores views and macros in a catalog, as SQL that a later process reads with the same meaning.
 
-use swath_common::error::{Error, Result};
+use swath_common::error::Result;
 use swath_common::notes::Notes;
-use swath_common::secrets::mask_connection_passwords;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::has;
 use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
@@ -12,7 +11,7 @@ use swath_sql::statement::source_text::split_overloads;
 use swath_storage::catalog::Kind;
 
 use super::macros::NewMacro;
-use crate::catalog::ddl::{creates, not_storable, reload};
+use crate::catalog::ddl::{check_no_secret, creates, not_storable, reload};
 use crate::catalog::definitions::{Object, base_line};
 use crate::catalog::store::Store;
 use crate::planner::Planner;
@@ -93,11 +92,9 @@ fn definition_text(
         SqlStatement::CreateView(view) => view.to_string(),
         _ => return Err(not_storable(kind)),
     };
-    if mask_connection_passwords(&printed) != printed {
-        return Err(Error::sql("cannot store a password in the catalog").hint(
-            "take it out of the connection string, and give it with CREATE SECRET (TYPE postgres, ...) or PGPASSWORD",
-        ));
-    }
+    check_no_secret(kind, &printed)?;
+    // Its comments are stored too. If one has a secret, the printed text serves instead.
+    let source = source.filter(|text| check_no_secret(kind, text).is_ok());
     // Without a search path, names such as `main.t` resolve the same way in every session.
     let resolves_to_it = |stored: &SqlStatement| {
         let mut stored = stored.clone();
