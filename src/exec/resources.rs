@@ -19,6 +19,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use object_store::memory::InMemory;
 use swath_common::error::{self, Error, ErrorCode, Result};
+use swath_common::platform::files::private_directory_builder;
 use swath_common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
 use swath_common::platform::usage::machine_bytes;
 use swath_formats::column_cache::ColumnCache;
@@ -190,8 +191,8 @@ pub struct SpillDirectory {
 }
 
 impl SpillDirectory {
-    /// Creates a spill directory in `parent`, and deletes those that dead processes have left
-    /// there.
+    /// Creates a spill directory in `parent` that only its owner can read, and deletes those that
+    /// dead processes have left there.
     pub fn below(parent: &Path) -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         sweep(parent);
@@ -199,7 +200,7 @@ impl SpillDirectory {
             let number = COUNT.fetch_add(1, Ordering::Relaxed);
             // A process in another container may have the same ID.
             let path = parent.join(format!("{SPILL_PREFIX}{}-{number}", std::process::id()));
-            match std::fs::create_dir(&path) {
+            match private_directory_builder().create(&path) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => continue,
                 // The first attempt to spill reports the error.
                 Err(_) => return SpillDirectory { path, lock: None },

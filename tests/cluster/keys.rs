@@ -108,3 +108,30 @@ fn a_named_key_replaces_that_of_the_user() {
     assert_eq!(run(&["job", "1", "--wait", "--format", "csv"]).as_deref(), Ok("n\n173\n"));
     assert!(!user.key().exists());
 }
+
+#[cfg(unix)]
+#[test]
+fn the_key_and_the_job_queue_are_private() {
+    use std::os::unix::fs::PermissionsExt;
+    use std::path::Path;
+
+    let mode = |path: &Path| fs::metadata(path).expect("it exists").permissions().mode() & 0o777;
+    let user = User::new();
+    let (cluster, address) = user.start_cluster(&[]);
+    user.run(&["submit", COUNT, "--cluster", &address]).expect("an ID");
+    user.run(&["job", "1", "--wait", "--cluster", &address]).expect("a result");
+    let jobs = PathBuf::from(user.path("jobs"));
+    let result = jobs.join("1.arrow");
+    assert_eq!(mode(&jobs), 0o700);
+    for file in [&user.key(), &jobs.join("1.json"), &result] {
+        assert_eq!(mode(file), 0o600, "{}", file.display());
+    }
+
+    // A restart keeps the key, and protects a result that others could read.
+    drop(cluster);
+    let key = fs::read(user.key()).expect("a key");
+    fs::set_permissions(&result, fs::Permissions::from_mode(0o644)).expect("a mode");
+    let _cluster = user.start_cluster(&[]);
+    assert_eq!(fs::read(user.key()).expect("a key"), key);
+    assert_eq!(mode(&result), 0o600);
+}

@@ -5,6 +5,8 @@ mod defaults;
 mod deliveries;
 mod inheritance;
 mod notation;
+#[cfg(unix)]
+mod private_rejects;
 mod recognition;
 mod schema_changes;
 mod selection;

@@ -6,6 +6,8 @@
 //! child exits with the scheduler, and the job is then queued again.
 //!
 //! The queue does not know how far an attempt got, so only an idempotent job is started twice.
+//!
+//! Only the user of the scheduler can read its files. Others get results through the scheduler.
 
 pub(crate) mod idempotence;
 mod record;
@@ -18,7 +20,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
-use swath_common::platform::files::{sync_directory, sync_file};
+use swath_common::platform::access::make_private;
+use swath_common::platform::files::{
+    create_private_directory, create_private_file, sync_directory, sync_file,
+};
 use swath_common::platform::rename::persist;
 use swath_common::secrets::mask_option_secrets;
 use tokio::sync::Notify;
@@ -49,7 +54,7 @@ fn now() -> u64 {
 impl JobQueue {
     /// Loads the jobs in a directory. Those that were running are queued again.
     pub(super) fn open(directory: &Path) -> Result<Self> {
-        std::fs::create_dir_all(directory)
+        create_private_directory(directory)
             .map_err(|error| Error::cannot_write(directory, &error))?;
         let directory = std::path::absolute(directory)
             .map_err(|error| Error::cannot_write(directory, &error))?;
@@ -65,6 +70,9 @@ impl JobQueue {
             if record.state == JobState::Running {
                 record.state = JobState::Queued;
             }
+            // The queue may have been copied, or written with another mode. A job may have no result.
+            let _ = make_private(&entry.path());
+            let _ = make_private(&entry.path().with_extension("arrow"));
             records.insert(record.id, record);
         }
         let records = Mutex::new(records);
@@ -77,6 +85,14 @@ impl JobQueue {
 
     fn result_path(&self, id: u64) -> PathBuf {
         self.directory.join(format!("{id}.arrow"))
+    }
+
+    /// Creates an empty result, whose mode the result of the job keeps when it replaces the file.
+    fn reset_result(&self, id: u64) -> Result<PathBuf> {
+        let path = self.result_path(id);
+        let _ = std::fs::remove_file(&path);
+        create_private_file(&path).map_err(|error| Error::cannot_write(&path, &error))?;
+        Ok(path)
     }
 
     /// Writes a job's file atomically, and then updates the record in memory.
@@ -165,7 +181,7 @@ impl JobQueue {
                 .with_code(ErrorCode::IoError)
         };
         let mut file = match std::fs::File::open(path) {
-            // A statement without a result set writes no file.
+            // A job that has named its output has no file.
             Err(error)
                 if error.kind() == std::io::ErrorKind::NotFound
                     && self.get(id)?.state == JobState::Done =>

@@ -156,7 +156,7 @@ impl JobQueue {
         command.args(["--cluster", scheduler, "--until-stdin-ends", "--no-rc"]);
         match output {
             Some(output) => command.arg("-o").arg(output),
-            None => command.arg("--rows-if-any").arg("-o").arg(self.result_path(record.id)),
+            None => command.arg("--rows-if-any").arg("-o").arg(self.reset_result(record.id)?),
         };
         for directory in sandbox.paths() {
             command.arg("--allow-dir").arg(directory);

@@ -126,12 +126,18 @@ pub fn default_permissions() -> Option<Permissions> {
     None
 }
 
-/// Creates directories for their owner only. On Windows, they inherit the access of their parent.
-pub fn create_private_directory(path: &Path) -> io::Result<()> {
+/// Creates a directory for its owner only. On Windows, it inherits the access of its parent.
+pub fn private_directory_builder() -> DirBuilder {
+    #[cfg_attr(not(unix), expect(unused_mut))]
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.recursive(true).create(path)
+    builder
+}
+
+/// The same for a directory that may exist, and its missing parents.
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
+    private_directory_builder().recursive(true).create(path)
 }
 
 /// The same for a file that must not exist.

@@ -2,6 +2,7 @@
 //!
 //! Terminals and signals are in `cli/console/platform`, because the library must not touch them.
 
+pub mod access;
 #[cfg(not(any(target_os = "macos", windows)))]
 mod cgroup;
 pub mod files;

@@ -34,7 +34,7 @@ pub(crate) fn format(directory: &Path, changes: &DirectoryChanges) -> Option<Out
 }
 
 /// The first file in a directory whose name says that it has rows.
-pub(super) fn first_data_file(directory: &Path, changes: &DirectoryChanges) -> Option<PathBuf> {
+pub(crate) fn first_data_file(directory: &Path, changes: &DirectoryChanges) -> Option<PathBuf> {
     first_file(directory, changes, &|file| format_of(file).is_some())
 }
 

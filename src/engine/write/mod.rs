@@ -2,7 +2,7 @@
 //!
 //! Nothing is visible until all files are complete, so a failed statement can be retried.
 
-mod append_check;
+pub(super) mod append_check;
 #[cfg(feature = "cluster")]
 mod delegated;
 #[cfg(feature = "delta")]

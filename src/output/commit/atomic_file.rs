@@ -235,6 +235,14 @@ impl OutputFile {
         &self.target
     }
 
+    /// The temporary file next to the target, whose permissions the target gets.
+    pub fn temporary_path(&self) -> Option<&Path> {
+        match &self.mode {
+            PublishMode::Replace(file, _) | PublishMode::CreateNew(file, _) => Some(file.path()),
+            _ => None,
+        }
+    }
+
     /// The open target, if it is written without a temporary file, as a device is.
     pub fn direct_file(&self) -> Option<&File> {
         match &self.mode {

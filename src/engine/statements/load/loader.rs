@@ -54,6 +54,8 @@ pub(super) struct Loader {
     parts: HashSet<String>,
     record: LoadRecord,
     rejects: PathBuf,
+    /// The directory of the target, or that of its catalog.
+    directory: Option<PathBuf>,
     pub(super) files: NewFiles,
     pub(super) selection: Selection,
     /// The partitions of the source that have lost loaded files.
@@ -111,6 +113,7 @@ impl Loader {
             parts,
             record,
             rejects,
+            directory: directory.map(Path::to_path_buf),
             files,
             selection,
             partitions,
@@ -329,7 +332,9 @@ impl Loader {
         let loaded: Vec<&LoadableFile> = self.loaded().collect();
         remove_stale_rejects(planner, &loaded, &self.record.files, &self.rejects)?;
         let Some(dataset) = &self.selection.dataset else { return Ok(()) };
-        save_rejects(planner, (&self.source.locations, dataset), &loaded, &self.rejects).await
+        let table = self.directory.as_deref();
+        save_rejects(planner, (&self.source.locations, dataset), &loaded, &self.rejects, table)
+            .await
     }
 
     fn report_undecided<'a>(&self, notes: &Notes, files: impl Iterator<Item = &'a LoadableFile>) {
