@@ -2,14 +2,15 @@
 //!
 //! One location is published in its usual way. Several go through [`swath_storage::two_phase`].
 //!
-//! Invariant: the locks are taken in this order: row changes, journals, Delta logs.
+//! Invariant: the locks are taken in this order: row changes, journals, Delta logs. A change that
+//! can conflict is either protected by a lock, or is the one whose commit decides the transaction.
 
 use std::fs::File;
 use std::path::PathBuf;
 
 use serde_json::Value;
 use swath_common::commit_point::CommitPoint;
-use swath_common::error::{Error, Result};
+use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_storage::table_format::TableFormat;
 use swath_storage::two_phase::{Access, Effect, Outcome, Participant, TwoPhaseCommit};
@@ -34,13 +35,23 @@ enum Write {
     Table(Box<PreparedTable>),
 }
 
+/// What keeps other writers from making a step fail, in the order of publication.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Protection {
+    /// Nothing: the change can conflict, and a store has no locks.
+    None,
+    /// A lock, which other programs ignore.
+    Lock,
+    /// It only adds rows, and so can follow the rows of any other writer.
+    Append,
+}
+
 /// What the steps of a commit need from its statement.
 pub struct CommitContext<'a> {
     pub access: &'a Access,
     pub notes: &'a Notes,
     /// Validates the transaction again, after a writer without the locks has committed.
     pub validate: &'a dyn Fn() -> Result<()>,
-    pub is_serializable: bool,
 }
 
 /// Why a commit has not completed.
@@ -63,6 +74,7 @@ impl PendingWrites {
     pub fn lock(
         &self,
         read: Vec<PathBuf>,
+        is_serializable: bool,
         access: &Access,
         commit_point: &CommitPoint,
     ) -> Result<LockedWrites> {
@@ -87,9 +99,41 @@ impl PendingWrites {
         for table in tables {
             writes.push((table.commit.participant()?, Write::Table(Box::new(table))));
         }
-        writes.sort_by_key(|(participant, _)| participant.sort_key());
+        sort_writes(&mut writes, is_serializable)?;
         Ok(LockedWrites { writes, journals, _logs: logs })
     }
+}
+
+/// Puts writes in the order of publication, and fails if no order makes them atomic.
+fn sort_writes(writes: &mut [(Participant, Write)], is_serializable: bool) -> Result<()> {
+    let protection = |(participant, write): &(Participant, Write)| {
+        if !write.can_conflict(is_serializable) {
+            Protection::Append
+        } else if participant.is_remote() {
+            Protection::None
+        } else {
+            Protection::Lock
+        }
+    };
+    writes.sort_by_cached_key(|it| (it.0.kind, protection(it), it.0.effect, !it.0.is_remote()));
+    let unprotected = writes.iter().filter(|it| protection(it) == Protection::None);
+    let names: Vec<&str> = unprotected.map(|(participant, _)| participant.shown()).collect();
+    if names.len() < 2 {
+        return Ok(());
+    }
+    let remedy = if is_serializable {
+        "under SERIALIZABLE, a transaction can write to only one table in an object store"
+    } else {
+        "only one table in an object store may get such a change; the others may get appends that read no rows of their table and have no unique key, COPY INTO or BATCH"
+    };
+    let error = Error::sql(format!(
+        "cannot commit to {} together: each change can conflict with another writer, and an object store has no locks",
+        names.join(" and ")
+    ));
+    Err(error
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint(remedy)
+        .hint("the transaction was rolled back; change these tables in separate transactions"))
 }
 
 impl LockedWrites {
@@ -155,27 +199,24 @@ impl LockedWrites {
                 _ => {}
             }
         }
-        let any = |test: fn(&Participant, &Outcome) -> bool| {
-            participants.iter().zip(&outcomes).any(|(it, outcome)| test(it, outcome))
-        };
-        let message = match commit.explain(&outcomes) {
-            None => format!("the transaction was committed to {}", names.join(", ")),
-            Some(error) if any(|_, outcome| matches!(outcome, Outcome::Refused(_))) => {
-                let keeps_memory = any(|it, outcome| {
-                    it.effect != Effect::Adds && !matches!(outcome, Outcome::Refused(_))
-                });
+        let is_refused = |outcome: &Outcome| matches!(outcome, Outcome::Refused(_));
+        match commit.explain(&outcomes) {
+            None => {
+                let message = format!("the transaction was committed to {}", names.join(", "));
+                context.notes.add_tagged(NoteKind::Committed, NoteTag::Routine, message);
+            }
+            Some(error) if outcomes.iter().any(is_refused) => {
+                let mut steps = participants.iter().zip(&outcomes);
+                let keeps_memory =
+                    steps.any(|(it, outcome)| it.effect != Effect::Adds && !is_refused(outcome));
                 return Err(Failure { error, keeps_memory });
             }
-            Some(error)
-                if any(|it, outcome| it.is_remote() && !matches!(outcome, Outcome::Committed)) =>
-            {
-                return Err(Failure { error, keeps_memory: true });
+            // Whoever opens a table publishes its change, and an error would make clients repeat it.
+            Some(pending) => {
+                let message = format!("{}; {}", pending.message(), pending.hints().join("; "));
+                context.notes.add(NoteKind::Committed, message);
             }
-            // No statement can see a local table without the changes, and an error would make
-            // clients repeat them.
-            Some(error) => format!("{}; {}", error.message(), error.hints().join("; ")),
-        };
-        context.notes.add_tagged(NoteKind::Committed, NoteTag::Routine, message);
+        }
         cleaned.map_err(|error| Failure { error, keeps_memory: true })
     }
 
@@ -196,8 +237,7 @@ impl LockedWrites {
                 }
                 #[cfg(feature = "delta")]
                 Write::Table(table) => {
-                    let change =
-                        (position > 0).then(|| table.commit.to_record(context.is_serializable));
+                    let change = (position > 0).then(|| table.commit.to_record());
                     commit.prepare(position, change.unwrap_or_default())?;
                     table.publish_files()?;
                 }
@@ -221,6 +261,15 @@ impl LockedWrites {
 }
 
 impl Write {
+    #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
+    fn can_conflict(&self, is_serializable: bool) -> bool {
+        match self {
+            Write::Directory(_) => true,
+            #[cfg(feature = "delta")]
+            Write::Table(table) => is_serializable || table.commit.can_conflict(),
+        }
+    }
+
     fn roll_back(&self, journals: &Journals) {
         match self {
             Write::Directory(directory) => directory.roll_back(journals),

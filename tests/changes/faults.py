@@ -1,8 +1,8 @@
 """Fails or kills a COMMIT at each of its storage calls in turn, for each pair of kinds of table.
 
 The transaction moves rows from one table to the other. At the chosen call, a second writer adds a
-row to one of them. No row may be lost, and on local disks the move must be all or nothing, whichever
-table is opened first. Needs Linux and a C compiler.
+row to one of them. No row may be lost, and the move must be all or nothing, whichever table is opened
+first. Needs Linux and a C compiler.
 """
 
 import argparse
@@ -49,8 +49,10 @@ class Pair:
             options = f"FORMAT {'parquet' if kind == 'directory' else 'delta'}, PARTITION_BY (part)"
             copy = f"COPY ({rows}) TO {self.table(role)} ({options})"
             self.query(f"CREATE TABLE {role} AS {rows}" if kind == "catalog" else copy, role)
+        # With a key, both changes could conflict, which is refused for two tables in a store.
+        rule = "CONSTRAINT positive CHECK (id > 0)" if source == target == "s3" else "PRIMARY KEY (id)"
         started = time.monotonic()
-        self.query(f"ALTER TABLE {self.table('target')} ADD PRIMARY KEY (id)", "target")
+        self.query(f"ALTER TABLE {self.table('target')} ADD {rule}", "target")
         self.write_seconds = time.monotonic() - started
         self.work.rename(self.template)
 
@@ -127,11 +129,10 @@ class Trial:
         counts = collections.Counter(rows["source"] + rows["target"])
         require(set(counts) == {*MOVED, *KEPT.values(), *added}, f"rows were lost: {rows}")
         require(all(len(MOVED & set(ids)) in (0, len(MOVED)) for ids in rows.values()), f"a part was moved: {rows}")
-        if "s3" not in self.pair.kinds.values():
-            require(max(counts.values()) == 1, f"rows were doubled: {rows}")
+        require(max(counts.values()) == 1, f"rows were doubled: {rows}")
         places = [role for role in KEPT if MOVED <= set(rows[role])]
         require(self.mover.returncode or places == ["target"], f"a confirmed commit is missing: {rows}")
-        return {("source",): "undone", ("target",): "committed"}.get(tuple(places), "only copied")
+        return "committed" if places == ["target"] else "undone"
 
     def run(self):
         shutil.rmtree(self.pair.work, ignore_errors=True)
@@ -142,7 +143,7 @@ class Trial:
         seen = None if self.second else self.check_rows([])
         finish(self.second or self.start_second_writer())
         outcome = self.check_rows([ADDED])
-        require(seen in (None, outcome, "only copied"), f"the move was {seen}, and then {outcome}")
+        require(seen in (None, outcome), f"the move was {seen}, and then {outcome}")
         return outcome
 
 

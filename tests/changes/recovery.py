@@ -62,14 +62,19 @@ def a_refused_decision_commits_nothing(pair):
     move.expect("undone", "run it again")
 
 
-def a_refused_removal_is_reported(pair):
+def a_refused_removal_commits_nothing(pair):
     move = Move(pair("s3", "s3"), r"PUT .*source.*json", lambda it: it.commit_as_other_program("bucket/source"))
-    move.expect("only copied", "only the changes to s3://bucket/target were committed")
+    move.expect("undone", "run it again")
 
 
-def a_denied_removal_is_finished_later(pair):
-    move = Move(pair("s3", "s3"), r"PUT .*source.*json", lambda _: True)
-    move.expect("committed", "not yet published in s3://bucket/source")
+def an_append_follows_a_new_property(pair):
+    move = Move(pair("s3", "s3"), r"PUT .*target.*json", lambda it: it.commit_as_other_program("bucket/target"))
+    move.expect("committed")
+
+
+def a_denied_append_is_finished_later(pair):
+    move = Move(pair("s3", "s3"), r"PUT .*target.*json", lambda _: True)
+    move.expect("committed", "not yet published in s3://bucket/target")
 
 
 def recovery_follows_a_compatible_commit(pair):
@@ -114,8 +119,9 @@ def a_decision_survives_an_overwrite(pair):
 
 CASES = [
     a_refused_decision_commits_nothing,
-    a_refused_removal_is_reported,
-    a_denied_removal_is_finished_later,
+    a_refused_removal_commits_nothing,
+    an_append_follows_a_new_property,
+    a_denied_append_is_finished_later,
     recovery_follows_a_compatible_commit,
     recovery_reports_a_conflicting_commit,
     a_late_request_cannot_commit_an_undone_move,

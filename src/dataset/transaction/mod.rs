@@ -143,6 +143,16 @@ impl StorageContext {
         }
     }
 
+    /// Records that the statement has added values of a unique key, if its target is a Delta table.
+    #[cfg(feature = "delta")]
+    pub fn record_new_keys(&self, target: &str) {
+        if let Some(transaction) = &self.transaction
+            && let Ok(log) = DeltaLog::new(target, &self.objects, &self.sandbox)
+        {
+            transaction.writes.tables.logs.record_new_keys(log.url());
+        }
+    }
+
     /// The context for maintenance of a location, which takes effect at once. If that `may_commit`,
     /// the transaction must have no changes there.
     pub fn leave_transaction(&self, location: &str, may_commit: bool) -> Result<StorageContext> {

@@ -81,7 +81,8 @@ fn commit(planner: &Planner<'_>, changes: Option<Prepared>, ended: &Ended) -> Re
     let lock =
         |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
     let _table_locks = changes.as_ref().map(lock).transpose()?;
-    let writes = ended.files.writes.lock(validation.read_locations(), access, commit_point)?;
+    let read = validation.read_locations();
+    let writes = ended.files.writes.lock(read, is_serializable, access, commit_point)?;
     let has_writes = changes.is_some() || !writes.is_empty();
     let store = store.filter(|_| changes.is_some() || has_writes && validation.reads_catalog());
     let mut catalog_lock = match store.as_ref().map(|store| store.lock_commits(commit_point)) {
@@ -111,7 +112,7 @@ fn commit(planner: &Planner<'_>, changes: Option<Prepared>, ended: &Ended) -> Re
         }
         None => executor.commit()?,
     }
-    let context = CommitContext { access, notes: &executor.notes, validate, is_serializable };
+    let context = CommitContext { access, notes: &executor.notes, validate };
     let committed = writes.commit(&id, prepared, &context);
     if let Some((store, lock)) = store.zip(catalog_lock) {
         let is_committed = committed.as_ref().err().is_none_or(|failure| failure.keeps_memory);

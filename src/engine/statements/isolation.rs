@@ -84,6 +84,8 @@ impl IsolatedStatement {
             (&self.files.access.target, &planner.inherited.deferred_keys)
         {
             for keys in deferred.lock().drain(..) {
+                #[cfg(feature = "delta")]
+                storage.record_new_keys(location);
                 let kept = KeptFiles::new(location, storage);
                 catalog.with_assumptions(|all| all.keys.add(kept, keys))??;
             }

@@ -103,7 +103,7 @@ impl PreparedTable {
             if is_new {
                 (context.validate)()?;
             }
-            later.iter().try_for_each(|table| table.commit.check_record(context.is_serializable))
+            later.iter().try_for_each(|table| table.commit.check_record())
         })?;
         self.keep_files();
         Ok(unknown)

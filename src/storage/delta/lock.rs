@@ -65,6 +65,8 @@ pub(super) struct Recovery {
     /// Its record is gone, so it is kept for a caller that tries again.
     refusal: Option<Error>,
     warning: Option<String>,
+    /// Whether the last listing has left a record whose version may still come.
+    is_awaiting_version: bool,
 }
 
 impl DeltaLog {
@@ -73,6 +75,11 @@ impl DeltaLog {
         if let Some(warning) = &self.engine.storage.recovery.lock().warning {
             notes.add(NoteKind::Skipped, warning);
         }
+    }
+
+    /// Whether a transaction on several tables has prepared a version that is not yet in the log.
+    pub(super) fn is_awaiting_version(&self) -> bool {
+        self.engine.storage.recovery.lock().is_awaiting_version
     }
 
     /// The log for a caller that does the locking and the recovery itself.
@@ -108,7 +115,9 @@ impl Storage {
     /// Recovers a table in a store from the listing of its log. Returns whether that may be outdated.
     pub(super) fn recover_in_store(&self, root: &Url, files: &[FileMeta]) -> Result<bool> {
         let Some(access) = &self.recovery_access() else { return Ok(false) };
-        let (path, mut is_outdated) = (&root_path(root)?, false);
+        let path = &root_path(root)?;
+        let mut is_outdated = false;
+        let mut is_awaiting_version = false;
         for file in files {
             let name = file.location.path().rsplit('/').next().unwrap_or_default();
             let Some(id) = id_of_record(name) else { continue };
@@ -116,10 +125,16 @@ impl Storage {
             match (Location { kind: Kind::Delta, path, access }).recover_in_store(id, is_expired) {
                 Ok(StoreRecovery::Unchanged) => {}
                 Ok(StoreRecovery::Resolved) => is_outdated = true,
-                Ok(StoreRecovery::Behind(warning)) => self.recovery.lock().warning = Some(warning),
+                Ok(StoreRecovery::Undecided) => is_awaiting_version = true,
+                Ok(StoreRecovery::Behind(warning)) => {
+                    is_awaiting_version = true;
+                    self.recovery.lock().warning = Some(warning);
+                }
                 Err(refusal) => self.recovery.lock().refusal = Some(refusal),
             }
         }
-        self.recovery.lock().refusal.clone().map_or(Ok(is_outdated), Err)
+        let mut recovery = self.recovery.lock();
+        recovery.is_awaiting_version = is_awaiting_version;
+        recovery.refusal.clone().map_or(Ok(is_outdated), Err)
     }
 }

@@ -95,11 +95,6 @@ impl Participant {
         object_store::is_url(&self.name)
     }
 
-    /// Participants are published in the order of this key.
-    pub fn sort_key(&self) -> (Kind, Effect, bool) {
-        (self.kind, self.effect, !self.is_remote())
-    }
-
     /// Rows are removed only after each step that may hold their copies and can be refused.
     fn depends_on(&self, earlier: &Participant) -> bool {
         self.effect != Effect::Adds
@@ -114,7 +109,8 @@ pub enum Outcome {
     Committed,
     /// Its record stays, and the next statement that opens it tries again.
     Pending(Error),
-    /// It stays unchanged, because a writer without the locks has made a conflicting commit.
+    /// It stays unchanged, because a writer that has seen neither its lock nor its record has made a
+    /// conflicting commit.
     Refused(Error),
 }
 
@@ -128,7 +124,7 @@ pub struct TwoPhaseCommit<'a> {
 }
 
 impl<'a> TwoPhaseCommit<'a> {
-    /// The participants must be sorted by [`Participant::sort_key`].
+    /// The participants must be in the order of publication.
     pub fn new(id: String, participants: Vec<Participant>, access: &'a Access) -> Self {
         TwoPhaseCommit { id, participants, access, locks: Vec::new() }
     }

@@ -20,6 +20,8 @@ use super::{Access, Kind, Outcome, TwoPhaseCommit};
 pub(crate) enum StoreRecovery {
     /// The log needs nothing from it.
     Unchanged,
+    /// Its transaction may still commit.
+    Undecided,
     /// The log may have a new version.
     Resolved,
     /// The log may lack a version that this process cannot add. It has the warning.
@@ -108,7 +110,7 @@ impl Location<'_> {
                 return Ok(StoreRecovery::Unchanged);
             }
             Err(cause) if is_expired => cause,
-            Ok(false) | Err(_) => return Ok(StoreRecovery::Unchanged),
+            Ok(false) | Err(_) => return Ok(StoreRecovery::Undecided),
         };
         Ok(StoreRecovery::Behind(format!(
             "{} may lack the changes of a committed transaction: {}; to settle it, query the table once with write access to all locations of that transaction",

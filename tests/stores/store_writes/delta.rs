@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt;
 use object_store::ObjectStoreExt;
+use serde_json::Value;
 use swath::{Engine, ErrorCode};
 
 use super::{Bucket, Fault};
@@ -161,32 +162,96 @@ fn a_transaction_makes_one_version_and_leaves_no_other_files() {
     assert_eq!(bucket.keys().len(), 2, "{:?}", bucket.keys());
 }
 
-/// A transaction that is committed in `t`, and whose version of `u` the store has denied. Then
-/// another program gives `u` a version with this action.
-fn interrupted_commit(action: &str) -> Bucket {
+const BOTH: &str =
+    "SELECT 't', n FROM 's3://b/t' UNION ALL SELECT 'u', n FROM 's3://b/u' ORDER BY ALL";
+const MOVE: &str =
+    "BEGIN; INSERT INTO 's3://b/u' SELECT n FROM 's3://b/t'; DELETE FROM 's3://b/t'; COMMIT";
+
+/// `t` has the row 1, and `u` has the row 5 in a column with this definition.
+fn two_tables(column: &str) -> Bucket {
     let bucket = table();
-    bucket.run("CREATE TABLE 's3://b/u' (n BIGINT PRIMARY KEY) USING delta");
-    let engine = bucket.engine(|key| key.starts_with("u/_delta_log/0").then_some(Fault::Denied));
-    let sql = format!("BEGIN; {INSERT}; INSERT INTO 's3://b/u' VALUES (7); COMMIT");
-    let error = engine.query(&sql).expect_err("denied");
-    assert!(error.message().contains("committed, but not yet published"), "{error}");
-    let answer = engine.query("FROM 's3://b/u'").expect("the old version");
-    assert!(answer.notes().iter().any(|it| it.message.contains("may lack the changes")));
-    let commit = format!("{{\"commitInfo\":{{\"operation\":\"OTHER\"}}}}\n{action}");
-    let key = format!("u/_delta_log/{:020}.json", 1).into();
-    bucket.0.put(&key, commit.into()).now_or_never().expect("in memory").expect("stored");
+    bucket.run(&format!("CREATE TABLE 's3://b/u' ({column}) USING delta"));
+    bucket.run("INSERT INTO 's3://b/u' VALUES (5)");
     bucket
 }
 
 #[test]
-fn a_pending_version_follows_one_without_data() {
-    assert_eq!(interrupted_commit("").run("FROM 's3://b/u'"), "7");
+fn a_second_table_whose_change_can_conflict_is_refused() {
+    let append = "INSERT INTO 's3://b/u' VALUES (6)";
+    for (column, level, change) in [
+        ("n BIGINT", "", "UPDATE 's3://b/u' SET n = 6"),
+        ("n BIGINT", "", "DELETE FROM 's3://b/u'"),
+        ("n BIGINT", "", "INSERT INTO 's3://b/u' SELECT n + 1 FROM 's3://b/u'"),
+        ("n BIGINT", "", "COPY (SELECT 6 AS n) TO 's3://b/u' (APPEND, BATCH 'x')"),
+        ("n BIGINT", "", "ALTER TABLE 's3://b/u' ADD COLUMN m BIGINT"),
+        ("n BIGINT", "", "CREATE TABLE 's3://b/v' (n BIGINT) USING delta"),
+        ("n BIGINT PRIMARY KEY", "", append),
+        ("n BIGINT", "ISOLATION LEVEL SERIALIZABLE", append),
+    ] {
+        let bucket = two_tables(column);
+        let before = bucket.keys();
+        let sql = format!("BEGIN {level}; UPDATE 's3://b/t' SET n = 0; {change}; COMMIT");
+        let error = bucket.engine(|_| None).query(&sql).expect_err(&sql);
+        assert!(error.message().contains("together"), "{sql}: {error}");
+        assert_eq!(bucket.keys(), before, "{sql}");
+    }
+}
+
+#[test]
+fn a_move_commits_whole_or_not_at_all_beside_another_writer() {
+    for (theirs, they_succeed, rows) in [
+        ("UPDATE 's3://b/t' SET n = 9", true, "t 9 u 5"),
+        ("UPDATE 's3://b/u' SET n = 9", true, "u 1 u 9"),
+        ("INSERT INTO 's3://b/u' VALUES (9)", true, "u 1 u 5 u 9"),
+        ("ALTER TABLE 's3://b/u' ADD CONSTRAINT c CHECK (n > 2)", false, "u 1 u 5"),
+        ("COPY (SELECT 'x' AS s) TO 's3://b/u' (OVERWRITE)", false, "u 1 u 5"),
+    ] {
+        let bucket = two_tables("n BIGINT DEFAULT 0");
+        let other = bucket.clone();
+        let engine = before_commit(&bucket, move || {
+            assert_eq!(other.engine(|_| None).query(theirs).is_ok(), they_succeed, "{theirs}");
+            None
+        });
+        assert_eq!(engine.query(MOVE).is_ok(), rows.starts_with('u'), "{theirs}");
+        assert_eq!(bucket.run(BOTH), rows, "{theirs}");
+    }
+}
+
+/// A move that is committed in `t`, and whose version of `u` the store has denied. Then another
+/// program changes the `metaData` of `u`.
+fn interrupted_move(change: fn(&mut Value)) -> Bucket {
+    let bucket = two_tables("n BIGINT");
+    let engine = bucket.engine(|key| key.starts_with("u/_delta_log/0").then_some(Fault::Denied));
+    let answer = engine.query(MOVE).expect("committed");
+    assert!(answer.notes().iter().any(|it| it.message.contains("not yet published")));
+    let answer = engine.query("FROM 's3://b/u'").expect("the old version");
+    assert!(answer.notes().iter().any(|it| it.message.contains("may lack the changes")));
+
+    let key =
+        |version: u8| object_store::path::Path::from(format!("u/_delta_log/{version:020}.json"));
+    let read = async { bucket.0.get(&key(0)).await?.bytes().await };
+    let first = read.now_or_never().expect("in memory").expect("a version");
+    let mut actions = serde_json::Deserializer::from_slice(&first).into_iter::<Value>().flatten();
+    let mut action = actions.find(|it| it.get("metaData").is_some()).expect("a definition");
+    change(&mut action["metaData"]);
+    let commit = format!("{{\"commitInfo\":{{\"operation\":\"OTHER\"}}}}\n{action}");
+    bucket.0.put(&key(2), commit.into()).now_or_never().expect("in memory").expect("stored");
+    bucket
+}
+
+#[test]
+fn a_pending_append_follows_a_compatible_definition() {
+    let bucket = interrupted_move(|metadata| metadata["configuration"]["owner"] = "other".into());
+    assert_eq!(bucket.run(BOTH), "u 1 u 5");
 }
 
 #[test]
 fn the_next_reader_learns_of_a_refused_version() {
     for sql in ["FROM 's3://b/u'", "INSERT INTO 's3://b/u' VALUES (8)"] {
-        let bucket = interrupted_commit(r#"{"remove":{"path":"a.parquet","dataChange":true}}"#);
+        let bucket = interrupted_move(|metadata| {
+            let schema = metadata["schemaString"].as_str().expect("a schema");
+            metadata["schemaString"] = schema.replace("\"n\"", "\"m\"").into();
+        });
         let error = bucket.engine(|_| None).query(sql).expect_err(sql);
         assert!(error.message().contains("only the changes to s3://b/t"), "{error}");
         bucket.run(sql);

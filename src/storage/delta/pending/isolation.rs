@@ -80,6 +80,13 @@ impl PendingLogs {
         }
     }
 
+    /// Records that the last commit to an open table adds values of a unique key.
+    pub fn record_new_keys(&self, table: &Url) {
+        if let Some(log) = self.get(table) {
+            log.commits.lock().adds_keys = true;
+        }
+    }
+
     /// Records that a write takes rows from an open table.
     pub fn record_copy(&self, table: &Url) {
         let Some(log) = self.get(table) else { return };

@@ -55,6 +55,8 @@ pub(super) struct Commits {
     pub(super) is_exclusive: bool,
     /// How many are row changes that depend only on their keys and on the files that they replace.
     pub(super) keyed_change_count: usize,
+    /// Whether one adds values of a unique key.
+    pub(super) adds_keys: bool,
     has_ended: bool,
 }
 

@@ -12,9 +12,9 @@ use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
 use swath_common::notes::Notes;
 
+use super::DeltaTable;
 use super::loads::is_load_or_batch;
 use super::maintain::Change;
-use super::{DECLARATIONS, DeltaTable};
 use crate::delta::lock::root_path;
 use crate::delta::paths::{encode, file_id};
 use crate::delta::pending::PendingLog;
@@ -33,6 +33,10 @@ pub struct CombinedCommit {
     is_exclusive: bool,
     /// Whether it conflicts with any change of rows by another writer.
     searches_rows: bool,
+    /// Whether it adds values of a unique key, which another writer could add too.
+    adds_keys: bool,
+    /// Whether it is a step after the decision of a two-phase commit.
+    is_recorded: bool,
 }
 
 /// A commit in the record of a two-phase commit. Its JSON form is a stored format.
@@ -42,6 +46,7 @@ struct RecordedCommit {
     details: Map<String, Value>,
     actions: Vec<Value>,
     new_files: Vec<String>,
+    /// Set only by releases in which a later step in a store could conflict.
     is_exclusive: bool,
     searches_rows: bool,
 }
@@ -102,6 +107,8 @@ impl CombinedCommit {
             new_files,
             is_exclusive,
             searches_rows,
+            adds_keys: commits.adds_keys,
+            is_recorded: false,
         };
         commit.check_conflict(&commit.checked).map(|()| Some(commit))
     }
@@ -111,13 +118,19 @@ impl CombinedCommit {
         Ok(Participant { base: self.checked.id_and_version(), ..participant })
     }
 
-    /// The commit as a step after the decision, when reads and keys can no longer be validated. In a
-    /// store, any commit of data is therefore a conflict. A local table has a lock.
-    pub fn to_record(&self, is_serializable: bool) -> Value {
-        let may_add_keys =
-            self.effect != Effect::Removes && self.base.property(DECLARATIONS).is_some();
-        let is_exclusive =
-            self.base.is_remote() && (self.is_exclusive || is_serializable || may_add_keys);
+    /// Whether rows that another writer adds, changes or loads can make the commit fail.
+    pub fn can_conflict(&self) -> bool {
+        let is_append = |action: &Value| {
+            action.get("add").is_some() || action.get("txn").is_some() && !is_load_or_batch(action)
+        };
+        self.is_exclusive
+            || self.searches_rows
+            || self.adds_keys
+            || !self.actions.iter().all(is_append)
+    }
+
+    /// The commit as a step after the decision. It is an append, or its table is locked.
+    pub fn to_record(&self) -> Value {
         let (details, actions, new_files) =
             (self.details.clone(), self.actions.clone(), self.new_files.clone());
         let recorded = RecordedCommit {
@@ -125,7 +138,7 @@ impl CombinedCommit {
             details,
             actions,
             new_files,
-            is_exclusive,
+            is_exclusive: false,
             searches_rows: self.searches_rows,
         };
         json!(recorded)
@@ -143,15 +156,16 @@ impl CombinedCommit {
             new_files,
             is_exclusive,
             searches_rows,
+            adds_keys: false,
+            is_recorded: true,
         })
     }
 
     /// Fails if the table would already refuse the commit as a step after the decision.
-    pub fn check_record(&self, is_serializable: bool) -> Result<()> {
+    pub fn check_record(&self) -> Result<()> {
         let mut latest = self.checked.clone();
         latest.refresh()?;
-        CombinedCommit::from_record(self.checked.clone(), self.to_record(is_serializable))?
-            .check_conflict(&latest)
+        CombinedCommit::from_record(self.checked.clone(), self.to_record())?.check_conflict(&latest)
     }
 
     /// Fails if VACUUM has deleted a data file while the commit waited for recovery.
@@ -200,6 +214,13 @@ impl CombinedCommit {
     }
 
     fn check_conflict(&self, latest: &DeltaTable) -> Result<()> {
+        // The other tables have their changes, so an append goes wherever its files are valid.
+        if self.is_recorded
+            && !self.can_conflict()
+            && self.base.has_compatible_definition(latest)?
+        {
+            return Ok(());
+        }
         self.base.check_conflict(latest, self.is_exclusive)?;
         let versions = self.base.version().zip(latest.version());
         let Some((read, newest)) = versions.filter(|(read, newest)| read < newest) else {

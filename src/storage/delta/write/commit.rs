@@ -86,6 +86,7 @@ impl DeltaTable {
                     checkpoint_error: None,
                 });
             }
+            latest.check_definition_change(&transaction.layout.actions)?;
             let timestamp = latest.next_timestamp()?;
             let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
             let url = self.commit_url(version)?;

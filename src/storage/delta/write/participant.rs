@@ -3,11 +3,11 @@
 
 use serde_json::{Map, Value, json};
 use swath_common::commit_point::CommitPoint;
-use swath_common::error::{Error, Result};
+use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::Notes;
 
 use super::maintain::Change;
-use super::{CombinedCommit, DeltaTable};
+use super::{CombinedCommit, DECLARATIONS, DeltaTable};
 use crate::delta::DeltaLog;
 use crate::table_format::TableFormat;
 use crate::two_phase::{Access, Effect, Outcome, Participant};
@@ -150,4 +150,57 @@ impl DeltaTable {
         let snapshot = self.snapshot.as_ref()?;
         Some((snapshot.table_configuration().metadata().id().to_string(), snapshot.version()))
     }
+
+    /// Fails if the `actions` of the next version could make a prepared append invalid, whose
+    /// transaction may already be committed in another table.
+    pub(super) fn check_definition_change(&self, actions: &[Value]) -> Result<()> {
+        let is_definition =
+            |action: &Value| action.get("metaData").is_some() || action.get("protocol").is_some();
+        if self.log.is_awaiting_version() && actions.iter().any(is_definition) {
+            return Err(self
+                .invalid("its definition cannot change while a transaction commits to it")
+                .with_code(ErrorCode::SerializationFailure)
+                .hint("nothing was written; run the statement again")
+                .hint("a transaction that was killed during its COMMIT expires after an hour"));
+        }
+        Ok(())
+    }
+
+    /// Whether data files that were written for this version are also valid in `latest`.
+    pub(super) fn has_compatible_definition(&self, latest: &DeltaTable) -> Result<bool> {
+        let (Some(old), Some(new)) = (&self.snapshot, &latest.snapshot) else { return Ok(false) };
+        Ok(old.table_configuration().protocol() == new.table_configuration().protocol()
+            && is_compatible(&self.metadata_json()?, &latest.metadata_json()?) == Some(true))
+    }
+}
+
+/// Whether a `metaData` action keeps the columns and the rules of an older one, and adds only
+/// columns that may be NULL. `None` if one cannot be parsed.
+fn is_compatible(old: &Value, new: &Value) -> Option<bool> {
+    let columns = |metadata: &Value| {
+        let schema: Value = serde_json::from_str(metadata["schemaString"].as_str()?).ok()?;
+        schema["fields"].as_array().cloned()
+    };
+    let rules = |metadata: &Value| {
+        let mut properties = metadata["configuration"].as_object()?.clone();
+        properties.retain(|name, _| {
+            name.starts_with("delta.constraints.")
+                || name == "delta.columnMapping.mode"
+                || name == DECLARATIONS
+        });
+        Some(properties)
+    };
+    let may_be_null = |column: &Value| {
+        column["nullable"] == true
+            && column["metadata"]["delta.invariants"].is_null()
+            && column["metadata"]["delta.generationExpression"].is_null()
+    };
+    let old_columns = columns(old)?;
+    let new_columns = columns(new)?;
+    Some(
+        old["partitionColumns"] == new["partitionColumns"]
+            && rules(old)? == rules(new)?
+            && new_columns.starts_with(&old_columns)
+            && new_columns[old_columns.len()..].iter().all(may_be_null),
+    )
 }

@@ -52,6 +52,7 @@ impl DeltaTable {
             latest.refresh()?;
             let Files { live, mut superseded } = latest.files()?;
             let Change { operation, parameters, details, mut actions } = prepare(&latest, &live)?;
+            latest.check_definition_change(&actions)?;
             // Other tools still read these files, and a checkpoint would keep them.
             superseded.retain(|file| {
                 actions
@@ -99,7 +100,7 @@ impl DeltaTable {
     }
 
     /// The contents of the `metaData` action.
-    fn metadata_json(&self) -> Result<Value> {
+    pub(super) fn metadata_json(&self) -> Result<Value> {
         let metadata = self.snapshot.as_ref().map(|one| one.table_configuration().metadata());
         serde_json::to_value(metadata).map_err(|error| self.invalid(error))
     }
