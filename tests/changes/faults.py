@@ -108,7 +108,10 @@ class Trial:
     def move(self):
         source, target = map(self.pair.table, KEPT)
         rows = f"{source} WHERE id <> {KEPT['source']}"
-        sql = f"BEGIN; INSERT INTO {target} FROM {rows}; DELETE FROM {rows}; SELECT 'committing'; COMMIT"
+        self.execute(f"BEGIN; INSERT INTO {target} FROM {rows}; DELETE FROM {rows}; SELECT 'committing'; COMMIT")
+
+    def execute(self, sql):
+        """Its storage calls count from the moment at which it prints `committing`."""
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         environment = {
             "LD_PRELOAD": str(self.pair.directory / "storage_calls.so"),
@@ -132,6 +135,8 @@ class Trial:
         require(max(counts.values()) == 1, f"rows were doubled: {rows}")
         places = [role for role in KEPT if MOVED <= set(rows[role])]
         require(self.mover.returncode or places == ["target"], f"a confirmed commit is missing: {rows}")
+        if "s3" not in self.pair.kinds.values() and self.fault == "error" and "unknown whether" not in self.errors:
+            require(not self.mover.returncode or places == ["source"], f"a commit was reported as failed: {rows}")
         return "committed" if places == ["target"] else "undone"
 
     def run(self):

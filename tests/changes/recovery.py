@@ -3,6 +3,7 @@ store that is out of reach, or an overwritten decision. Needs Linux and a C comp
 """
 
 import argparse
+import itertools
 import json
 import pathlib
 import random
@@ -117,7 +118,26 @@ def a_decision_survives_an_overwrite(pair):
     move.expect("committed")
 
 
+def a_catalog_reports_what_it_has_committed(pair):
+    """Each call of a write fails in turn. One definition is renamed or deleted, and several go through the journal."""
+    catalog = pair("catalog", "catalog")
+    state = "SELECT sum(id) FROM source; SHOW TABLES"
+    for change in ["INSERT INTO source VALUES (7, 7)", "DROP TABLE target", "BEGIN; DELETE FROM source; DROP TABLE target; COMMIT"]:
+        for position in itertools.count(1):
+            shutil.rmtree(catalog.work, ignore_errors=True)
+            shutil.copytree(catalog.template, catalog.work)
+            before = catalog.query(state, "source")
+            trial = Trial(catalog, "error", position, random.Random(0))
+            trial.is_concurrent = False
+            trial.execute(f"SELECT 'committing'; {change}")
+            is_undone = catalog.query(state, "source") == before
+            require(is_undone == bool(trial.mover.returncode), f"{change}, {trial.calls[position - 1 :]}: {trial.errors}")
+            if position > len(trial.calls):
+                break
+
+
 CASES = [
+    a_catalog_reports_what_it_has_committed,
     a_refused_decision_commits_nothing,
     a_refused_removal_commits_nothing,
     an_append_follows_a_new_property,

@@ -10,8 +10,8 @@
 //! ```
 //!
 //! Invariant: a commit takes effect with one rename or unlink, of a definition or, if it changes
-//! several, of the journal. Definitions are read under a shared lock and changed under an
-//! exclusive one; neither is held while rows are read or written.
+//! several, of the journal. Nothing after that step is an error. Definitions are read under a shared
+//! lock and changed under an exclusive one; neither is held while rows are read or written.
 
 mod names;
 mod participant;
@@ -190,9 +190,13 @@ impl Store {
             return Ok(());
         }
         self.retire(&before, &after).map_err(failed)?;
-        self.publish(&changes).map_err(failed)?;
-        // The commit has taken effect, and the next one sweeps what this leaves.
-        let _ = self.replay_journal().and_then(|()| self.sweep(&after));
+        let changed_directory = self.publish(&changes).map_err(failed)?;
+        // The commit has taken effect, so an error would make clients repeat it. The next commit
+        // completes and sweeps what this one leaves.
+        let _ = changed_directory
+            .map_or(Ok(()), |directory| sync_directory(&directory))
+            .and_then(|()| self.replay_journal())
+            .and_then(|()| self.sweep(&after));
         Ok(())
     }
 
@@ -327,11 +331,15 @@ impl Store {
         }
     }
 
-    fn publish(&self, changes: &[Change]) -> io::Result<()> {
+    /// Takes the one step that commits. Returns the directory that it has changed and not synced.
+    fn publish(&self, changes: &[Change]) -> io::Result<Option<PathBuf>> {
         match changes {
-            [] => Ok(()),
-            [change] => self.apply(change),
-            _ => self.write_atomically(&self.work_path(JOURNAL), &serde_json::to_string(changes)?),
+            [] => Ok(None),
+            [change] => self.change_definition(change).map(Some),
+            _ => {
+                self.replace_file(&self.work_path(JOURNAL), &serde_json::to_string(changes)?)?;
+                Ok(Some(self.directory.join(WORK)))
+            }
         }
     }
 
@@ -346,23 +354,34 @@ impl Store {
     }
 
     fn apply(&self, change: &Change) -> io::Result<()> {
+        sync_directory(&self.change_definition(change)?)
+    }
+
+    /// Replaces or deletes a definition. Returns its directory, which is not yet synced.
+    fn change_definition(&self, change: &Change) -> io::Result<PathBuf> {
         let path = self.definition_path(&change.file);
         let directory = self.subdirectory(change.file.kind.directory())?;
         match &change.text {
-            Some(text) => self.write_atomically(&path, text),
-            None => self.remove(&path).and_then(|()| sync_directory(&directory)),
+            Some(text) => self.replace_file(&path, text)?,
+            None => self.remove(&path)?,
         }
+        Ok(directory)
     }
 
-    /// Requires the exclusive lock, under which every temporary file is a leftover.
     fn write_atomically(&self, path: &Path, text: &str) -> io::Result<()> {
+        self.replace_file(path, text)?;
+        path.parent().map_or(Ok(()), sync_directory)
+    }
+
+    /// An error means that the file is unchanged. Requires the exclusive lock, under which every
+    /// temporary file is a leftover.
+    fn replace_file(&self, path: &Path, text: &str) -> io::Result<()> {
         let temporary = self.work_path(&format!("{}.tmp", uuid::Uuid::new_v4().simple()));
         let mut file =
             self.sandbox.open_with(&temporary, File::options().write(true).create_new(true))?;
         file.write_all(text.as_bytes())?;
         sync_file(&file)?;
-        rename(self.sandbox.pin(&temporary)?, self.sandbox.pin(path)?)?;
-        path.parent().map_or(Ok(()), sync_directory)
+        rename(self.sandbox.pin(&temporary)?, self.sandbox.pin(path)?)
     }
 
     fn read_text(&self, path: &Path) -> io::Result<String> {
