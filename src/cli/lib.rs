@@ -47,8 +47,8 @@ use self::invocation::{Invocation, Service};
 use self::subcommands::{CacheAction, Task};
 use crate::console::platform::process::run_main;
 use crate::console::{
-    Interrupt, OpenTransaction, ProgressForm, Report, Screen, Settings, is_dumb, parse_separator,
-    terminal_width, watch,
+    Interrupt, ProgressForm, Report, Screen, Settings, is_dumb, parse_separator, terminal_width,
+    watch,
 };
 use crate::shell::Files;
 
@@ -228,7 +228,6 @@ fn run_watch(
         ));
     }
     let session = engine.default_session();
-    let _end = OpenTransaction { session, report: &settings.report };
     let settings = one_shot::run_before_watch(args, session, settings, interrupt)?;
     watch(session, query, every, &settings, interrupt).map_err(|error| {
         settings.report.error(&error, Some(query));

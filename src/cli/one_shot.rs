@@ -14,7 +14,7 @@ use swath_engine::Session;
 use super::args::Args;
 use super::subcommands::{self, Expansion};
 use super::{locations, report_error};
-use crate::console::{Interrupt, OpenTransaction, Script, Settings, query_with_progress};
+use crate::console::{Interrupt, Script, Settings, query_with_progress};
 use crate::shell::{self, Batch, ResultFile, without_statement};
 
 /// Runs everything that the arguments name, and shows its errors.
@@ -62,8 +62,7 @@ pub(super) fn run(
         discards_results: false,
     };
     let scripts = scripts(args, subcommand_sql, locations.len()).map_err(failed)?;
-    let _end = OpenTransaction { session, report: &settings.report };
-    shell::run_scripts(session, settings.clone(), interrupt, &scripts, batch).map(drop)
+    shell::run_scripts(session, settings, interrupt, &scripts, batch).map(drop)
 }
 
 /// Runs queries, and returns one that has the rows of all, with their columns matched by name. A

@@ -850,7 +850,7 @@ fn the_last_result_keeps_its_logical_types() {
 
 #[test]
 fn a_warning_of_the_program_is_json_too() {
-    let stderr = swath(&["--notes", "json", "BEGIN; CREATE TABLE t (a INT)"]).stderr;
+    let stderr = swath(&["--notes", "json", "BEGIN; CREATE TABLE t (a INT); FROM gone"]).stderr;
     assert!(
         stderr.lines().last().is_some_and(|line| line.starts_with(r#"{"warning":"#)),
         "{stderr}"

@@ -1,4 +1,4 @@
-//! What scheduled scripts use: `-P` and `--fatal-notes`.
+//! What scheduled scripts use: `-P`, `--fatal-notes`, and the exit code of an open transaction.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -191,4 +191,33 @@ fn cd_does_not_move_paths_that_were_given_before() {
     {
         assert_eq!(std::fs::read_to_string(dir.path().join(file)).expect("read"), text, "{file}");
     }
+}
+
+#[test]
+fn a_script_that_lacks_its_commit_fails() {
+    let dir = tempfile::tempdir().expect("a directory");
+    run(dir.path(), &[], "COPY (SELECT 1 AS n) TO 't/'").expect("written");
+    let open = "BEGIN; INSERT INTO 't' VALUES (2);";
+    let file = dir.path().join("open.sql");
+    std::fs::write(&file, open).expect("written");
+    let quits = format!("{open}\n.quit");
+    let runs: [&[&str]; 7] = [
+        &[open],
+        &[&quits],
+        &["-f", "open.sql"],
+        &[".read open.sql"],
+        &[],
+        // As the job queue runs it.
+        &["--rows-if-any", "-o", "result.parquet", "-c", open],
+        &["watch", "-c", open, "FROM gone"],
+    ];
+    for args in runs {
+        let mut command = isolated_swath();
+        command.current_dir(dir.path()).stdin(std::fs::File::open(&file).expect("opened"));
+        let output = command.args(args).output().expect("runs");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains("lacks a COMMIT"), "{args:?}: {error}");
+    }
+    assert_eq!(run(dir.path(), &[], "BEGIN; SELECT count(*) FROM 't'").as_deref(), Ok("1"));
+    run(dir.path(), &["-f", "open.sql"], "COMMIT").expect("a later script commits");
 }

@@ -13,7 +13,7 @@ use swath_output::OutputFormat;
 use super::command::{self, CONTINUE, Outcome};
 use super::lexer::{self, Terminator};
 use super::{OpenedTable, Output, ResultFile, Shell, StatementRole, script};
-use crate::console::{Failure, Interrupt, Script, Settings, print_line};
+use crate::console::{Failure, Interrupt, OpenTransaction, Script, Settings, print_line};
 
 /// What the flags ask of a run.
 #[derive(Default)]
@@ -87,7 +87,7 @@ fn has_commands(text: &str) -> bool {
 }
 
 /// Runs scripts non-interactively, and returns the settings that they leave. Shows the first error
-/// and stops.
+/// and stops. A transaction ends with them.
 ///
 /// # Errors
 /// The kind of that error.
@@ -98,6 +98,8 @@ pub(crate) fn run_scripts(
     scripts: &[Script],
     batch: Batch,
 ) -> Result<Settings, ErrorKind> {
+    let report = settings.report.clone();
+    let transaction = OpenTransaction { session, report: &report };
     let mut shell = Shell::new(session.clone(), settings, interrupt);
     shell.has_commands = scripts.iter().any(|script| has_commands(&script.text));
     if !shell.has_commands {
@@ -106,7 +108,13 @@ pub(crate) fn run_scripts(
     if batch.discards_results {
         shell.output = Output::Nowhere;
     }
-    match shell.run_batch(scripts, batch) {
+    let mut ended = shell.run_batch(scripts, batch);
+    if ended.is_some()
+        && let Err(error) = transaction.end_script()
+    {
+        ended = shell.fail(error);
+    }
+    match ended {
         Some(()) if shell.has_findings => Err(ErrorKind::Data),
         Some(()) => Ok(shell.settings),
         None => Err(shell.failure.unwrap_or(ErrorKind::Sql)),

@@ -39,7 +39,7 @@ fn an_agent_gets_an_object_for_each_statement() {
     assert_eq!(objects[2]["error_code"], "undefined_table");
     check_keys(&objects[2], "error place hints");
     check_keys(&run_agent(&["schema", "keys"], 0)[0], "columns data");
-    check_keys(&run_agent(&["BEGIN; DELETE FROM 'keys'"], 0)[2], "warning");
+    check_keys(&run_agent(&["BEGIN; DELETE FROM 'keys'; FROM gone"], 1)[3], "warning");
 }
 
 #[test]

@@ -8,7 +8,7 @@ const TABLES: &[&str] = &["orders", "'keys'", "'keys_delta'"];
 fn only_committed_changes_stay() {
     let steps = [
         ("BEGIN; DELETE FROM $table; SELECT count(*) FROM $table; ROLLBACK", "0"),
-        ("BEGIN; DELETE FROM $table; SELECT count(*) FROM $table", "0"),
+        ("BEGIN; DELETE FROM $table; SELECT count(*) FROM $table", "active_sql_transaction"),
         ("BEGIN; UPDATE $table SET id = -id; UPDATE $table SET id = 1", "unique_violation"),
         ("BEGIN READ ONLY; DELETE FROM $table", "read_only_sql_transaction"),
         (
