@@ -17,5 +17,6 @@ pub mod iceberg;
 pub mod load_record;
 pub mod object_store;
 pub mod sandbox;
+pub mod store_journal;
 pub mod table_format;
 pub mod two_phase;

@@ -21,6 +21,7 @@ pub mod places;
 mod remote;
 mod remote_cache;
 mod remote_walk;
+mod remote_writes;
 mod repeatable;
 mod seen;
 mod select;
@@ -60,6 +61,7 @@ pub use self::loadable::{
 };
 pub(super) use self::remote::RemoteAccess;
 use self::remote_walk::Alternative;
+use self::remote_writes::RemoteWrites;
 use self::repeatable::Patterns;
 pub(super) use self::repeatable::{FirstListings, changed};
 pub(super) use self::seen::SeenFiles;
@@ -136,6 +138,7 @@ pub struct Listing {
     /// The place of the current pattern among those of its location.
     alternative: Alternative,
     remote: RemoteAccess,
+    remote_writes: RemoteWrites,
     directories: DirectoryStates,
     streams: Option<Arc<OpenStreams>>,
     sandbox: Sandbox,
@@ -354,6 +357,7 @@ fn list_consistently(
     remote: &RemoteAccess,
     keeps_all: bool,
 ) -> Result<Listing> {
+    let mut previous_names = None;
     for _ in 0..LISTINGS_MAX {
         let (sandbox, remote) = (storage.sandbox.clone(), remote.clone());
         let staged = storage.directory_changes();
@@ -363,7 +367,9 @@ fn list_consistently(
         for (directory, state) in &listing.directories.journals {
             state.recover_transactions(directory, &storage.commit_access())?;
         }
-        if !listing.directories.are_unchanged() {
+        if !listing.directories.are_unchanged()
+            || !listing.settle_remote_writes(&mut previous_names, &storage.objects)?
+        {
             continue;
         }
         // That a directory had no files is a read like any other.

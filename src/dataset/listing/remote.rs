@@ -80,6 +80,7 @@ fn walk_prefix(
     let root = join_url(plain);
     let (files, unlisted) =
         list_tree(&root, &steps, listing.alternative, &listing.remote, &storage.objects)?;
+    listing.detect_remote_writes(&root, &files, &storage.objects);
     for file in &files {
         let below = url_of(file).strip_prefix(&root).and_then(|key| key.strip_prefix('/'));
         if let Some(below) = below {

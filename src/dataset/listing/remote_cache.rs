@@ -13,6 +13,9 @@ use swath_storage::table_format::Table;
 
 use super::FILES_MAX;
 
+/// The number of keys that stores return for one request.
+const PAGE_LEN: usize = 1000;
+
 /// The listings and lookups of a statement.
 #[derive(Debug, Default)]
 pub(crate) struct RemoteCache {
@@ -23,6 +26,9 @@ pub(crate) struct RemoteCache {
     invalid: HashSet<String>,
     /// Unlisted directories that scans have asked for.
     requested: HashMap<String, Scope>,
+    /// The directories at which walks have started, each with whether its listing has taken several
+    /// requests that a write could have come between.
+    roots: HashMap<String, bool>,
     objects: HashMap<String, Option<Arc<SourceFile>>>,
     tables: HashMap<Vec<String>, Vec<Option<Table>>>,
 }
@@ -69,6 +75,18 @@ impl RemoteCache {
         self.requested.get(directory).copied()
     }
 
+    /// Whether the listing below a root needs a check for a concurrent write, which the caller makes.
+    pub(super) fn take_unconfirmed(&mut self, root: &str) -> bool {
+        self.roots.get_mut(root).is_some_and(std::mem::take)
+    }
+
+    /// Makes the next walk list its directories again.
+    pub(super) fn discard_listings(&mut self) {
+        self.levels.clear();
+        self.subtrees.clear();
+        self.roots.clear();
+    }
+
     pub(super) fn has_invalid_key(&self, directory: &str) -> bool {
         self.invalid.contains(directory)
     }
@@ -94,6 +112,11 @@ impl RemoteCache {
         objects: &Objects,
     ) -> Result<()> {
         let listings = objects.list_directories(root, &requests, FILES_MAX)?;
+        let has_pages = |it: &Entries| it.objects.len() + it.directories.len() > PAGE_LEN;
+        let has_several_requests = self.roots.contains_key(root)
+            || listings.len() > 1
+            || listings.iter().flatten().any(has_pages);
+        self.roots.insert(root.to_string(), has_several_requests);
         for ((directory, scope), listed) in requests.into_iter().zip(listings) {
             match (scope, listed) {
                 (Scope::Children, listed) => {

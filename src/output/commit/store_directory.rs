@@ -1,14 +1,15 @@
 //! Multi-file writes of plain files to an object store, which cannot publish them in one step.
 //!
 //! All files are written first, locally or by tasks to a hidden stage, so a query that fails leaves
-//! the store unchanged. Then `_SUCCESS` is deleted, the files are uploaded or copied, the replaced
-//! ones are deleted, and `_SUCCESS` is written.
+//! the store unchanged. Then the write enters the [`store_journal`] and deletes `_SUCCESS`, uploads
+//! or copies its files, commits, deletes the replaced files, and writes `_SUCCESS`.
 //!
-//! Invariant: old files are deleted only after all new ones are complete, and `_SUCCESS` does not
-//! exist while this write is partly visible.
+//! Invariant: a reader that follows the journal sees all of a write or nothing. An error means that
+//! the write is not committed, unless it says that this is unknown.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -18,6 +19,7 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_storage::object_store::{self, Objects};
 use swath_storage::sandbox::Sandbox;
+use swath_storage::store_journal::{self, Entry, Outcome, SUCCESS, StoreWrite};
 use swath_storage::table_format::{TableFormat, check_outside_table};
 use tempfile::TempDir;
 
@@ -34,8 +36,6 @@ use crate::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, WrittenFile, try_map_parallel,
 };
 
-/// The object that marks a directory as complete, as in Hadoop.
-const SUCCESS: &str = "_SUCCESS";
 const CONCURRENT_UPLOADS_MAX: usize = 8;
 
 /// A prefix in an object store, with the objects that it had before the write.
@@ -43,10 +43,15 @@ const CONCURRENT_UPLOADS_MAX: usize = 8;
 pub struct StoreDirectory {
     url: String,
     objects: Objects,
-    /// Relative to the prefix, sorted, and without `_SUCCESS` and the stages of tasks.
+    /// Relative to the prefix and sorted. Without `_SUCCESS`, the stages of tasks, the journal and
+    /// the objects that it hides.
     names: Arc<[String]>,
+    /// The version of each of those objects, by its URL.
+    versions: Arc<HashMap<String, String>>,
     has_success: bool,
-    /// The URLs of what killed writers have staged.
+    /// The writes of other processes, which are running or were killed.
+    unfinished: Arc<[StoreWrite]>,
+    /// The URLs of what killed writers have left, and nothing refers to.
     abandoned: Arc<[String]>,
 }
 
@@ -60,7 +65,16 @@ impl StoreDirectory {
         let (mut listed, prefix) = (objects.list(&url, usize::MAX)?, join(&url, ""));
         let staged =
             listed.extract_if(.., |it| it.url.strip_prefix(&prefix).is_some_and(is_staged));
-        let abandoned = staged.filter(is_abandoned).map(|object| object.url).collect();
+        let mut leftovers: Vec<_> = staged.collect();
+        let unfinished = StoreWrite::find(&Vec::from_iter(&listed), objects)?;
+        let journal: Vec<_> =
+            listed.extract_if(.., |it| store_journal::is_journal_object(&it.url)).collect();
+        if unfinished.is_empty() {
+            leftovers.extend(journal);
+        }
+        let abandoned = leftovers.into_iter().filter(is_abandoned).map(|it| it.url).collect();
+        listed.retain(|object| !unfinished.iter().any(|write| write.hides(object)));
+        let versions = listed.iter().map(|it| (it.url.clone(), store_journal::version_of(it)));
         let names = listed.iter().filter_map(|object| object.url.strip_prefix(&prefix));
         let mut names: Vec<String> = names.map(str::to_string).collect();
         names.sort();
@@ -69,7 +83,9 @@ impl StoreDirectory {
             url,
             objects: objects.clone(),
             names: names.into(),
+            versions: Arc::new(versions.collect()),
             has_success,
+            unfinished: unfinished.into(),
             abandoned,
         })
     }
@@ -110,6 +126,17 @@ impl StoreDirectory {
             .then(|| ExistingPartitions::in_store(Arc::clone(&self.names)));
         let writer = PartitionedWriter::new(Box::new(upload), format, file, options, schema, keys)?;
         Ok(writer.with_existing_partitions(existing))
+    }
+
+    /// Whether an object has a name, or an unfinished write would hide one with that name.
+    fn is_taken(&self, name: &str) -> bool {
+        let url = join(&self.url, name);
+        self.versions.contains_key(&url) || self.unfinished.iter().any(|write| write.changes(&url))
+    }
+
+    /// The name of a URL below the prefix.
+    fn relative_name<'a>(&self, url: &'a str) -> Option<&'a str> {
+        url.strip_prefix(self.url.as_str())?.strip_prefix('/')
     }
 
     fn check(&self, options: &PartitionedWriteOptions) -> Result<()> {
@@ -182,42 +209,15 @@ impl Destination for Upload {
         if let Some(observer) = &self.options.observer {
             observer.observe(&replaced.iter().map(PathBuf::from).collect::<Vec<_>>());
         }
-        let (objects, success) = (&self.directory.objects, join(&self.directory.url, SUCCESS));
         // A process that is canceled may exit before it has deleted what it uploaded.
         self.options.commit_point.pass()?;
-        if self.directory.has_success {
-            objects.delete_all(std::slice::from_ref(&success))?;
+        self.recover_unfinished(files)?;
+        if urls.len() + replaced.len() > 1 {
+            self.publish_through_journal(files, &urls, &replaced)?;
+        } else {
+            self.publish_one_change(&urls, &replaced)?;
         }
-        let uploaded = Mutex::new(Vec::new());
-        if let Err(error) = self.upload_all(&urls, &uploaded) {
-            // Another writer may have taken a name of a pattern.
-            let (own, names) = if self.file_pattern.is_some() {
-                let own = uploaded.into_inner();
-                let names: Vec<_> = own.iter().map(|url| object_store::shown(url)).collect();
-                let names = names.join(", ");
-                (own, names)
-            } else {
-                (urls, format!("part-{}-*", self.id))
-            };
-            if let Err(cleanup) = objects.delete_all(&own) {
-                let cause = cleanup.message();
-                let state =
-                    format!("objects named {names} may remain and must be deleted ({cause})");
-                return Err(self.incomplete_error(&error, &state));
-            }
-            if self.directory.has_success {
-                // The upload error is the more useful one to report.
-                let _ = self.write_success(&success);
-            }
-            return Err(error);
-        }
-        objects.delete_all(&replaced).map_err(|error| {
-            self.incomplete_error(&error, "all new files were written, but replaced files remain")
-        })?;
-        self.write_success(&success).map_err(|error| {
-            self.incomplete_error(&error, "all rows were written; only _SUCCESS is missing")
-        })?;
-        let _ = objects.delete_all(&self.directory.abandoned);
+        let _ = self.directory.objects.delete_all(&self.directory.abandoned);
         Ok(true)
     }
 }
@@ -229,9 +229,9 @@ impl Upload {
         let marker = if self.options.moves_rows { super::origins::MOVED_ROWS } else { "" };
         let end = format!("{marker}.{extension}");
         let name = match &self.file_pattern {
-            Some(pattern) => pattern.lock().next_name(partition, &end, |name| {
-                self.directory.names.binary_search(&join(partition, name)).is_ok()
-            }),
+            Some(pattern) => pattern
+                .lock()
+                .next_name(partition, &end, |name| self.directory.is_taken(&join(partition, name))),
             None => format!("part-{}-{:05}{end}", self.id, urls.len()),
         };
         urls.push(join(&self.directory.url, &join(partition, &name)));
@@ -263,6 +263,98 @@ impl Upload {
         Ok(names.into_iter().map(|name| join(&self.directory.url, name)).collect())
     }
 
+    /// Finishes or undoes what other writers have left. A write that changes what this one replaces
+    /// must not commit later, or the directory would have the rows of both.
+    fn recover_unfinished(&self, files: &[WrittenFile]) -> Result<()> {
+        let id_of = |path: &str| partition_id(path, &self.keys, &self.options.null_word_keys);
+        let partitions: HashSet<_> =
+            files.iter().filter_map(|file| id_of(&file.partition)).collect();
+        let is_covered = |name: &str| match self.options.if_exists {
+            IfExists::Append => false,
+            IfExists::Error | IfExists::Overwrite => true,
+            IfExists::ReplacePartitions => id_of(name).is_some_and(|id| partitions.contains(&id)),
+        };
+        for write in self.directory.unfinished.iter() {
+            let mut urls = write.changed_urls();
+            let is_in_the_way =
+                urls.any(|url| self.directory.relative_name(&url).is_some_and(is_covered));
+            if !write.recover(is_in_the_way)? {
+                return Err(self.conflict_error());
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds or removes one object at most, which is atomic without a journal.
+    fn publish_one_change(&self, urls: &[String], replaced: &[String]) -> Result<()> {
+        let uploaded = Mutex::new(Vec::new());
+        if let Err(error) = self.upload_all(urls, &uploaded) {
+            let deleted = self.delete_uploaded(urls, uploaded.into_inner());
+            return Err(if deleted.is_ok() { error } else { self.unknown_error(&error) });
+        }
+        self.directory.objects.delete_all(replaced)?;
+        if !self.directory.has_success {
+            // The write has taken effect, and the next one writes the marker.
+            let _ = self.write_success();
+        }
+        Ok(())
+    }
+
+    fn publish_through_journal(
+        &self,
+        files: &[WrittenFile],
+        urls: &[String],
+        replaced: &[String],
+    ) -> Result<()> {
+        let StoreDirectory { url, objects, has_success, .. } = &self.directory;
+        let write = StoreWrite::new(url, &self.id, self.to_entry(files, replaced), objects);
+        let uploaded = Mutex::new(Vec::new());
+        let prepared = write
+            .begin()
+            .and_then(|()| {
+                objects.delete_all(&Vec::from_iter(has_success.then(|| self.success_url())))
+            })
+            .and_then(|()| self.upload_all(urls, &uploaded));
+        let error = match prepared.map(|()| write.commit()) {
+            Ok(Ok(Outcome::Committed)) => {
+                // An error would make clients repeat the write. Readers skip what this leaves, and
+                // the next writer deletes it.
+                let _ = objects.delete_all(replaced).and_then(|()| {
+                    let written = self.write_success();
+                    write.end().and(written)
+                });
+                return Ok(());
+            }
+            Ok(Ok(Outcome::Aborted)) => self.conflict_error(),
+            Ok(Err(cause)) => return Err(self.unknown_error(&cause)),
+            Err(error) => error,
+        };
+        // If this fails, the journal keeps the new objects hidden.
+        if self.delete_uploaded(urls, uploaded.into_inner()).is_ok() {
+            if *has_success {
+                let _ = self.write_success();
+            }
+            let _ = write.end();
+        }
+        Err(error)
+    }
+
+    fn to_entry(&self, files: &[WrittenFile], replaced: &[String]) -> Entry {
+        let name = |url: &str| self.directory.relative_name(url).map(str::to_string);
+        let added = files.iter().filter_map(|file| Some((name(&file.path)?, file.len_bytes)));
+        let removed = replaced
+            .iter()
+            .filter_map(|url| Some((name(url)?, self.directory.versions.get(url)?.clone())));
+        Entry { added: added.collect(), removed: removed.collect() }
+    }
+
+    /// An upload that has failed may still have arrived. But with a pattern, the cause may be that
+    /// another writer has taken the name.
+    fn delete_uploaded(&self, urls: &[String], uploaded: Vec<String>) -> Result<()> {
+        let own = if self.file_pattern.is_some() { &uploaded[..] } else { urls };
+        self.directory.objects.delete_all(own)
+    }
+
     fn upload_all(&self, urls: &[String], uploaded: &Mutex<Vec<String>>) -> Result<()> {
         let (objects, may_replace) = (&self.directory.objects, self.file_pattern.is_none());
         let has_failed = AtomicBool::new(false);
@@ -288,17 +380,32 @@ impl Upload {
             .map(drop)
     }
 
-    fn write_success(&self, url: &str) -> Result<()> {
-        let empty = tempfile::tempfile_in(self.stage.path())
-            .map_err(|error| Error::cannot_write(Path::new(url), &error));
-        self.directory.objects.upload(url, empty?, true, &self.options.commit_point)
+    fn success_url(&self) -> String {
+        join(&self.directory.url, SUCCESS)
     }
 
-    /// An error after which the directory has changed, so the statement must not restart.
-    fn incomplete_error(&self, cause: &Error, state: &str) -> Error {
+    /// It contains the ID, so that a reader notices any write between two requests.
+    fn write_success(&self) -> Result<()> {
+        let url = self.success_url();
+        let file = tempfile::tempfile_in(self.stage.path())
+            .and_then(|mut file| file.write_all(self.id.as_bytes()).map(|()| file))
+            .map_err(|error| Error::cannot_write(Path::new(&url), &error))?;
+        self.directory.objects.upload(&url, file, true, &self.options.commit_point)
+    }
+
+    /// The statement does not restart, because two writers would keep aborting each other.
+    fn conflict_error(&self) -> Error {
         let shown = object_store::shown(&self.directory.url);
-        Error::data(format!("the write to {shown} is incomplete: {}", cause.message()))
+        Error::data(format!("cannot write {shown}: another writer changed it at the same time"))
+            .with_code(ErrorCode::SerializationFailure)
+            .hint("nothing was written; run the statement again")
+    }
+
+    fn unknown_error(&self, cause: &Error) -> Error {
+        let shown = object_store::shown(&self.directory.url);
+        let cause = cause.message();
+        Error::data(format!("it is unknown whether the write to {shown} was committed: {cause}"))
             .with_code(ErrorCode::IoError)
-            .hint(state)
+            .hint("the directory has all of its rows or none; query it before writing them again")
     }
 }

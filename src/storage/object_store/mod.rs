@@ -29,7 +29,6 @@ mod registry;
 mod requests;
 mod secrets;
 mod sequential;
-#[cfg(any(feature = "delta", feature = "iceberg"))]
 mod small_objects;
 mod trace;
 mod write;

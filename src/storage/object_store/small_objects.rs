@@ -1,6 +1,6 @@
 //! Requests for objects that are held in memory as a whole, such as the log files of a table.
 
-#![cfg_attr(not(feature = "delta"), expect(dead_code, reason = "only Delta tables are written"))]
+#![cfg_attr(not(feature = "delta"), expect(dead_code, reason = "only Delta tables need all"))]
 
 use std::ops::Range;
 use std::sync::Arc;

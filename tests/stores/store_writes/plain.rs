@@ -1,5 +1,7 @@
 //! Directories of plain files.
 
+use std::sync::{Arc, Mutex};
+
 use swath::ErrorCode;
 
 use super::{Bucket, Fault};
@@ -66,7 +68,7 @@ fn an_append_does_not_turn_numbers_into_strings() {
 fn a_write_that_fails_leaves_the_old_objects() {
     let bucket = filled();
     let before = bucket.keys();
-    let engine = bucket.engine(|key| key.contains("k=z").then_some(Fault::ResponseLost));
+    let engine = bucket.engine(|key| key.contains("k=z/part").then_some(Fault::ResponseLost));
     for (sql, code) in [
         (copy("('c', 3)", "ERROR"), ErrorCode::DuplicateFile),
         (copy("('c', 3)", "APPEND, BATCH 'x'"), ErrorCode::FeatureNotSupported),
@@ -101,7 +103,8 @@ fn the_marker_is_absent_until_the_write_is_complete() {
     let bucket = filled();
     let seen = bucket.clone();
     let engine = bucket.engine(move |key| {
-        assert!(!seen.keys().contains(&"d/_SUCCESS".to_string()), "{key}");
+        let has_success = seen.keys().contains(&"d/_SUCCESS".to_string());
+        assert_eq!(has_success, key.contains(".swath-write-"), "{key}");
         if key == "d/_SUCCESS" {
             assert_eq!(seen.run(ROWS), "c 3 d 4");
         }
@@ -109,6 +112,77 @@ fn the_marker_is_absent_until_the_write_is_complete() {
     });
     engine.query(&copy("('c', 3), ('d', 4)", "OVERWRITE")).expect("written");
     assert!(bucket.keys().contains(&"d/_SUCCESS".to_string()));
+}
+
+/// What the bucket has before each PUT of a statement, as if its writer were killed there.
+fn states_during(bucket: &Bucket, sql: &str) -> Vec<Bucket> {
+    let states = Arc::new(Mutex::new(Vec::new()));
+    let store = Arc::clone(&bucket.0);
+    let saved = Arc::clone(&states);
+    let engine = bucket.engine(move |_| {
+        saved.lock().expect("a list").push(Bucket(Arc::new(store.fork())));
+        None
+    });
+    engine.query(sql).expect(sql);
+    states.lock().expect("a list").clone()
+}
+
+#[test]
+fn a_killed_write_is_read_whole_or_not_at_all() {
+    const OLD: &str = "a/% 1 b 2";
+    for (mode, new) in [
+        ("APPEND", "a/% 1 b 2 b 3 c 4"),
+        ("REPLACE_PARTITIONS", "a/% 1 b 3 c 4"),
+        ("OVERWRITE", "b 3 c 4"),
+    ] {
+        let states = states_during(&filled(), &copy("('b', 3), ('c', 4)", mode));
+        let seen: Vec<String> = states.iter().map(|state| state.run(ROWS)).collect();
+        assert!(seen.iter().all(|rows| rows == OLD || rows == new), "{mode}: {seen:?}");
+        assert_eq!(seen.last().map(String::as_str), Some(new), "{mode}");
+        for (state, rows) in states.iter().zip(seen) {
+            assert_eq!(state.run("SELECT k, n FROM 's3://b/d/*/*.csv' ORDER BY ALL"), rows);
+            let partition = state.run("SELECT 'b', n FROM 's3://b/d/k=b' ORDER BY n");
+            assert_eq!(partition, rows.trim_start_matches("a/% 1 ").trim_end_matches(" c 4"));
+            state.run(&copy("('y', 8), ('z', 9)", "APPEND"));
+            assert_eq!(state.run(ROWS), format!("{rows} y 8 z 9"), "{mode}");
+            state.run(&copy("('e', 5)", "OVERWRITE"));
+            assert_eq!(state.run(ROWS), "e 5", "{mode}");
+            assert_eq!(state.keys().iter().filter(|key| key.ends_with(".csv")).count(), 1);
+        }
+    }
+}
+
+#[test]
+fn a_killed_export_can_be_repeated() {
+    let export = copy("('a', 1), ('b', 2)", "FORMAT csv");
+    let mut states = states_during(&Bucket::default(), &export);
+    // The last one is committed.
+    states.pop();
+    for state in states {
+        state.run(&export);
+        assert_eq!(state.run(ROWS), "a 1 b 2");
+    }
+}
+
+#[test]
+fn only_a_write_that_replaces_its_files_aborts_a_running_one() {
+    for (mode, is_committed, rows) in [
+        ("APPEND", true, "a/% 1 b 2 c 3 d 4 e 5"),
+        ("REPLACE_PARTITIONS", true, "a/% 1 b 2 c 3 d 4 e 5"),
+        ("OVERWRITE", false, "e 5"),
+    ] {
+        let bucket = filled();
+        let other = bucket.clone();
+        let engine = bucket.engine(move |key| {
+            if key.contains(".swath-outcome-") {
+                other.run(&copy("('e', 5)", mode));
+            }
+            None
+        });
+        assert_eq!(engine.query(&copy("('c', 3), ('d', 4)", "APPEND")).is_ok(), is_committed);
+        assert_eq!(bucket.run(ROWS), rows, "{mode}");
+        assert!(bucket.keys().iter().all(|key| !key.contains(".swath")), "{:?}", bucket.keys());
+    }
 }
 
 #[test]
