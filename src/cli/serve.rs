@@ -109,7 +109,7 @@ pub(super) struct Args {
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "ADDRESS")]
     cluster: Option<String>,
-    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY]
+    /// Cluster key file for mutual TLS [default: $SWATH_CLUSTER_KEY, or ~/.config/swath/cluster.key]
     #[cfg(feature = "cluster")]
     #[arg(long, value_name = "FILE")]
     cluster_key: Option<PathBuf>,
@@ -307,7 +307,10 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
     let engine = builder.roots_without_hidden(&allowed)?.build()?;
     // Hidden credentials count too: a directory that has them, such as a home, is not one to serve.
     let served = Sandbox::new(&allowed)?;
-    match secrets.iter().find(|path| served.allows(path)) {
+    let exposed = secrets.into_iter().find(|path| served.allows(path));
+    #[cfg(feature = "cluster")]
+    let exposed = exposed.or(exposed_user_key(&allowed)?);
+    match exposed {
         Some(path) => Err(Error::usage(format!(
             "clients could read the credentials in {}",
             path.display()
@@ -315,6 +318,15 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
         .hint("move them out of the served directory, or serve a subdirectory: swath serve DIR")),
         None => Ok(engine),
     }
+}
+
+/// The user's cluster key, if clients could read it. A scheduler creates it unasked, so it is no
+/// reason to refuse a directory in which it is hidden.
+#[cfg(feature = "cluster")]
+fn exposed_user_key(allowed: &[PathBuf]) -> Result<Option<PathBuf>> {
+    let served = Sandbox::without_hidden(allowed)?;
+    let key = swath_cluster::Key::from_env().unwrap_or_default();
+    Ok(key.path().and_then(|path| canonicalize(path).ok()).filter(|path| served.allows(path)))
 }
 
 fn eprint_line(line: &str) {

@@ -302,7 +302,7 @@ fn a_script_commits_atomically() {
     };
     let (whole, old) = (["--single-transaction"], "1,0/2,10".to_string());
     assert_eq!(script(&whole, "TRUNCATE t; FROM missing"), (false, true, old.clone()));
-    assert_eq!(script(&[], "BEGIN; TRUNCATE t"), (true, true, old));
+    assert_eq!(script(&[], "BEGIN; TRUNCATE t"), (false, false, old));
     assert_eq!(
         script(&whole, "TRUNCATE t; INSERT INTO t VALUES (5, 5)"),
         (true, false, "5,5".into())
