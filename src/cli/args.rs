@@ -81,10 +81,6 @@ pub(super) struct Args {
     #[arg(long, help_heading = OUTPUT)]
     pub(super) escape_formulas: bool,
 
-    /// In JSON output and exports, write values of type JSON as they are, not as strings
-    #[arg(long, help_heading = OUTPUT)]
-    pub(super) embed_json: bool,
-
     /// When to use colors
     #[arg(long, value_name = "WHEN", default_value = "auto", help_heading = OUTPUT)]
     pub(super) color: Color,

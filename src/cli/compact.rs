@@ -25,6 +25,9 @@ pub(super) struct CompactArgs {
     /// Report what would be merged, and change nothing
     #[arg(long)]
     dry_run: bool,
+    /// Also merge files whose names may say something, such as 2024-01-01.csv
+    #[arg(long)]
+    force: bool,
 }
 
 /// Rejects flags that would be ignored.
@@ -37,7 +40,7 @@ fn check_flags(args: &Args) -> Result<()> {
     ];
     let Some((flag, _)) = flags.into_iter().find(|(_, is_given)| *is_given) else { return Ok(()) };
     Err(Error::usage(format!("`swath compact` does not support {flag}"))
-        .hint("usage: swath compact PATH [--target-size SIZE] [--dry-run]"))
+        .hint("usage: swath compact PATH [--target-size SIZE] [--dry-run] [--force]"))
 }
 
 pub(super) fn run(
@@ -49,7 +52,7 @@ pub(super) fn run(
 ) -> Result<()> {
     check_flags(args)?;
     let started = Instant::now();
-    let mut options = CompactOptions::default().dry_run(compact.dry_run);
+    let mut options = CompactOptions::default().dry_run(compact.dry_run).force(compact.force);
     if let Some(size) = &compact.target_size {
         options = options.target_size(parse_bytes(size)? as u64);
     }

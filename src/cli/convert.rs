@@ -1,5 +1,6 @@
 //! `swath convert`: a COPY statement from the paths and the output flags.
 
+use std::ffi::OsStr;
 use std::path::Path;
 
 use clap::ValueHint;
@@ -7,6 +8,7 @@ use swath_common::error::{Error, Result};
 use swath_common::platform::paths::canonicalize;
 use swath_common::units::quote_literal;
 use swath_dataset::options::READ_ANY_FORMAT;
+use swath_formats::compression::Compression;
 use swath_output::{OutputFormat, TableOptions};
 
 use super::args::Args;
@@ -14,7 +16,8 @@ use super::subcommands::{Expansion, to_list};
 
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "swath convert [OPTIONS] <PATH>... <FILE>",
+    override_usage = "swath convert [OPTIONS] <PATH>... <FILE>\n       \
+                      swath convert [OPTIONS] <PATH>... -o <FILE>",
     after_help = "Example:\n  swath convert jan.csv feb.csv mar.csv q1.parquet"
 )]
 pub(super) struct ConvertArgs {
@@ -28,51 +31,78 @@ impl ConvertArgs {
     /// # Errors
     /// When the file to write is missing, or may be one of the files to read.
     pub(super) fn expand(&self, args: &Args, table: &TableOptions) -> Result<Expansion> {
-        let (source, target) = match &self.paths[..] {
-            [] | [_] => {
-                return Err(Error::usage("`swath convert` needs a file to write")
-                    .hint("usage: swath convert PATH... FILE"));
-            }
-            [source, target] => (quote_literal(source), target),
-            [sources @ .., target] => {
-                check_not_source(target, sources)?;
-                (format!("{READ_ANY_FORMAT}({})", to_list(sources)), target)
-            }
+        if let Some(output) = &args.output {
+            check_not_source(output, &self.paths)?;
+            return Ok(Expansion::from_statement(format_query(&self.paths)));
+        }
+        let Some((target, sources @ [_, ..])) = self.paths.split_last() else {
+            return Err(Error::usage("`swath convert` needs a file to write")
+                .hint("usage: swath convert PATH... FILE"));
         };
-        let query = format!("SELECT * FROM {source}");
+        let query = format_query(sources);
         if target == "-" || target == "/dev/stdout" {
             let format = Some(OutputFormat::Csv);
             return Ok(Expansion { format, ..Expansion::from_statement(query) });
         }
+        check_not_source(Path::new(target), sources)?;
+        check_not_from_pattern(target, sources)?;
         let options = copy_options(target, args.format.as_deref(), table);
         let target = quote_literal(target);
         Ok(Expansion::from_statement(format!("COPY ({query}) TO {target}{options}")))
     }
 }
 
-/// `swath convert *.csv` must not overwrite the last file of the pattern, and a second run of
-/// `swath convert * all.csv` must not read its own output.
-fn check_not_source(target: &str, sources: &[String]) -> Result<()> {
-    let path = Path::new(target);
-    let Ok(resolved) = canonicalize(path) else { return Ok(()) };
+fn format_query(sources: &[String]) -> String {
+    match sources {
+        [source] => format!("SELECT * FROM {}", quote_literal(source)),
+        _ => format!("SELECT * FROM {READ_ANY_FORMAT}({})", to_list(sources)),
+    }
+}
+
+/// A second run of `swath convert * all.csv` must not read its own output.
+fn check_not_source(target: &Path, sources: &[String]) -> Result<()> {
+    let Ok(resolved) = canonicalize(target) else { return Ok(()) };
     let is_target = |source: &String| {
-        Path::new(source).file_name() == path.file_name()
+        Path::new(source).file_name() == target.file_name()
             && canonicalize(source).is_ok_and(|source| source == resolved)
     };
-    if sources.iter().any(is_target) {
+    if sources.len() > 1 && sources.iter().any(is_target) {
+        let target = target.display();
         return Err(Error::usage(format!("{target} is both a file to read and the file to write"))
             .hint("write to another directory, or delete the file first"));
     }
-    let is_alike = |source: &String| {
-        let source = Path::new(source);
-        source.extension() == path.extension() && source.parent() == path.parent()
+    Ok(())
+}
+
+/// The shell expands `swath convert *.csv` before we see it, so the last file of a pattern looks
+/// like the file to write. An existing file is replaced only if its path shows that it is an
+/// earlier output: it has another extension than the sources, and lies in another directory or is
+/// named after the only source.
+fn check_not_from_pattern(target: &str, sources: &[String]) -> Result<()> {
+    let path = Path::new(target);
+    let extension = |path: &Path| path.extension().map(OsStr::to_ascii_lowercase);
+    let directory = |path: &Path| canonicalize(Path::new(".").join(path.parent()?)).ok();
+    let has_same_stem = |source: &Path| sources.len() == 1 && stem(source) == stem(path);
+    let may_share_pattern = |source: &Path| {
+        // The shell has not expanded a quoted pattern or a URL.
+        source.exists()
+            && (extension(source) == extension(path)
+                || directory(source) == directory(path) && !has_same_stem(source))
     };
-    if path.is_file() && sources.iter().any(is_alike) {
+    if path.is_file() && sources.iter().map(Path::new).any(may_share_pattern) {
         return Err(Error::usage(format!("{target} exists, and may be one of the files to read"))
-            .hint("name the file to write last: swath convert PATH... all.parquet")
-            .hint(format!("to replace {target}, delete it first")));
+            .hint(
+                "to convert all the files, add the one to write: swath convert PATH... all.parquet",
+            )
+            .hint(format!("to replace it, name it with -o: swath convert PATH... -o {target}")));
     }
     Ok(())
+}
+
+/// The name of a file without the extensions of its format and its compression.
+fn stem(path: &Path) -> Option<&str> {
+    let name = Compression::strip_extension(path.file_name()?.to_str()?);
+    Some(name.rsplit_once('.').map_or(name, |(stem, _)| stem))
 }
 
 /// The options of COPY for the output flags of `swath convert`. It omits those that do not apply to

@@ -298,7 +298,6 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     builder.has_fatal_notes = args.fatal_notes;
     builder.allowed_notes.clone_from(&args.allow_notes);
     builder.has_duckdb_names = args.duckdb_names;
-    builder.embeds_json = args.embed_json || args.agent;
     builder.open_output = Some(Arc::new(report(args)));
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.

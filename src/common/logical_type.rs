@@ -73,28 +73,19 @@ impl LogicalType {
     /// The field names that lead to each JSON value, except for the keys of maps, which are
     /// always written as strings.
     pub fn json_paths(&self) -> Vec<Vec<&str>> {
-        self.find_paths(Self::is_document)
-    }
-
-    /// The same for each VARIANT.
-    pub fn variant_paths(&self) -> Vec<Vec<&str>> {
-        self.find_paths(|leaf| *leaf == Self::Variant)
-    }
-
-    fn find_paths(&self, is_wanted: fn(&Self) -> bool) -> Vec<Vec<&str>> {
         match self {
             Self::Json | Self::Variant | Self::Uuid | Self::Enum(_) => {
-                Vec::from_iter(is_wanted(self).then(Vec::new))
+                Vec::from_iter(self.is_document().then(Vec::new))
             }
-            Self::List(item) => item.find_paths(is_wanted),
+            Self::List(item) => item.json_paths(),
             Self::Map(entry) => {
-                let paths = entry.find_paths(is_wanted).into_iter();
+                let paths = entry.json_paths().into_iter();
                 paths.filter(|path| path.first() == Some(&VALUE)).collect()
             }
             Self::Struct(fields) => {
                 let mut paths = Vec::new();
                 for (name, logical) in fields {
-                    for mut path in logical.find_paths(is_wanted) {
+                    for mut path in logical.json_paths() {
                         path.insert(0, name.as_str());
                         paths.push(path);
                     }

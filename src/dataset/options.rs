@@ -12,6 +12,7 @@ use swath_common::error::{Error, ErrorCode, Result, nearest};
 use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::units::unique_names;
+use swath_common::values::parse::LeadingZeros;
 use swath_formats::csv::dialect::{Ragged, one_byte};
 use swath_formats::csv::reader::RECORD_LEN_MAX_BYTES;
 use swath_formats::csv::reject::OnError;
@@ -110,15 +111,6 @@ fn split_types(text: &str) -> Vec<String> {
     parts.map(str::to_string).collect()
 }
 
-/// A table column that a field of a text file is assigned to or compared with. The field must not
-/// silently lose digits because of it.
-#[derive(Debug, Clone)]
-pub struct Counterpart {
-    pub data_type: DataType,
-    /// Whether the field is assigned to it, and not only compared with it.
-    pub is_assigned: bool,
-}
-
 /// The read options of all formats.
 #[derive(Debug, Clone, Default)]
 pub struct ReadOptions {
@@ -142,11 +134,11 @@ pub struct ReadOptions {
     pub string_fields: BTreeSet<String>,
     /// The types that inference may choose besides VARCHAR, if not all.
     pub type_candidates: Option<Vec<DataType>>,
-    /// Whether `types` may name columns that the files lack.
-    pub allows_unused_types: bool,
-    /// The columns that the statement assigns fields to or compares them with, by the lower-case
-    /// name of the field.
-    pub counterparts: BTreeMap<String, Counterpart>,
+    /// The DECIMAL columns that the statement assigns fields to or compares them with, by the
+    /// lower-case name of the field, which must not lose its digits to DOUBLE on the way.
+    pub counterparts: BTreeMap<String, DataType>,
+    /// The lower-case names of the fields that are read as the REAL or DOUBLE column that stores them.
+    pub exact_fields: BTreeSet<String>,
     /// The files to read instead of all that the location has.
     pub subset: Option<Arc<FileSubset>>,
     /// Set if these are the new files of a COPY INTO.
@@ -795,6 +787,18 @@ impl ReadOptions {
                 NoteKind::Dialect,
                 format!("option `{name}` has no effect on {formats} files"),
             );
+        }
+    }
+
+    /// What `01234` means in a column whose numeric type is given. Only a type that the user has
+    /// given to the file says that the zero is padding.
+    pub(crate) fn leading_zeros(&self, column: &str) -> LeadingZeros {
+        if !self.types_from_use.contains(&column.to_lowercase()) {
+            LeadingZeros::Accept
+        } else if self.earlier_loads.as_ref().is_some_and(|it| it.has_inferred_numbers(column)) {
+            LeadingZeros::Reject
+        } else {
+            LeadingZeros::TwoDigits
         }
     }
 

@@ -5,19 +5,29 @@
 /// their order.
 pub const PATCH: &str = ".patch-";
 pub const COMPACTED: &str = ".compacted-";
+/// Follows the stem of a file that was added to the others, and so is not replaced by a later run
+/// of the write that made those.
+pub const APPENDED: &str = ".append";
 /// The digits to which the number of a file is padded.
 const NUMBER_LEN: usize = 5;
 
 /// Whether swath has named the file at a path or URL.
 pub(crate) fn has_own_name(path: &str) -> bool {
     let name = path.rsplit(['/', '\\']).next().unwrap_or(path);
-    name.contains(COMPACTED) || is_own_stem(original_stem(name))
+    name.contains(COMPACTED) || is_own_stem(original_stem(name).trim_end_matches(APPENDED))
 }
 
 /// A file name without its extension, and without what UPDATE and DELETE have added to it.
 pub fn original_stem(name: &str) -> &str {
     let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
     plain.split_once(PATCH).or_else(|| plain.rsplit_once('.')).map_or(plain, |(stem, _)| stem)
+}
+
+/// The name of the file that a change has replaced by the file `name`.
+pub fn original_name(name: &str) -> Option<String> {
+    let (stem, rest) = name.split_once(PATCH)?;
+    let (id, extension) = rest.split_once('.')?;
+    id.contains('-').then(|| format!("{stem}.{extension}"))
 }
 
 /// Whether a stem is `part-N`, or `part-ID-N` with the ID of a local commit or of an upload.
@@ -48,7 +58,7 @@ pub fn may_be_earlier_output(stem: &str) -> bool {
 /// Whether a file name has only the counters and IDs of a writer, such as swath, DuckDB, Spark or
 /// pyarrow, and so says nothing about its rows.
 pub fn is_generated_name(name: &str) -> bool {
-    let stem = original_stem(name);
+    let stem = original_stem(name).trim_end_matches(APPENDED);
     let counter = ["part-", "part.", "data_"].iter().find_map(|prefix| stem.strip_prefix(*prefix));
     // Four digits may be a year.
     let is_counter = counter.is_some_and(|it| is_number(it) && it.len() < 4);
@@ -59,6 +69,19 @@ pub fn is_generated_name(name: &str) -> bool {
         [32] | [32, 1..=3] | [8, 4, 4, 4, 12] | [NUMBER_LEN, 8, 4, 4, 4, 12, ..]
     ) && plain.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
     name.contains(COMPACTED) || is_own_stem(stem) || is_counter || has_uuid
+}
+
+/// Whether a file or directory is a by-product of writing or browsing the data beside it, and so
+/// may be deleted with that data.
+pub fn is_by_product(name: &str) -> bool {
+    const PREFIXES: [&str; 4] = ["._", "_SUCCESS", "_committed", "_started"];
+    const NAMES: &str = ".DS_Store .gitkeep .ipynb_checkpoints Thumbs.db _DONE _common_metadata \
+        _metadata desktop.ini";
+    PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || NAMES.split(' ').any(|known| known == name)
+        || name.contains(".swath")
+        || name.ends_with(".crc")
+        || name.ends_with("_$folder$")
 }
 
 fn is_number(text: &str) -> bool {

@@ -233,7 +233,6 @@ pub fn internal_function(name: &str) -> Option<ScalarUDF> {
         strict::COMPLETE => Some(strict::complete()),
         cast::epoch_check::NAME => Some(cast::epoch_check::function()),
         cast::opaque::NAME => Some(cast::opaque::function()),
-        cast::rounding_check::NAME => Some(cast::rounding_check::function()),
         bounds::size_check::NAME => Some(bounds::size_check::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),

@@ -110,8 +110,6 @@ pub struct FileOptions {
     pub quoted_columns: Option<Vec<String>>,
     /// The sheets of a workbook.
     pub sheets: Sheets,
-    /// Whether COPY embeds JSON values in JSON output, if the statement specifies it.
-    pub embeds_json: Option<bool>,
     /// Whether JSON is one array, if the statement specifies it.
     pub is_json_array: Option<bool>,
     /// The `strftime` format of DATE columns.
@@ -132,6 +130,17 @@ pub enum Sheets {
     Named(String),
     /// Each column is a struct that has the name and the rows of a sheet, and is otherwise NULL.
     OnePerColumn,
+}
+
+impl Sheets {
+    /// The names of the sheets for rows with this schema.
+    pub fn names<'a>(&'a self, schema: &'a Schema) -> Vec<&'a str> {
+        match self {
+            Sheets::Default => vec!["Sheet1"],
+            Sheets::Named(name) => vec![name],
+            Sheets::OnePerColumn => schema.fields().iter().map(|it| it.name().as_str()).collect(),
+        }
+    }
 }
 
 /// A compression codec.

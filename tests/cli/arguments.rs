@@ -135,11 +135,16 @@ fn convert_reads_many_paths_and_overwrites_none_of_them() {
     let files = [("a.csv", "id\n1\n"), ("b.jsonl", "{\"id\": 2}\n"), ("c.csv", "id\n3\n")];
     let dir = directory(&files);
     for _ in 0..2 {
-        let output = run(dir.path(), &["convert", "a.csv", "b.jsonl", "c.csv", "all.parquet"]);
+        let output =
+            run(dir.path(), &["convert", "a.csv", "b.jsonl", "c.csv", "-o", "all.parquet"]);
         assert!(output.status.success());
         assert_eq!(rows(dir.path(), &["FROM 'all.parquet' ORDER BY id"]), "1|2|3");
     }
-    for paths in [["a.csv", "b.jsonl", "c.csv"], ["a.csv", "all.parquet", "./all.parquet"]] {
+    for paths in [
+        ["a.csv", "b.jsonl", "c.csv"],
+        ["a.csv", "c.csv", "b.jsonl"],
+        ["a.csv", "all.parquet", "./all.parquet"],
+    ] {
         let output = run(dir.path(), &[&["convert"], &paths[..]].concat());
         assert_eq!(output.status.code(), Some(2), "{paths:?}");
     }

@@ -130,22 +130,6 @@ fn diff_counts_the_differences_and_can_fail() {
 }
 
 #[test]
-fn a_load_names_the_new_columns_that_have_no_values() {
-    let dir = directory();
-    std::fs::write(dir.path().join("first.csv"), "id,later\n1,\n").expect("written");
-    std::fs::write(dir.path().join("next.csv"), "id,later\n2,\n").expect("written");
-    for (sql, has_note) in [
-        ("COPY INTO 'a' FROM 'first.csv' (FORMAT delta)", true),
-        ("COPY INTO 'a' FROM 'next.csv'", false),
-        ("COPY INTO 'b' FROM (SELECT id, later::INT AS later FROM 'first.csv')", false),
-        ("COPY INTO 'c' FROM 'old.csv'", false),
-    ] {
-        let (code, _, notes) = run(dir.path(), &["--fatal-notes", sql]);
-        assert_eq!((code, notes.contains("no values in")), (0, has_note), "{sql}: {notes}");
-    }
-}
-
-#[test]
 fn separators_row_counts_and_help() {
     check(&[
         (&["-separator", ";", "SELECT 1 AS a, 'x;y' AS b"], 0, "a;b\n1;\"x;y\"\n"),

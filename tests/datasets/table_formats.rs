@@ -96,7 +96,7 @@ fn each_format_is_found_above_and_below_the_target() {
 #[test]
 fn an_ordinary_metadata_directory_is_not_a_table() {
     let dir = lake(&["metadata/notes.json", "metadata/report.pdf.metadata.json"]);
-    for target in ["'lake/t/b.csv'", "'lake/t/metadata/b.csv'", "'lake' (OVERWRITE)"] {
+    for target in ["'lake/t/b.csv'", "'lake/t/metadata/b.csv'", "'lake/t/metadata/new/'"] {
         check(dir.path(), &[&copy(target)], None);
     }
 }

@@ -189,25 +189,8 @@ fn assigned_fields_keep_their_text_and_digits() {
 }
 
 #[test]
-fn rounded_fields_are_reported_with_their_position() {
-    for_each_assignment(
-        ["2", "2.50", "19.99", "1"],
-        |sql, format, outcome, values| match outcome {
-            Ok(note) => {
-                !sql.starts_with("COPY INTO")
-                    && locates_qty(note, format)
-                    && values.contains(" 20 ")
-            }
-            Err(error) => {
-                sql.starts_with("COPY") && locates_qty(error, format) && values.is_empty()
-            }
-        },
-    );
-}
-
-#[test]
 fn fields_that_do_not_fit_are_errors_with_their_position() {
-    for qty in ["2O", "3000000000"] {
+    for qty in ["2O", "3000000000", "19.99"] {
         for_each_assignment(["2", "2.50", qty, "1"], |_, format, outcome, values| {
             outcome.as_ref().is_err_and(|error| locates_qty(error, format)) && values.is_empty()
         });
@@ -236,16 +219,16 @@ fn a_comparison_rounds_nothing() {
     assert_eq!(fixture.rows("SELECT id FROM $t WHERE id IN (SELECT id FROM $f)"), "2");
     let merge = "MERGE INTO $t t USING $f s ON t.id = s.id WHEN MATCHED THEN DELETE
         WHEN NOT MATCHED THEN INSERT (id, code) VALUES (s.id, s.code)";
-    assert!(fixture.rounding(merge).is_ok_and(|note| note.contains("f.csv:2:1")));
-    assert_eq!(fixture.rows("SELECT id, code FROM $t ORDER BY ALL"), "1 737, 1 x");
+    assert!(fixture.rounding(merge).is_err_and(|error| error.contains("f.csv:2:1")));
+    assert_eq!(fixture.rows("SELECT id, code FROM $t ORDER BY ALL"), "1 737, 2 0737");
     let real =
         "CREATE TABLE r AS SELECT 0.1::REAL AS amount; SELECT code FROM r JOIN $f USING (amount)";
     assert_eq!(fixture.rows(real), "x");
 }
 
 #[test]
-fn a_rounded_correction_is_applied_once() {
-    let fixture = Fixture::in_memory(&[["1", "x", "25.75", "0"]]);
+fn a_correction_is_applied_once() {
+    let fixture = Fixture::in_memory(&[["1", "x", "25.0", "0"]]);
     let merge = "MERGE INTO $t t USING $f s ON t.id = s.id
         WHEN MATCHED AND t.qty IS DISTINCT FROM s.qty THEN UPDATE SET qty = s.qty";
     assert_eq!([fixture.rows(merge), fixture.rows(merge)], ["1", "0"]);
@@ -264,7 +247,8 @@ fn a_source_that_is_sorted_by_a_string_key_gets_no_warning() {
 fn other_uses_see_the_values_of_the_file() {
     let fixture = Fixture::in_memory(&[["3", "7", "1.4", "0"]]);
     let insert = "INSERT INTO $t (id, qty) SELECT qty * 10, qty FROM $f";
-    assert!(fixture.rounding(insert).is_ok_and(|note| note.contains("f.csv:2:5")));
+    assert!(fixture.rounding(insert).is_err_and(|error| error.contains("f.csv:2:5")));
+    fixture.run("INSERT INTO $t (id, qty) SELECT qty * 10, round(qty) FROM $f").expect("inserts");
     assert_eq!(fixture.rows("SELECT id, qty FROM $t WHERE qty > 0"), "14 1");
     let cast = "INSERT INTO $t (qty) SELECT qty::INTEGER FROM $f";
     assert_eq!(fixture.rounding(cast).as_deref(), Ok(""));

@@ -50,7 +50,8 @@ const CASES: &[(&str, &str)] = &[
     ("SELECT trim(s.a) FROM (SELECT {a: x, b: 1} AS s FROM f UNION SELECT {b: 1, a: x} FROM f) ORDER BY s.a", "{A}; {B}; {C}"),
     ("SELECT trim(map_keys(histogram(x))[1]), trim(map_keys(list_histogram(list(x)))[3]) FROM f", "{A} {C}"),
     ("SELECT t.id FROM f JOIN t ON x = s ORDER BY x DESC LIMIT 1", "3"),
-    ("CREATE OR REPLACE TABLE u AS FROM f; SELECT x FROM u WHERE id = 3", "{C}"),
+    ("CREATE OR REPLACE TABLE u AS FROM f; SELECT id FROM u ORDER BY x DESC LIMIT 1", "3"),
+    ("CREATE OR REPLACE TABLE u AS SELECT id, x::TEXT AS x FROM f; SELECT x FROM u WHERE id = 3", "{C}"),
     ("INSERT INTO t SELECT 4, max(x) FROM f RETURNING s", "{C}"),
     ("UPDATE t SET s = x FROM f WHERE t.id = 1 AND x > '{B}' RETURNING s", "{C}"),
     ("DELETE FROM t WHERE s IN (SELECT x FROM f WHERE x > '{B}') RETURNING id", "3"),
@@ -97,10 +98,7 @@ fn order_uses_the_value_and_string_operations_the_text() {
             engine.query(&fill(&copy)).expect("writes");
         }
         engine.query(&format!("CREATE VIEW f AS FROM '{}'", path.display())).expect("a view");
-        // CREATE TABLE AS stores the values of keys.
-        for (sql, expected) in
-            some_of(CASES.iter().filter(|it| *format != "keys" || !it.0.starts_with("CREATE")))
-        {
+        for (sql, expected) in some_of(CASES) {
             let found = run(&engine, &fill(&format!("{TABLE}; {sql}")));
             if found != fill(expected) {
                 failures.push(format!("{sql} ({format}, {a}): {found}"));

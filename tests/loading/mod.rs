@@ -236,7 +236,6 @@ fn a_query_reads_one_source_and_perhaps_the_target() {
         Fails("COPY INTO '@/lake' FROM (FROM '@/raw/a.csv' UNION FROM '@/raw')", "one location"),
         Fails("CREATE TABLE t (id INT); COPY INTO t FROM '@/raw'", "column `code` does not exist"),
         Fails("COPY INTO '@/lake' FROM '@/raw' (OVERWRITE)", "does not apply"),
-        Fails("COPY INTO '@/j' FROM '@/raw' (FORMAT jsonl, EMBED_JSON)", "does not apply"),
         Gives(
             "COPY INTO '@/lake' FROM (FROM '@/raw' WHERE id NOT IN (SELECT id FROM '@/lake'))",
             "1",

@@ -33,8 +33,9 @@ fn two_loads_agree_with_one_query() {
                 std::fs::write(dir.path().join(name), file(delimiter, id, value)).expect("writes");
                 rows(&format!("COPY INTO '{root}/lake' FROM '{root}/*.csv'")).is_ok()
             };
-            assert!(load("a.csv", 1, first), "{first}");
-            if !load("b.csv", 2, second) {
+            // Ambiguous dates define no column.
+            assert_eq!(load("a.csv", 1, first), first != "02/03/2024", "{first}");
+            if first == "02/03/2024" || !load("b.csv", 2, second) {
                 continue;
             }
             let [loaded, queried] = ["lake", "*.csv"].map(|it| {
@@ -174,7 +175,7 @@ fn leading_zeros_are_never_dropped_silently() {
     let typed = "COPY INTO '@/lake' FROM read_csv('@/raw', types => {'x': 'BIGINT'})";
     check(&[first, Run(LOAD), second, Notes(typed, ""), Gives(SECOND_VALUE, "1234")]);
     let declare = Run("COPY (SELECT 0 AS id, 0 AS x) TO '@/lake/' (#)");
-    check(&[declare, second, Notes(LOAD, "dropped leading zeros in `x`")]);
+    check(&[declare, second, Fails(LOAD, "x TYPE VARCHAR")]);
     check(&[
         Write("raw/x=90210/a.csv", "id\n1\n"),
         Run(LOAD),
@@ -209,7 +210,7 @@ fn a_period_is_null_unless_bad_rows_are_rejected() {
 }
 
 #[test]
-fn digits_that_real_cannot_hold_are_reported() {
+fn digits_that_real_cannot_hold_are_refused() {
     check_all_kinds(
         "x REAL",
         &[
@@ -218,17 +219,18 @@ fn digits_that_real_cannot_hold_are_reported() {
             Write("raw/a.csv", "x\n0.1\n19.99\n"),
             Notes(LOAD, ""),
             Write("raw/b.csv", "x\n16777217.5\n"),
-            Notes(LOAD, "rounded"),
+            Fails(LOAD, "16777217.5"),
+            Write("raw/b.csv", "x\n2\n"),
             Write("raw/c.jsonl", "{\"x\":1234567.89}\n"),
-            Notes(LOAD, "rounded"),
+            Fails(LOAD, "1234567.89"),
         ],
     );
-    for (columns, export, note) in [
-        ("x REAL", "COPY (SELECT '16777217.5' AS x) TO '@/raw/'", "rounded"),
-        ("x DOUBLE", "COPY (SELECT '9007199254740993' AS x) TO '@/raw/'", "rounded"),
-        ("x REAL[]", "COPY (SELECT [16777217.5::DOUBLE] AS x) TO '@/raw/'", "rounded"),
-        ("x REAL[]", "COPY (SELECT [0.1::DOUBLE] AS x) TO '@/raw/'", ""),
+    for (columns, export, step) in [
+        ("x REAL", "COPY (SELECT '0.1' AS x) TO '@/raw/'", Notes(LOAD, "")),
+        ("x REAL", "COPY (SELECT '16777217.5' AS x) TO '@/raw/'", Fails(LOAD, "TYPE DOUBLE")),
+        ("x DOUBLE", "COPY (SELECT '9007199254740993' AS x) TO '@/raw/'", Fails(LOAD, "993")),
+        ("x REAL[]", "COPY (SELECT [1 / 3] AS x) TO '@/raw/'", Notes(LOAD, "")),
     ] {
-        check_kind("memory", columns, &[Run(export), Notes(LOAD, note)]);
+        check_kind("memory", columns, &[Run(export), step]);
     }
 }

@@ -56,7 +56,7 @@ const ROUTES: &[&str] = &[
     "COPY (SELECT $plain AS v) TO '$dir/a.json'; FROM read_json('$dir/a.json', columns => {'v': $name})",
     "COPY (SELECT $plain AS v) TO '$dir/a.parquet'; FROM read_parquet('$dir/a.parquet', types => {'v': $name})",
     "CREATE OR REPLACE TYPE own AS $type; COPY src TO '$dir/a.parquet'; FROM read_parquet('$dir/a.parquet', types => {'v': 'own'})",
-    "COPY src TO '$dir/b.json' (EMBED_JSON); FROM read_json('$dir/b.json', columns => {'v': $name})",
+    "COPY src TO '$dir/b.json'; FROM read_json('$dir/b.json', columns => {'v': $name})",
     "COPY (SELECT $plain AS v) TO '$dir/a.csv'; CREATE OR REPLACE TABLE t (v $type); COPY t FROM '$dir/a.csv' (HEADER); FROM t",
     // Table functions and macros.
     "FROM unnest([$value]) t(v)",
@@ -338,25 +338,18 @@ fn strings_of_a_json_file_keep_their_quotes_in_json_values() {
 }
 
 #[test]
-fn json_output_embeds_json_only_on_request() {
+fn json_output_embeds_json() {
     let query = "SELECT j, j::VARCHAR AS s, [j, NULL] AS l, {'a': j, 'b': '1'} AS r, MAP {j: j} AS m, \
         NULL::JSON AS n FROM (SELECT ('[1,' || chr(10) || '2]')::JSON AS j)";
     let embedded = r#"{"j":[1,2],"s":"[1,\n2]","l":[[1,2],null],"r":{"a":[1,2],"b":"1"},"m":{"[1,\n2]":[1,2]},"n":null}"#;
-    let quoted = embedded.replace("[1,2]", r#""[1,\n2]""#);
-    let copy = |options: &str| format!("COPY ({query}) TO '/dev/stdout' (FORMAT jsonl{options})");
     let check = |args: &[&str], expected: &str| assert_eq!(swath(args).stdout.trim_end(), expected);
-    check(&["--format", "jsonl", query], &quoted);
-    check(&["--format", "jsonl", "--embed-json", query], embedded);
-    check(&["--format", "json", "--embed-json", query], &format!("[{embedded}]"));
+    check(&["--format", "jsonl", query], embedded);
+    check(&["--format", "json", query], &format!("[{embedded}]"));
     let returning = "CREATE TABLE t (j JSON); INSERT INTO t VALUES ('[1]') RETURNING j";
-    check(&["--format", "jsonl", "--embed-json", returning], r#"{"j":[1]}"#);
-    check(&[&copy("")], &quoted);
-    check(&[&copy(", EMBED_JSON")], embedded);
-    check(&["--embed-json", &copy("")], embedded);
-    check(&["--embed-json", &copy(", EMBED_JSON false")], &quoted);
+    check(&["--format", "jsonl", returning], r#"{"j":[1]}"#);
+    check(&[&format!("COPY ({query}) TO '/dev/stdout' (FORMAT jsonl)")], embedded);
 
     let engine = Engine::open().expect("an engine");
-    engine.query("SET swath.embed_json = on").expect("a setting");
     let mut written = Vec::new();
     engine
         .query(query)
@@ -376,15 +369,8 @@ fn invalid_json_is_never_embedded() {
     );
     let setup = format!("CREATE VIEW t AS SELECT j, [j] AS l FROM {rows}");
     for column in ["j", "l"] {
-        let run = swath(&[
-            "--format",
-            "jsonl",
-            "--embed-json",
-            &format!("{setup}; SELECT {column} FROM t"),
-        ]);
+        let run = swath(&["--format", "jsonl", &format!("{setup}; SELECT {column} FROM t")]);
         assert!(run.code != 0 && run.stderr.contains("cannot embed"), "{}", run.stderr);
         assert_eq!(run.stdout, "");
     }
-    let run = swath(&["COPY (SELECT 1) TO '/dev/stdout' (FORMAT csv, EMBED_JSON)"]);
-    assert!(run.stderr.contains("does not apply to the csv format"), "{}", run.stderr);
 }

@@ -198,8 +198,6 @@ fn json_values_return_from_json_files() {
         "{'j': [to_json('ab'), to_json(12)], 's': 'ab'}",
         "'ab'::VARIANT, [1]::VARIANT",
     ]) {
-        for options in ["", "(EMBED_JSON)"] {
-            check_loads(values, "a.json", options, &["INSERT INTO", "COPY INTO"]);
-        }
+        check_loads(values, "a.json", "", &["INSERT INTO", "COPY INTO"]);
     }
 }

@@ -1,8 +1,8 @@
-//! No assignment silently rounds to or from a type that nobody declared, or misplaces a column.
+//! No assignment rounds a value of a file, or to a type that nobody declared.
 
 use std::fs;
 
-use swath::{Engine, NoteKind};
+use swath::Engine;
 
 use crate::rounds::some_of;
 use crate::support::with_slashes;
@@ -45,28 +45,29 @@ impl Scratch {
         self.0.query(&sql.replace("$d", &with_slashes(self.1.path()))).expect(sql);
     }
 
-    /// Whether a script ends with a note of this kind, or refuses to change a value. It is undone.
-    fn reports(&self, kind: NoteKind, sql: &str) -> bool {
+    /// Whether a script refuses to change a value. It is undone.
+    fn is_refused(&self, sql: &str) -> bool {
         self.run("BEGIN");
-        let is_reported = match self.0.query(&sql.replace("$d", &with_slashes(self.1.path()))) {
-            Ok(answer) => answer.notes().iter().any(|note| note.kind == kind),
-            Err(error) if error.message().ends_with("without changing it") => true,
-            Err(error) => panic!("{sql}: {error}"),
-        };
+        let result = self.0.query(&sql.replace("$d", &with_slashes(self.1.path())));
         self.run("ROLLBACK");
-        is_reported
+        let Err(error) = result else { return false };
+        let message = error.message();
+        let is_refusal =
+            message.starts_with("cannot convert") || message.starts_with("cannot read `v");
+        assert!(is_refusal, "{sql}: {error}");
+        true
     }
 
-    fn check(&self, verbs: &[&str], table: &str, source: &str, is_reported: bool) {
+    fn check(&self, verbs: &[&str], table: &str, source: &str, is_refused: bool) {
         for verb in verbs {
             let sql = verb.replace("$t", table).replace("$s", source);
-            assert_eq!(self.reports(NoteKind::Rounded, &sql), is_reported, "{sql}");
+            assert_eq!(self.is_refused(&sql), is_refused, "{sql}");
         }
     }
 }
 
 #[test]
-fn rounding_to_an_inferred_or_widened_type_is_reported() {
+fn rounding_to_an_inferred_or_widened_type_is_refused() {
     let (key, parquet) = ("PARTITION_BY (v)", "FORMAT parquet");
     let (day, noon) = ("DATE '2024-01-01'", "TIMESTAMP '2024-01-02 12:00:00'");
     for (options, stored, exact, rounded) in some_of([
@@ -88,14 +89,19 @@ fn rounding_to_an_inferred_or_widened_type_is_reported() {
                 "COPY (SELECT {id} AS id, {value} AS v) TO '$d/t' (APPEND, {options})"
             ));
         }
-        for (value, is_reported) in [(exact, false), (rounded, true)] {
+        for (value, is_refused) in [(exact, false), (rounded, true)] {
             dir.run(&format!("COPY (SELECT 1 AS id, {value} AS v) TO '$d/s.parquet'"));
-            let check = |verbs: &[&str], source| dir.check(verbs, "'$d/t'", source, is_reported);
+            let check = |verbs: &[&str], source| dir.check(verbs, "'$d/t'", source, is_refused);
             check(&APPENDS, "'$d/s.parquet'");
             check(&["COPY $t FROM $s"], "'$d/s.parquet'");
-            check(&["INSERT INTO $t VALUES (1, $s)"], value);
             if [key, parquet].contains(&options) {
                 check(&CHANGES[..if options == key { 4 } else { 3 }], "'$d/s.parquet'");
+            }
+            // Parquet files declare their types, to which a computed value is rounded.
+            if options != parquet {
+                check(&["INSERT INTO $t VALUES (1, $s)"], value);
+            }
+            if options == key {
                 check(&["UPDATE $t SET v = $s"], value);
             }
         }
@@ -103,7 +109,7 @@ fn rounding_to_an_inferred_or_widened_type_is_reported() {
 }
 
 #[test]
-fn rounded_partition_keys_and_nested_fields_are_reported() {
+fn partition_keys_and_nested_fields_are_not_rounded() {
     let files = [
         ("keys/v=1.5/a.csv", "id\n1\n"),
         ("keys/v=2/a.csv", "id\n1\n"),
@@ -124,40 +130,12 @@ fn rounded_partition_keys_and_nested_fields_are_reported() {
         for (table, create) in DECLARED {
             dir.run(&create.replace("$columns", &columns));
             dir.run(&format!("INSERT INTO {table} (id) VALUES (1)"));
-            for (source, is_reported) in some_of(sources) {
-                dir.check(&[&APPENDS[..], &CHANGES].concat(), table, source, *is_reported);
+            for (source, is_refused) in some_of(sources) {
+                dir.check(&[&APPENDS[..], &CHANGES].concat(), table, source, *is_refused);
             }
         }
-        for (source, is_reported) in sources {
-            dir.check(&["CREATE TABLE n ($t) AS FROM $s"], &columns, source, *is_reported);
+        for (source, is_refused) in sources {
+            dir.check(&["CREATE TABLE n ($t) AS FROM $s"], &columns, source, *is_refused);
         }
     }
-}
-
-#[test]
-fn columns_in_another_order_are_reported() {
-    let dir = Scratch::new(&[
-        ("a.csv", "qty,ID\n50,1\n"),
-        ("b.csv", "qty,n\n50,1\n"),
-        ("c.csv", "n,qty\n1,50\n"),
-    ]);
-    for (table, create) in DECLARED {
-        dir.run(&create.replace("$columns", "id INT, qty INT"));
-        for (sql, is_reported) in [
-            ("COPY $t FROM '$d/a.csv'", true),
-            ("COPY $t FROM '$d/b.csv'", true),
-            ("COPY $t (id, qty) FROM '$d/a.csv'", true),
-            ("INSERT INTO $t FROM '$d/a.csv'", true),
-            ("INSERT INTO $t SELECT s.* FROM '$d/b.csv' s", true),
-            ("COPY $t FROM '$d/c.csv'", false),
-            ("COPY $t (qty, id) FROM '$d/a.csv'", false),
-            ("INSERT INTO $t BY NAME FROM '$d/a.csv'", false),
-            ("INSERT INTO $t SELECT qty, n FROM '$d/b.csv'", false),
-        ] {
-            let sql = sql.replace("$t", table);
-            assert_eq!(dir.reports(NoteKind::Layout, &sql), is_reported, "{sql}");
-        }
-    }
-    dir.run("CREATE TABLE unnamed (column0 INT, column1 INT)");
-    assert!(!dir.reports(NoteKind::Layout, "INSERT INTO unnamed FROM (VALUES (1, 2))"));
 }

@@ -24,7 +24,7 @@ fn check(files: &[(&str, &str)], script: &str, expected: Result<&str, &str>) {
 
 #[test]
 fn csv_is_read_by_position_with_the_types_of_the_table() {
-    let files = [("a.csv", "code,id\n1,1.50\n2,1e3\n"), ("b.txt", "3;-\n4;x\n")];
+    let files = [("a.csv", "n,label\n1,1.50\n2,1e3\n"), ("b.txt", "3;-\n4;x\n")];
     check(&files, "COPY t FROM '$/a.csv'", Ok("1 1.50, 2 1e3"));
     check(&files, "COPY t FROM '$/b.txt' (HEADER 0, DELIMITER ';', NULL '-')", Ok("3 NULL, 4 x"));
     check(&files, "COPY t FROM '$/b.txt' WITH DELIMITER AS ';' CSV HEADER", Ok("4 x"));

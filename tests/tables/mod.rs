@@ -12,5 +12,6 @@ mod delta_writes;
 mod file_transactions;
 mod import_database;
 mod isolation;
+mod stored_values;
 mod table_kinds;
 pub(crate) mod transactions;

@@ -208,8 +208,7 @@ fn embedded_json_is_checked_as_it_is_written() {
     ] {
         let dir = Scratch::new(&[]);
         dir.run(&format!("COPY (SELECT {stored} AS v) TO '$/d/' (FORMAT jsonl)"));
-        let append =
-            |json: &str| format!("COPY (SELECT '{json}'::JSON AS v) TO '$/d' (APPEND, EMBED_JSON)");
+        let append = |json: &str| format!("COPY (SELECT '{json}'::JSON AS v) TO '$/d' (APPEND)");
         for json in refused {
             dir.refuse(&append(json));
         }
@@ -306,7 +305,7 @@ fn the_keys_in_the_path_of_the_target_are_checked() {
 #[test]
 fn other_writes_that_turn_a_column_into_strings_are_reported() {
     let (long, object) = ("12345678901234567", "{'a': 1}");
-    let (append, embed) = ("' (APPEND)", "' (APPEND, EMBED_JSON)");
+    let append = "' (APPEND)";
     for (format, stored, target, harmless, harmful) in [
         ("parquet", "1", "/k=7/'", "2.5", "'5'"),
         ("parquet", "1", "/k=7/' (OVERWRITE)", "NULL::VARCHAR", "'x'"),
@@ -316,9 +315,9 @@ fn other_writes_that_turn_a_column_into_strings_are_reported() {
         ("csv", long, append, "1.5", "1e300"),
         ("jsonl", long, append, "'NaN'::DOUBLE", "1e300"),
         ("jsonl", "1e300", append, "5", long),
-        ("jsonl", object, embed, r#"'{"a": null, "b": "x"}'::JSON"#, r#"'{"a": "x"}'::JSON"#),
-        ("jsonl", object, embed, "{'a': '2.5'::JSON}", "{'a': '[1]'::JSON}"),
-        ("jsonl", "[1]", embed, "'[]'::JSON", "'5'::JSON"),
+        ("jsonl", object, append, r#"'{"a": null, "b": "x"}'::JSON"#, r#"'{"a": "x"}'::JSON"#),
+        ("jsonl", object, append, "{'a': '2.5'::JSON}", "{'a': '[1]'::JSON}"),
+        ("jsonl", "[1]", append, "'[]'::JSON", "'5'::JSON"),
     ] {
         for value in [harmless, harmful] {
             let dir = Scratch::new(&[]);

@@ -54,9 +54,9 @@ fn check_with(path: &Path, options: &CompactOptions) -> CompactReport {
     report
 }
 
-/// The same with the default options. Returns how many files were removed and added.
+/// The same for files of any name. Returns how many files were removed and added.
 fn check(path: &Path) -> (u64, u64) {
-    let report = check_with(path, &CompactOptions::default());
+    let report = check_with(path, &CompactOptions::default().force(true));
     (report.files_removed, report.files_added)
 }
 
@@ -133,7 +133,7 @@ fn files_that_would_change_are_kept_with_a_note() {
     ];
     for case in cases {
         let dir = tree(case);
-        let report = check_with(dir.path(), &CompactOptions::default());
+        let report = check_with(dir.path(), &CompactOptions::default().force(true));
         assert_eq!(report.files_removed, 0, "{case:?}");
         assert!(report.notes[0].message.contains("a.csv"), "{:?}", report.notes);
     }
@@ -149,7 +149,7 @@ fn a_value_that_decides_a_type_is_not_hidden_from_the_sample() {
     let dir = tree(&sources);
     let path = dir.path().to_string_lossy();
     let engine = Engine::open().expect("opens");
-    let report = engine.compact(&path, &CompactOptions::default()).expect("compacts");
+    let report = engine.compact(&path, &CompactOptions::default().force(true)).expect("compacts");
     assert_eq!((report.files_removed, report.files_added), (19, 1));
     assert!(swath(&["schema", &path]).stdout.contains("VARCHAR"));
 }
@@ -203,7 +203,7 @@ fn merged_files_respect_the_target_size() {
         let rows = format!("n,x\n{}", format!("{idx:3},12345\n").replace(' ', "1").repeat(100));
         fs::write(dir.path().join(format!("{idx}.csv")), rows).expect("written");
     }
-    let report = check_with(dir.path(), &CompactOptions::default().target_size(10_500));
+    let report = check_with(dir.path(), &CompactOptions::default().force(true).target_size(10_500));
     assert_eq!((report.files_removed, report.files_added), (30, 3));
     assert!(files(dir.path()).values().all(|bytes| bytes.len() <= 10_500));
 }
@@ -233,7 +233,7 @@ fn a_file_that_is_open_for_writing_is_not_replaced() {
     let _reader = fs::File::open(dir.path().join("a.csv")).expect("opened");
     let mut writer = fs::File::create(dir.path().join("c.csv")).expect("created");
     writer.write_all(b"i,v\n3,3").expect("written");
-    let report = check_with(dir.path(), &CompactOptions::default());
+    let report = check_with(dir.path(), &CompactOptions::default().force(true));
     assert_eq!((report.files_removed, report.files_added), (2, 1));
     assert!(
         report.notes.iter().any(|it| it.message.ends_with("c.csv: the file is open for writing"))
@@ -255,7 +255,7 @@ fn a_failed_or_canceled_compaction_changes_nothing() {
     bytes[30] ^= 1;
     fs::write(&name, bytes).expect("written");
     let before = files(dir.path());
-    let (engine, options) = (Engine::open().expect("opens"), CompactOptions::default());
+    let (engine, options) = (Engine::open().expect("opens"), CompactOptions::default().force(true));
     let error = engine.compact(&path, &options).expect_err("a page is damaged");
     assert!(with_slashes(error.to_string()).contains(&with_slashes(&name)), "{error}");
     let handle = Handle::default();
@@ -282,8 +282,9 @@ fn the_command_reports_and_checks_its_arguments() {
     for (args, code) in failures {
         assert_eq!(swath(args).code, code, "{args:?}");
     }
-    let report =
-        |args: &[&str]| swath(&[&["compact", path, "--format", "csv"], args].concat()).stdout;
+    let report = |args: &[&str]| {
+        swath(&[&["compact", path, "--force", "--format", "csv"], args].concat()).stdout
+    };
     let header = "files_removed,files_added,bytes_removed,bytes_added";
     assert_eq!(report(&["--dry-run"]), format!("{header}\n2,1,16,16\n"));
     assert_eq!(fs::read_dir(path).expect("lists").count(), 2);
@@ -339,7 +340,7 @@ fn a_delta_compaction_does_not_restore_rows_that_another_writer_replaces() {
 }
 
 #[test]
-fn names_that_may_carry_meaning_are_reported_before_they_are_lost() {
+fn names_that_may_carry_meaning_are_lost_only_by_force() {
     for (pattern, has_meaning) in [
         ("2024-01-0#", true),
         ("data_202#", true),
@@ -353,14 +354,10 @@ fn names_that_may_carry_meaning_are_reported_before_they_are_lost() {
         let [a, b] = ["1", "2"].map(|number| format!("{}.csv", pattern.replace('#', number)));
         let dir = tree(&[(&a, b"n\n1\n"), (&b, b"n\n2\n")]);
         let path = with_slashes(dir.path());
-        let run = swath(&["--fatal-notes", &format!("OPTIMIZE '{path}'")]);
-        assert_eq!(
-            (run.code != 0, dir.path().join(&b).exists()),
-            (has_meaning, has_meaning),
-            "{b}"
-        );
-        let run = swath(&["--fatal-notes", "--allow-notes", "lost", "compact", &path]);
-        assert_eq!((run.code, run.stderr.contains(&b)), (0, has_meaning), "{}", run.stderr);
+        let output = swath(&[&format!("OPTIMIZE '{path}'")]);
+        assert_eq!((output.code, output.stderr.contains(&b)), (0, has_meaning), "{b}");
+        assert_eq!(dir.path().join(&b).exists(), has_meaning, "{b}");
+        run(&format!("OPTIMIZE '{path}' FORCE"));
         assert_eq!(files(dir.path()).len(), 1);
     }
 }

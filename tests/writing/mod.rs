@@ -1,6 +1,7 @@
 //! Writing and compacting files.
 
 mod append_types;
+mod bystanders;
 mod compact;
 mod copy_options;
 mod parquet_templates;

@@ -471,7 +471,7 @@ fn writes_that_would_lose_or_change_data_are_rejected() {
         let found = run_in_dir(&files, &script);
         assert!(found.contains(expected), "{script}: {found}");
     }
-    for (name, is_protected) in [(".git", true), ("module/.git", true), (".gitignore", false)] {
+    for (name, is_protected) in [(".git", true), ("module/.git", true), (".gitkeep", false)] {
         let found = run_in_dir(&[(name, "x"), ("a.csv", "v\n1\n")], &copy("OVERWRITE"));
         assert_eq!(found.contains("would delete .git"), is_protected, "{name}: {found}");
     }

@@ -128,6 +128,9 @@ impl StatementRunner<'_> {
         {
             handle.set_text_width(width);
         }
+        if let Destination::File(path) | Destination::Append(path) = self.destination {
+            handle.set_output_file(path, self.shows_rows_at_end(report));
+        }
         let table =
             TableOptions { thread_count: self.session.thread_count(), ..self.table.clone() };
         let result = StatementRunner { table, ..*self }

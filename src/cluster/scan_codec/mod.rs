@@ -136,8 +136,6 @@ struct ColumnDescriptor {
     units: Vec<String>,
     date_format: Option<String>,
     timestamp_format: Option<String>,
-    /// In the `Display` form of Arrow's `DataType`.
-    assigned_type: Option<String>,
 }
 
 impl ColumnDescriptor {
@@ -156,7 +154,6 @@ impl ColumnDescriptor {
             units: spec.notation.units.clone(),
             date_format: text(&spec.notation.date_format),
             timestamp_format: text(&spec.notation.timestamp_format),
-            assigned_type: spec.assigned_type.as_ref().map(ToString::to_string),
         }
     }
 
@@ -170,7 +167,6 @@ impl ColumnDescriptor {
             order: self.order,
             guessed: self.guessed,
             null_words: self.null_words.clone().map(Into::into),
-            assigned_type: self.assigned_type.as_ref().and_then(|name| name.parse().ok()),
             notation: Notation {
                 decimal: self.decimal,
                 thousands: self.thousands,

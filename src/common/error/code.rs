@@ -90,6 +90,7 @@ error_codes! {
     NoActiveTransaction "25P01" "no_active_sql_transaction" "The statement requires a transaction.",
     FailedTransaction "25P02" "in_failed_sql_transaction" "An earlier write of the transaction failed.",
     InvalidSavepoint "3B001" "invalid_savepoint_specification" "A savepoint does not exist.",
+    WrongObjectType "42809" "wrong_object_type" "A name refers to another kind of object, such as a view instead of a table.",
 }
 
 impl ErrorCode {

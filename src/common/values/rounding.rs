@@ -1,14 +1,9 @@
-//! Rounding on assignment: what becomes of a field that has more digits than the column that a
-//! statement assigns it to.
-//!
-//! The parsers in [`super::parse`] never round. These functions round as the casts of SQL do, and
-//! say whether that changed the value, so that a reader can report its position.
+//! Whether a type holds a number or a time without rounding it.
 
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::DataType;
 
-use super::parse::{self, Moment};
+use super::parse;
 
-const SECONDS_PER_DAY: i64 = 86_400;
 /// DOUBLE rounds larger powers of ten.
 const EXACT_POWER_OF_TEN_MAX: f64 = 1e22;
 
@@ -40,9 +35,9 @@ fn scale_of(data_type: &DataType) -> Option<i8> {
     }
 }
 
-/// A number as the unscaled value of an integer or DECIMAL type, and whether it was rounded. Ties
-/// go to the even integer, and away from zero in a DECIMAL. The range of the type is not checked.
-pub fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bool)> {
+/// A number in any decimal form as the unscaled value of an integer or DECIMAL type, unless it has
+/// more decimal places than that. The range of the type is not checked.
+pub fn parse_exact_number(text: &[u8], decimal: u8, to: &DataType) -> Option<i128> {
     let (is_negative, unsigned) = match text {
         [sign @ (b'-' | b'+'), rest @ ..] => (*sign == b'-', rest),
         _ => (false, text),
@@ -56,21 +51,17 @@ pub fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bo
         return None;
     }
     let kept_count = exponent.checked_add(whole.len() as i64 + i64::from(scale_of(to)?))?;
-    let (mut number, mut first_lost, mut has_more) = (0_i128, 0, false);
+    let mut number = 0_i128;
     for (position, digit) in (0_i64..).zip(digits().map(|byte| byte - b'0')) {
-        match position.cmp(&kept_count) {
-            std::cmp::Ordering::Less => {
-                number = number.checked_mul(10)?.checked_add(digit.into())?
-            }
-            std::cmp::Ordering::Equal => first_lost = digit,
-            std::cmp::Ordering::Greater => has_more |= digit != 0,
+        if position < kept_count {
+            number = number.checked_mul(10)?.checked_add(digit.into())?;
+        } else if digit != 0 {
+            return None;
         }
     }
     let zero_count = kept_count.saturating_sub(digits().count() as i64).max(0);
     number = number.checked_mul(10_i128.checked_pow(zero_count.try_into().ok()?)?)?;
-    let is_even_tie = first_lost == 5 && !has_more && to.is_integer() && number % 2 == 0;
-    number = number.checked_add((first_lost >= 5 && !is_even_tie).into())?;
-    Some((if is_negative { -number } else { number }, first_lost != 0 || has_more))
+    Some(if is_negative { -number } else { number })
 }
 
 /// Whether REAL changes a digit of a number, up to its last decimal place. It keeps those of 0.1,
@@ -96,24 +87,6 @@ pub fn is_rounded_as_real(number: f64) -> bool {
     true
 }
 
-/// Whether a cast to a numeric type changes a number.
-pub fn rounds_number(text: &[u8], decimal: u8, to: &DataType) -> bool {
-    if !to.is_floating() {
-        return round_number(text, decimal, to).is_some_and(|(_, is_rounded)| is_rounded);
-    }
-    parse::parse_double(text, decimal, false).is_some_and(|(number, is_rounded)| {
-        is_rounded || *to == DataType::Float32 && is_rounded_as_real(number)
-    })
-}
-
-/// Whether a cast to a date or a timestamp drops a part of the time.
-pub fn rounds_moment(moment: Moment, to: &DataType) -> bool {
-    match to {
-        DataType::Timestamp(unit, _) => moment.in_unit(*unit).is_none(),
-        _ => moment.in_unit(TimeUnit::Second).is_none_or(|it| it % SECONDS_PER_DAY != 0),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,25 +104,23 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_rounded_as_by_a_cast() {
+    fn numbers_are_parsed_exactly_or_not_at_all() {
         let (integer, cents) = (&DataType::Int64, &DataType::Decimal128(10, 2));
         let cases = [
-            ("19.99", integer, Some((20, true))),
-            ("2.5", integer, Some((2, true))),
-            ("-3.5", integer, Some((-4, true))),
-            ("2.501", integer, Some((3, true))),
-            ("7.000", integer, Some((7, false))),
-            ("1.5e3", integer, Some((1500, false))),
-            ("9e-2", integer, Some((0, true))),
-            ("-0.125", cents, Some((-13, true))),
-            (".5", cents, Some((50, false))),
+            ("19.99", integer, None),
+            ("-3.0", integer, Some(-3)),
+            ("7.000", integer, Some(7)),
+            ("1.5e3", integer, Some(1500)),
+            ("9e-2", integer, None),
+            ("-0.125", cents, None),
+            (".5", cents, Some(50)),
             ("1e99", integer, None),
             ("1e", integer, None),
             (".", integer, None),
             ("NaN", cents, None),
         ];
         for (text, to, expected) in cases {
-            assert_eq!(round_number(text.as_bytes(), b'.', to), expected, "{text}");
+            assert_eq!(parse_exact_number(text.as_bytes(), b'.', to), expected, "{text}");
         }
     }
 }

@@ -1,10 +1,10 @@
 //! How the source of COPY INTO is read, given what earlier loads have seen of its columns.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::units::quote_literal;
-use swath_common::values::parse::{DateOrder, LeadingZeros};
+use swath_common::values::parse::DateOrder;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::OnError;
 use swath_formats::text::type_inference::{Evidence, NotationConflict, SeenNotation};
@@ -18,9 +18,13 @@ use crate::{Dataset, DatasetFile};
 #[derive(Debug)]
 pub struct EarlierLoads {
     notations: HashMap<u32, SeenNotation>,
-    /// The lower-case names of the columns whose type the user gave. `None` stands for all.
-    typed_by_user: Option<HashSet<String>>,
     on_error: OnError,
+}
+
+/// The entry which records that a column of a table is VARCHAR only because it had no values.
+pub fn untyped_entry(column: &str) -> ColumnEntry {
+    let SeenNotation { flags, currency } = SeenNotation::NO_VALUES;
+    ColumnEntry { name: hash_name(column), flags, currency }
 }
 
 fn hash_name(column: &str) -> u32 {
@@ -34,26 +38,16 @@ impl EarlierLoads {
         for &ColumnEntry { name, flags, currency } in entries {
             notations.entry(name).or_default().merge(SeenNotation { flags, currency });
         }
-        let typed_by_user =
-            options.types_in_order.is_empty().then(|| options.types.keys().cloned().collect());
-        EarlierLoads { notations, typed_by_user, on_error: options.format.csv.on_error }
+        EarlierLoads { notations, on_error: options.format.csv.on_error }
     }
 
     fn notation(&self, column: &str) -> SeenNotation {
         self.notations.get(&hash_name(column)).copied().unwrap_or_default()
     }
 
-    /// What `01234` means in a column that has a numeric type from the target.
-    pub(crate) fn leading_zeros(&self, column: &str) -> LeadingZeros {
-        match &self.typed_by_user {
-            Some(names) if !names.contains(&column.to_lowercase()) => {
-                match self.notation(column).is_inferred() {
-                    true => LeadingZeros::Reject,
-                    false => LeadingZeros::Report,
-                }
-            }
-            _ => LeadingZeros::Accept,
-        }
+    /// Whether a load has inferred that the column is numeric.
+    pub(crate) fn has_inferred_numbers(&self, column: &str) -> bool {
+        self.notation(column).is_inferred()
     }
 
     /// Adapts a column whose type is given.
@@ -61,9 +55,6 @@ impl EarlierLoads {
     /// # Errors
     /// When its values might be misread, or the loaded ones might have been.
     pub(crate) fn adapt(&self, evidence: &Evidence, spec: &mut ColumnSpec) -> Result<()> {
-        if spec.data_type.is_numeric() {
-            spec.conversion.leading_zeros = self.leading_zeros(&spec.name);
-        }
         let followed = evidence.follow_earlier(self.notation(&spec.name), spec);
         followed.map_err(|conflict| conflict_error(&spec.name, &conflict))?;
         // The scan would reject every row, and the file would be recorded.

@@ -69,7 +69,7 @@ impl TextField {
             false => vec![DataType::Date32, DataType::Timestamp(TimeUnit::Microsecond, None), own],
         };
         types.into_iter().find_map(|data_type| {
-            let spec = ColumnSpec { data_type, assigned_type: None, ..spec.clone() };
+            let spec = ColumnSpec { data_type, ..spec.clone() };
             let mut builder = ColumnBuilder::new(spec);
             builder.push(text.as_bytes(), false).ok()?;
             let value = ScalarValue::try_from_array(&builder.finish().ok()?, 0).ok()?;
@@ -109,7 +109,7 @@ pub fn has_text_fields(table: &dyn TableProvider) -> bool {
 pub fn has_no_values(scan: &TableScan, column: usize) -> bool {
     let Ok(table) = source_as_provider(&scan.source) else { return false };
     let spec = find_dataset(table.as_ref()).and_then(|dataset| dataset.columns.get(column));
-    spec.is_some_and(|spec| spec.has_no_values)
+    spec.is_some_and(|spec| spec.has_no_values && !spec.is_typed_by_use)
 }
 
 /// A scan that also has the text of its fields, in columns named by `text_name`. `None` if there is

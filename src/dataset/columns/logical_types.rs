@@ -1,5 +1,5 @@
-//! The logical types of the columns of files: those that are declared to a reader, and those that
-//! Parquet and Arrow files record.
+//! The logical types of the columns of files: those that are declared to a reader, those that
+//! Parquet and Arrow files record, and JSON for the values of JSON files that have no common type.
 
 use std::collections::BTreeMap;
 
@@ -38,16 +38,19 @@ fn dataset_of(table: &dyn TableProvider) -> Option<&Dataset> {
 }
 
 impl Dataset {
-    /// The declared type of each column, or else the recorded one.
+    /// The declared type of each column, or else the recorded or inferred one.
     pub fn logical_types(&self) -> LogicalTypes {
         let mut types = self.recorded_logical_types();
-        if !self.options.logical_types.is_empty() {
+        let has_own = self.columns.iter().any(|column| column.conversion.logical_type.is_some());
+        if has_own || !self.options.logical_types.is_empty() {
             types.resize(self.schema.fields().len(), None);
         }
-        for (logical_type, field) in types.iter_mut().zip(self.schema.fields()) {
+        for (idx, (logical_type, field)) in types.iter_mut().zip(self.schema.fields()).enumerate() {
             let name = field.name().to_lowercase();
             if self.options.types.contains_key(&name) {
                 *logical_type = self.options.logical_types.get(&name).cloned();
+            } else if let Some(column) = self.columns.get(idx).filter(|column| column.guessed) {
+                *logical_type = column.conversion.logical_type.as_deref().cloned();
             }
         }
         types

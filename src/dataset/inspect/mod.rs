@@ -326,7 +326,7 @@ fn check_types_option(
 ) -> Result<()> {
     let keys = partitions.fields.iter().map(Field::name);
     let names = columns.iter().map(|column| &column.name).chain(keys);
-    for name in options.types.keys().filter(|_| !options.allows_unused_types) {
+    for name in options.types.keys() {
         if !names.clone().any(|known| known.to_lowercase() == *name) {
             let names: Vec<_> = names.map(String::as_str).collect();
             return Err(Error::sql(format!("column `{name}` in option `types` does not exist"))

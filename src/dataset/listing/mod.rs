@@ -66,7 +66,7 @@ use self::repeatable::Patterns;
 pub(super) use self::repeatable::{FirstListings, changed};
 pub(super) use self::seen::SeenFiles;
 pub(crate) use self::skip::SkipReason;
-pub use self::skip::is_hidden;
+pub use self::skip::{is_hidden, is_table_file};
 use self::suggest::no_match_error;
 pub use self::suggest::with_nearest;
 use self::walk::walk_pattern;

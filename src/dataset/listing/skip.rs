@@ -6,6 +6,7 @@
 //! Invariant: a skipped file that may hold data has a reason that is reported.
 
 use swath_formats::compression::Compression;
+use swath_formats::part_names::is_by_product;
 use swath_formats::{InputFormat, sqlite};
 use swath_storage::archive::is_archive_name;
 
@@ -168,12 +169,20 @@ pub(super) fn is_skipped_directory(name: &str) -> bool {
 
 /// Whether a hidden file or directory is known to hold no data of the user.
 pub(super) fn is_marker(name: &str) -> bool {
-    let prefixes = ["._", ".~lock.", "_SUCCESS", "_committed", "_started"];
-    prefixes.iter().any(|prefix| name.starts_with(prefix))
-        || name.contains(".swath")
-        || name.ends_with(".crc")
-        || is_in("_DONE _common_metadata _last_checkpoint _metadata", name)
+    is_by_product(name)
+        || name.starts_with(".~lock.")
+        || name == "_last_checkpoint"
         || is_in(TOOL_DIRECTORIES, name)
+}
+
+/// Whether a path below a directory shows by itself that the file holds rows of that directory. A
+/// file with an unknown extension is read too, but may be anything.
+pub fn is_table_file(path: &str) -> bool {
+    let (directories, name) = path.rsplit_once('/').unwrap_or(("", path));
+    !directories.split('/').any(is_skipped_directory)
+        && !is_hidden(name)
+        && classify(name) == Verdict::Read
+        && (has_data_extension(name) || extension(name).is_empty())
 }
 
 /// The reason to report for a file whose relative path has a hidden or temporary component.

@@ -151,20 +151,12 @@ fn type_key(
         }
         Some(data_type) => {
             let invalid = |value| invalid_value(name, value, data_type, paths, path_keys);
-            let rule = options.earlier_loads.as_ref().filter(|_| data_type.is_numeric());
-            let code = values.iter().find(|it| is_code(it) && has_leading_zero(it.as_bytes()));
-            match (rule.map(|earlier| earlier.leading_zeros(name)), code) {
-                (Some(LeadingZeros::Reject), Some(code)) => return Err(invalid(code)),
-                (Some(LeadingZeros::Report), Some(code)) => {
-                    let message = format!(
-                        "partition {name}={code} is read as a number, without its leading zeros"
-                    );
-                    note = Some(FileNote::new(NoteKind::Rounded, message).about([name]));
+            if data_type.is_numeric() && options.leading_zeros(name) != LeadingZeros::Accept {
+                let code = values.iter().find(|it| is_code(it) && has_leading_zero(it.as_bytes()));
+                if let Some(code) = code {
+                    return Err(invalid(code));
                 }
-                (Some(LeadingZeros::Reject | LeadingZeros::Report), None) => {
-                    note = partition_types::describe_lost_zero(name, values);
-                }
-                _ => {}
+                note = partition_types::describe_lost_zero(name, values);
             }
             Some(partition_types::declared(values, data_type, &csv.notation).map_err(invalid)?)
         }

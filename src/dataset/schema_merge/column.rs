@@ -8,7 +8,6 @@ use swath_common::error::Result;
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
 use swath_common::values::parse::{DateOrder, SpellingRule};
-use swath_common::values::rounding::{exceeds_double, may_round};
 use swath_formats::Found;
 use swath_formats::convert::Drift;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
@@ -22,7 +21,7 @@ use super::conflict::{choose_type, holds};
 use super::notations::{self, Group, Notations};
 use super::widen::{Loss, find_loss};
 use super::{TypeMismatches, format_widening_note, widen};
-use crate::options::{Counterpart, ReadOptions};
+use crate::options::ReadOptions;
 
 /// The type information about one column, collected from all files.
 pub(super) struct Column {
@@ -140,6 +139,10 @@ impl Column {
                     self.notes(notes).report_merged_spellings(data_type);
                 }
                 let mut spec = self.spec_for_type(data_type, csv, notes);
+                if data_type.is_numeric() {
+                    spec.conversion.leading_zeros = options.leading_zeros(&self.name);
+                    spec.conversion.is_exact = options.exact_fields.contains(&lower);
+                }
                 if let Some(earlier) = &options.earlier_loads {
                     earlier.adapt(&self.evidence, &mut spec)?;
                 }
@@ -165,6 +168,8 @@ impl Column {
         }
         spec.conversion.logical_type = options.logical_types.get(&lower).cloned().map(Box::new);
         spec.is_typed_by_use = options.types_from_use.contains(&lower);
+        spec.has_no_values |=
+            spec.is_typed_by_use && self.evidence.is_empty() && self.typed.is_none();
         if options.earlier_loads.is_some() {
             spec.seen_notation = self.evidence.seen_notation(&spec);
         }
@@ -243,21 +248,14 @@ impl Column {
         }
     }
 
-    /// Keeps the digits that a DECIMAL counterpart has room for, and has rounded values reported.
-    fn adapt_to(&self, counterpart: &Counterpart, spec: &mut ColumnSpec) {
-        if let DataType::Decimal128(precision, scale) = counterpart.data_type
+    /// Keeps the digits that a DECIMAL counterpart has room for.
+    fn adapt_to(&self, counterpart: &DataType, spec: &mut ColumnSpec) {
+        if let DataType::Decimal128(precision, scale) = *counterpart
             && spec.guessed
             && spec.data_type == DataType::Float64
-            && exceeds_double(&counterpart.data_type)
             && let Some(exact) = self.evidence.decimal_with(precision, scale)
         {
             spec.data_type = exact;
-        }
-        let is_declared_alike = !spec.guessed && spec.data_type == counterpart.data_type;
-        if counterpart.is_assigned
-            && (is_declared_alike || may_round(&spec.data_type, &counterpart.data_type))
-        {
-            spec.assigned_type = Some(counterpart.data_type.clone());
         }
     }
 
@@ -345,6 +343,9 @@ impl Column {
         }
         if is_string && spec.guessed && !csv.all_varchar {
             column_notes.report_ambiguity(&decision, &csv.notation);
+            if decision.ambiguous_order {
+                spec.date_order_options = self.evidence.date_format_options();
+            }
             spec.has_no_values = self.evidence.is_empty();
             spec.has_quoted_numbers = self.evidence.has_only_quoted_numbers();
             let majority = self.evidence.decide_for_majority();

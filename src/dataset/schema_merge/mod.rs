@@ -30,6 +30,7 @@ use swath_common::notes::{NoteKind, Notes};
 use swath_common::units::format_first;
 use swath_common::values::parse::DateOrder;
 use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::json::Shape;
 use swath_formats::{FileLayout, Found};
 
 use self::column::Column;
@@ -72,9 +73,10 @@ pub(crate) fn merge_schemas(
     let explain = |error: Error| unrelated.iter().fold(error, Error::hint);
     let mut type_mismatches = type_mismatches.clone();
     let mut columns: Vec<Column> = Vec::with_capacity(matched.len());
-    let mut has_json_shape = Vec::with_capacity(matched.len());
+    let mut shapes = Vec::with_capacity(matched.len());
     for matched in &matched {
-        let shape_type = nested_json::merged_type(matched, files, options, &mut type_mismatches);
+        let shape = nested_json::merged_shape(matched, files, options, &mut type_mismatches);
+        let shape_type = shape.as_ref().map(Shape::data_type);
         let mut column = merge_column(matched, files, shape_type.as_ref());
         if let Some(compared) = &options.compared_files
             && shape_type.is_none()
@@ -85,7 +87,7 @@ pub(crate) fn merge_schemas(
         let first = || Some(matched.sources[0].own_type(files)).filter(|_| options.first_schema);
         column.unify_types(|| selection.requested_type(&matched.name).or_else(first));
         columns.push(column);
-        has_json_shape.push(shape_type.is_some());
+        shapes.push(shape);
     }
     let type_mismatches = &type_mismatches;
     let is_partition =
@@ -107,9 +109,16 @@ pub(crate) fn merge_schemas(
     null_words.report_kept_words();
     let is_json_stream =
         files.iter().any(|(_, layout)| layout.json().is_some_and(|json| json.is_stream));
-    for ((spec, matched), has_json_shape) in specs.iter_mut().zip(matched).zip(has_json_shape) {
-        if has_json_shape && !options.types.contains_key(&spec.name.to_lowercase()) {
+    for ((spec, matched), shape) in specs.iter_mut().zip(matched).zip(shapes) {
+        if let Some(shape) = shape
+            && !options.types.contains_key(&spec.name.to_lowercase())
+        {
             spec.guessed = matched.sources.iter().all(|source| source.evidence(files).is_some());
+            // The strings of another format are not JSON.
+            let is_json = matched.sources.iter().all(|source| source.json_member(files).is_some());
+            if is_json && !options.format.csv.all_varchar {
+                spec.conversion.logical_type = shape.logical_type().map(Box::new);
+            }
         }
         // For compatibility, statements may use the dates of a JSON stream as strings.
         spec.is_converted |= is_json_stream && spec.guessed && spec.data_type.is_temporal();

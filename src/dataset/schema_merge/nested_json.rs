@@ -1,23 +1,22 @@
 //! The type of a nested JSON column across files.
 //!
 //! The shapes of the files are merged, not their types: `[]` has no item type to widen, and values
-//! of different shapes become JSON strings, exactly as they do within one file.
+//! of different shapes become JSON, exactly as they do within one file.
 
-use datafusion::arrow::datatypes::DataType;
 use swath_formats::json::{Shape, shape_of};
 
 use super::TypeMismatches;
 use super::names::{Files, MatchedColumn, Source};
 use crate::options::ReadOptions;
 
-/// The type that fits the column in all files whose types are inferred, if some JSON file has
+/// The shape that fits the column in all files whose types are inferred, if some JSON file has
 /// objects or arrays in it. It also fits the values in `type_mismatches`, and removes them.
-pub(super) fn merged_type(
+pub(super) fn merged_shape(
     column: &MatchedColumn,
     files: &Files<'_>,
     options: &ReadOptions,
     type_mismatches: &mut TypeMismatches,
-) -> Option<DataType> {
+) -> Option<Shape> {
     let is_nested =
         |source: &Source| source.json_member(files).is_some_and(|key| key.shape.is_nested());
     if !column.sources.iter().any(is_nested) {
@@ -34,5 +33,5 @@ pub(super) fn merged_type(
     for json in type_mismatches.remove(&column.name.to_lowercase()).unwrap_or_default() {
         shape.merge(&shape_of(&json, &options.format.csv));
     }
-    Some(shape.data_type())
+    Some(shape)
 }

@@ -24,12 +24,15 @@ use super::table::StoredTable;
 
 /// Begins the line that says where relative locations start, relative to the catalog.
 const BASE_LINE: &str = "-- base directory: ";
+/// The line that marks a view as an external table.
+pub(crate) const EXTERNAL_LINE: &str = "-- external table";
 
 /// A view or a macro, as it was written.
 #[derive(Debug)]
 pub(crate) struct StoredSql {
     pub(crate) statement: SqlStatement,
     pub(crate) base: BaseDirectory,
+    pub(crate) is_external: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -210,7 +213,8 @@ fn parse(kind: Kind, text: &str, catalog: &Path) -> Result<(String, Object)> {
     if kind == Kind::Table && base.is_explicit {
         anchor_locations(&mut statement, &base, &|_| true);
     }
-    let stored = |statement| Arc::new(StoredSql { statement, base });
+    let is_external = header_lines(text).any(|line| line == EXTERNAL_LINE);
+    let stored = |statement| Arc::new(StoredSql { statement, base, is_external });
     Ok(match (kind, &statement) {
         (Kind::Schema, SqlStatement::CreateSchema { name, .. }) => {
             (written_name(name), Object::Schema)
@@ -248,9 +252,13 @@ fn define_stored_macro(statement: &SqlStatement) -> Option<((String, usize), Mac
     }
 }
 
+/// The comments before the statement of a file.
+fn header_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().take_while(|line| line.is_empty() || line.starts_with("--"))
+}
+
 fn base_directory(text: &str, catalog: &Path) -> BaseDirectory {
-    let mut comments = text.lines().take_while(|line| line.is_empty() || line.starts_with("--"));
-    let relative = comments.find_map(|line| line.strip_prefix(BASE_LINE));
+    let relative = header_lines(text).find_map(|line| line.strip_prefix(BASE_LINE));
     let mut base = catalog.to_path_buf();
     for component in Path::new(relative.unwrap_or_default()).components() {
         match component {

@@ -36,21 +36,16 @@ impl TableTypes {
     }
 }
 
-/// The schema of a result whose VARIANT values the JSON writer embeds, and its JSON values if it
-/// `embeds_json`. It removes the marks of an earlier result, which DataFusion keeps on any cast.
-pub(crate) fn with_embedded_json(
-    schema: &SchemaRef,
-    types: &[Option<LogicalType>],
-    embeds_json: bool,
-) -> SchemaRef {
-    let find_paths = if embeds_json { LogicalType::json_paths } else { LogicalType::variant_paths };
-    let has_paths = types.iter().flatten().any(|it| !find_paths(it).is_empty());
+/// The schema of a result whose JSON and VARIANT values the JSON writer embeds. It removes the marks
+/// of an earlier result, which DataFusion keeps on any cast.
+pub(crate) fn with_embedded_json(schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
+    let has_paths = types.iter().flatten().any(|it| !it.json_paths().is_empty());
     if !has_paths && !schema.fields().iter().any(|it| is_embedded_json(it)) {
         return Arc::clone(schema);
     }
     let fields = schema.fields().iter().enumerate().map(|(position, field)| {
         let mut metadata = field.metadata().clone();
-        let paths = types.get(position).and_then(Option::as_ref).map(find_paths);
+        let paths = types.get(position).and_then(Option::as_ref).map(LogicalType::json_paths);
         match paths.filter(|paths| !paths.is_empty()) {
             Some(paths) => {
                 metadata.insert(EMBEDDED_JSON.into(), serde_json::json!(paths).to_string())

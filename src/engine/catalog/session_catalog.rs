@@ -69,6 +69,8 @@ pub(crate) struct View {
     pub(crate) is_materialized: bool,
     /// Whether it was declared TEMP, so that it may hide a table of its name.
     pub(crate) is_temporary: bool,
+    /// Whether CREATE EXTERNAL TABLE has made it, so that statements about tables apply to it too.
+    pub(crate) is_external: bool,
     /// Its statement as written, if it is in memory.
     pub(crate) source: Option<String>,
     /// Where its relative locations start, if it is stored.
@@ -81,8 +83,17 @@ pub(crate) struct View {
 
 impl View {
     pub(crate) fn new(query: Query, is_materialized: bool) -> Self {
-        let (is_temporary, source, base, search_path, macros) = Default::default();
-        View { query, is_materialized, is_temporary, source, base, search_path, macros }
+        let (is_temporary, is_external, source, base, search_path, macros) = Default::default();
+        View {
+            query,
+            is_materialized,
+            is_temporary,
+            is_external,
+            source,
+            base,
+            search_path,
+            macros,
+        }
     }
 
     fn text_len(&self) -> usize {

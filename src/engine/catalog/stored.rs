@@ -278,7 +278,17 @@ impl SessionCatalog {
         let Ok(Object::View(stored)) = object else { return None };
         let SqlStatement::CreateView(view) = &stored.statement else { return None };
         let base = Some(stored.base.clone());
-        Some(View { base, ..View::new(view.renamed_query(), view.is_materialized) })
+        let is_external = stored.is_external;
+        Some(View { base, is_external, ..View::new(view.renamed_query(), view.is_materialized) })
+    }
+
+    /// The kind that a statement about a `wanted` kind of object finds under a lower-case name. An
+    /// external table is both a table and a view.
+    pub(crate) fn kind_for(&self, wanted: Kind, key: &str) -> Option<Kind> {
+        let kind = self.relation_kind(key)?;
+        let is_external =
+            kind == Kind::View && self.find_view(key).is_some_and(|it| it.is_external);
+        Some(if is_external { wanted } else { kind })
     }
 
     pub(crate) fn is_relation(&self, name: &str) -> bool {

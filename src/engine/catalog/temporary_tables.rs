@@ -98,6 +98,11 @@ impl SessionCatalog {
         Ok(())
     }
 
+    /// Whether a temporary table would hide a new table or view with this key.
+    pub(crate) fn has_hiding_table(&self, key: &str) -> bool {
+        self.schema_provider(HIDING_SCHEMA).is_some_and(|it| it.find_table_name(key).is_some())
+    }
+
     /// Drops the temporary table that would hide the new table or view with this key.
     pub(crate) fn drop_hiding_table(&self, key: &str) -> Result<()> {
         if let Some(schema) = self.schema_provider(HIDING_SCHEMA)

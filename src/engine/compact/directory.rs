@@ -78,33 +78,19 @@ fn list_names(mut names: Vec<String>) -> String {
     format_first(names.into_iter(), NAMES_MAX)
 }
 
-/// Warns of names that may be the only record of a date or a source, as `2024-01-01.csv` is.
-fn report_lost_names<'a>(
-    files: impl Iterator<Item = &'a Candidate>,
-    job: &Job,
-    notes: &Notes,
-) -> Result<()> {
-    let named = files.filter(|it| {
-        !is_generated_name(&it.path.file_name().unwrap_or_default().to_string_lossy())
-    });
-    let names: Vec<String> = named.map(|file| file.input.source.name.clone()).collect();
-    if names.is_empty() {
-        return Ok(());
+/// Sets aside the files whose names may be the only record of a day or a source, as
+/// `2024-01-01.csv` is.
+fn keep_named_files(files: &mut Vec<Located>, kept: &Kept) {
+    let is_named = |(_, path): &mut Located| {
+        !is_generated_name(&path.file_name().unwrap_or_default().to_string_lossy())
+    };
+    for (file, _) in files.extract_if(.., is_named) {
+        kept.add(
+            &file,
+            "what the name of the file says would be lost; to merge such files too, add FORCE to \
+             OPTIMIZE, or --force to `swath compact`",
+        );
     }
-    let message = format!(
-        "merging loses the names of {}, so `filename` no longer distinguishes their rows",
-        list_names(names)
-    );
-    notes.add(NoteKind::Lost, message);
-    // The other notes of a compaction come later, and are never fatal.
-    let options = &job.runtime.engine().options;
-    options.allowed_notes.iter().for_each(|kind| notes.allow(*kind));
-    notes.set_fatal(options.has_fatal_notes && !job.options.is_dry_run);
-    notes.check_fatal().map_err(|error| {
-        error.hint(
-            "to keep them in a column: COPY (SELECT *, filename AS source FROM 'old') TO 'new/'",
-        )
-    })
 }
 
 /// Compacts all datasets in a directory, and adds what it commits to `report`.
@@ -153,10 +139,13 @@ pub(super) fn compact(
             }
         }
         directories.retain(|(_, files)| files.len() > 1);
+        if !job.options.is_forced {
+            directories.iter_mut().for_each(|(_, files)| keep_named_files(files, &kept));
+            directories.retain(|(_, files)| files.len() > 1);
+        }
         let groups = group_files(&root, &directories, job, &kept)?;
         planned.push((root, groups));
     }
-    report_lost_names(planned.iter().flat_map(|(_, groups)| groups).flatten(), job, notes)?;
     for (root, groups) in planned {
         job.commit_point.reopen();
         if job.options.is_dry_run {

@@ -36,11 +36,16 @@ const RETRIES_MAX: usize = 5;
 pub struct CompactOptions {
     target_len_bytes: u64,
     is_dry_run: bool,
+    is_forced: bool,
 }
 
 impl Default for CompactOptions {
     fn default() -> Self {
-        CompactOptions { target_len_bytes: TARGET_LEN_DEFAULT_BYTES, is_dry_run: false }
+        CompactOptions {
+            target_len_bytes: TARGET_LEN_DEFAULT_BYTES,
+            is_dry_run: false,
+            is_forced: false,
+        }
     }
 }
 
@@ -56,6 +61,13 @@ impl CompactOptions {
     #[must_use]
     pub fn dry_run(self, is_dry_run: bool) -> Self {
         CompactOptions { is_dry_run, ..self }
+    }
+
+    /// If true, files with names such as `2024-01-01.csv` are merged too, and their names are lost.
+    /// By default, only files whose names a program has generated are merged.
+    #[must_use]
+    pub fn force(self, is_forced: bool) -> Self {
+        CompactOptions { is_forced, ..self }
     }
 
     fn is_small(&self, len_bytes: u64) -> bool {
@@ -148,9 +160,9 @@ impl Job {
 }
 
 /// The OPTIMIZE statement. Returns the numbers of removed and added files, and then their sizes.
-pub(super) fn optimize(location: &str, executor: &Executor) -> Result<[u64; 4]> {
+pub(super) fn optimize(location: &str, is_forced: bool, executor: &Executor) -> Result<[u64; 4]> {
     let job = Job {
-        options: CompactOptions::default(),
+        options: CompactOptions::default().force(is_forced),
         runtime: Arc::clone(&executor.runtime),
         commit_point: executor.cancellation.commit_point.clone(),
         transaction: executor.storage.transaction.clone(),

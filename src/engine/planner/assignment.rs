@@ -5,37 +5,43 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::logical_type::LogicalType;
-use swath_common::values::rounding::may_round;
-use swath_dataset::Dataset;
 use swath_formats::parquet::viewed;
-use swath_functions::cast::rounding_check::may_round_part;
 use swath_functions::cast::table::decoded;
-use swath_plan::field_text::{Reach, trace};
+use swath_plan::field_text::{Reach, Source, trace};
+use swath_sql::statement::table_names::quote_name;
+use swath_sql::types::assignment::TargetColumn;
 
-use super::lineage::find_column;
+use super::Planner;
+use super::column_use::AssignedField;
 
 /// The column of a table that a value is assigned to.
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
+    pub(super) name: String,
     pub(super) data_type: DataType,
     pub(super) logical_type: Option<LogicalType>,
     pub(super) conversion: Conversion,
 }
 
-/// How a value gets the type of its target.
+/// How a field of a text file gets the type of its target. None of them changes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Conversion {
-    /// By a cast, which may round it.
+    /// By a cast, or by the reader if nothing else in the statement can tell the difference.
     Cast,
-    /// A field is parsed with that type, exactly or not at all, as in COPY INTO.
+    /// It is parsed with that type, as in COPY INTO and COPY FROM.
     Parse,
-    /// By the writer, which refuses to change it, because the type is only inferred.
+    /// By a cast only, because the type is inferred.
     Lossless,
 }
 
 impl Target {
-    pub(crate) fn new(arrow: &DataType, logical: Option<LogicalType>, how: Conversion) -> Self {
-        Target { data_type: viewed(decoded(arrow)), logical_type: logical, conversion: how }
+    pub(crate) fn new(column: &TargetColumn, conversion: Conversion) -> Self {
+        Target {
+            name: column.field.name().clone(),
+            data_type: viewed(decoded(column.field.data_type())),
+            logical_type: column.logical_type.clone(),
+            conversion: if column.is_inferred { Conversion::Lossless } else { conversion },
+        }
     }
 }
 
@@ -48,38 +54,44 @@ pub(crate) struct AssignedQuery {
 }
 
 impl AssignedQuery {
-    /// The columns with values of text files or paths that their cast may round, unknown to the
-    /// reader. Their assignment must report that.
-    pub(crate) fn find_unreported_rounding(&self) -> Vec<usize> {
-        let mut found = Vec::new();
-        for (idx, (field, target)) in
-            self.plan.schema().fields().iter().zip(&self.targets).enumerate()
-        {
-            let Some(Target { data_type: to, conversion: Conversion::Cast, .. }) = target else {
-                continue;
-            };
-            if may_round_part(field.data_type(), to) {
-                let value = Expr::from(self.plan.schema().qualified_field(idx));
-                let sources = trace(&value, &[&self.plan], &[], Reach::Contents).sources;
-                let mut columns = sources.iter().filter_map(find_column);
-                let is_found =
-                    columns.any(|(it, at)| is_unreported(&it, at, field.data_type(), to));
-                found.extend(is_found.then_some(idx));
+    /// The columns that must be stored unchanged: all of a load, and otherwise those that pass on
+    /// the values of a file.
+    pub(crate) fn find_exact_columns(&self, planner: &Planner<'_>) -> Vec<usize> {
+        let is_in_file = |source: &Source<'_>| match source {
+            Source::Column(scan, _) | Source::Part(scan, ..) => {
+                planner.find_scanned_source(&scan.table_name).is_some()
             }
-        }
-        found
+            _ => false,
+        };
+        let is_exact = |idx: &usize| match &self.targets[*idx] {
+            None => false,
+            Some(target) if target.conversion == Conversion::Parse => true,
+            Some(_) if planner.inputs.sources.is_empty() => false,
+            Some(_) => {
+                let value = Expr::from(self.plan.schema().qualified_field(*idx));
+                trace(&value, &[&self.plan], &[], Reach::Contents).sources.iter().any(is_in_file)
+            }
+        };
+        (0..self.targets.len()).filter(is_exact).collect()
+    }
+
+    /// The values of other types that are assigned to VARCHAR columns.
+    pub(super) fn list_conversions_to_string(&self) -> impl Iterator<Item = AssignedField> {
+        self.plan.schema().fields().iter().zip(&self.targets).filter_map(|(field, target)| {
+            let target = target.as_ref().filter(|it| it.data_type.is_string())?;
+            let given = decoded(field.data_type());
+            (!given.is_string() && !given.is_null()).then(|| AssignedField {
+                field: field.name().clone(),
+                inferred: given.clone(),
+                column: target.name.clone(),
+                column_type: target.data_type.clone(),
+            })
+        })
     }
 }
 
-/// Whether a column is parsed from text, and its reader does not report what a cast rounds.
-fn is_unreported(dataset: &Dataset, column: usize, given: &DataType, to: &DataType) -> bool {
-    let Some(spec) = dataset.columns.get(column) else {
-        return column < dataset.columns.len() + dataset.partitions.fields.len();
-    };
-    let known = dataset.options.counterparts.get(&spec.name.to_lowercase());
-    let checked = known.filter(|it| it.is_assigned).map_or(&spec.data_type, |it| &it.data_type);
-    match checked.is_nested() {
-        true => spec.guessed || spec.is_typed_by_use,
-        false => spec.guessed && (!may_round(given, to) || may_round(checked, to)),
-    }
+/// The hint that gives a column of a table a type that holds a refused value.
+pub(crate) fn format_widening_hint(table: &str, column: &str, sql_type: &str) -> String {
+    let column = quote_name(column);
+    format!("to widen the column: ALTER TABLE {table} ALTER COLUMN {column} TYPE {sql_type}")
 }

@@ -39,6 +39,7 @@ impl Planner<'_> {
     ) -> Result<T> {
         let mut table = Cow::Borrowed(changed.definition);
         let destination = find_destination(changed)?;
+        self.changed_table = Some(table.name.clone());
         if changed.written.verb() == Verb::Merge {
             // A sample of the files of a location may lack some of its columns.
             self.executor.files.select_all();
@@ -90,14 +91,16 @@ impl Planner<'_> {
         let queries =
             clauses.map(|it| assigned_query(&it.plan, &it.targets, table, Conversion::Cast));
         let writes = Vec::from_iter(queries);
-        let mut unreported = writes.iter().map(AssignedQuery::find_unreported_rounding);
+        let mut exact = writes.iter().map(|query| query.find_exact_columns(self));
         for query in change.queries.iter_mut().chain(&mut change.returning) {
             let plan = std::mem::take(&mut query.plan);
             let rows = BoundPlan { plan, logical_types: query.logical_types.clone() };
             query.plan = match query.role {
                 Role::NewRows => {
                     let assigned = Vec::from_iter(query.targets.iter().flatten().copied());
-                    self.assign(rows, table, &assigned, Conversion::Cast)?
+                    let is_copy = matches!(self.destination, Destination::Copy(_));
+                    let conversion = if is_copy { Conversion::Parse } else { Conversion::Cast };
+                    self.assign(rows, table, &assigned, conversion)?
                 }
                 Role::Returning => {
                     let plan = self.review(rows, &[])?.0;
@@ -106,8 +109,8 @@ impl Planner<'_> {
                 _ => self.review(rows, &writes)?.0,
             };
             if query.has_clauses() {
-                let unreported = unreported.next().unwrap_or_default();
-                query.convert(table, &unreported, &self.executor.borrow_state())?;
+                let exact = exact.next().unwrap_or_default();
+                query.convert(table, &exact, &self.executor.borrow_state())?;
             }
         }
         let (source, clauses) = change.queries.split_at_mut(1);
@@ -142,10 +145,9 @@ impl Planner<'_> {
                 return Err(decimal_comma_error(table.schema.field(*column).name()).into());
             }
         }
-        let unreported = writes[0].find_unreported_rounding();
+        let exact = writes[0].find_exact_columns(self);
         let (rows, state) = (tie_break::break_ties(rows, self.ties)?, self.executor.borrow_state());
-        let is_exact = conversion == Conversion::Parse;
-        Ok(table.assign_rows((rows, &types), assigned, &unreported, is_exact, &state)?)
+        Ok(table.assign_rows((rows, &types), assigned, &exact, &state)?)
     }
 
     /// Whether one task must compute the new rows of a table, whose order later reads show.
@@ -188,8 +190,7 @@ fn find_destination(changed: ChangedTable<'_>) -> Result<Destination> {
     };
     let listed = changed.listed_columns(copy)?.into_iter().map(|idx| &table.columns[idx]);
     let columns = listed.map(|it| (it.field.clone(), it.logical_type.clone())).collect();
-    let have_fixed_types = table.kind != TableKind::Files;
-    Ok(Destination::Copy(Arc::new(CopiedColumns { columns, have_fixed_types })))
+    Ok(Destination::Copy(Arc::new(CopiedColumns { columns })))
 }
 
 fn assigned_query(
@@ -198,11 +199,8 @@ fn assigned_query(
     table: &Definition,
     conversion: Conversion,
 ) -> AssignedQuery {
-    let targets = (0..plan.schema().fields().len()).map(|idx| {
-        let column = &table.columns[(*columns.get(idx)?)?];
-        let conversion = if column.is_inferred { Conversion::Lossless } else { conversion };
-        Some(Target::new(column.field.data_type(), column.logical_type.clone(), conversion))
-    });
+    let targets = (0..plan.schema().fields().len())
+        .map(|idx| Some(Target::new(&table.columns[(*columns.get(idx)?)?], conversion)));
     AssignedQuery { plan: plan.clone(), targets: targets.collect() }
 }
 

@@ -21,16 +21,18 @@ pub(crate) trait PlannedLoad: Send + Sync {
 
 #[derive(Clone, Default)]
 pub(crate) enum Destination {
-    /// To the caller, or to a new table or file. They keep the types of the query.
+    /// To the caller, or to an export. They keep the types of the query.
     #[default]
     Result,
+    /// To a new table, whose columns they define.
+    NewTable,
     /// Nowhere: `information_schema` only lists its columns.
     ColumnList,
     /// To the columns of a table.
     Table,
     /// The same for a MERGE, whose table has these string columns.
     Merge(Vec<Field>),
-    /// The same for a COPY ... FROM, which reads its file by position.
+    /// The same for a COPY ... FROM.
     Copy(Arc<CopiedColumns>),
     /// The same for a COPY INTO.
     Load(Arc<dyn PlannedLoad>),
@@ -39,7 +41,7 @@ pub(crate) enum Destination {
 impl Destination {
     /// Whether the result is assigned to the columns of a table.
     pub(crate) fn is_table(&self) -> bool {
-        !matches!(self, Destination::Result | Destination::ColumnList)
+        !matches!(self, Destination::Result | Destination::NewTable | Destination::ColumnList)
     }
 
     pub(crate) fn is_column_list(&self) -> bool {

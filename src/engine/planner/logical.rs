@@ -28,7 +28,7 @@ use super::Planner;
 use super::assignment::AssignedQuery;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
-use super::unseen_columns::needs_all_files;
+use super::unseen_columns::{needs_all_files, needs_late_keys};
 use crate::catalog::session_catalog::SessionCatalog;
 
 impl Planner<'_> {
@@ -80,6 +80,10 @@ impl Planner<'_> {
             for origin in Usage::find_used(&plan) {
                 self.executor.files.require_confirmed(origin.dataset, origin.column);
             }
+        }
+        if let Some(overrides) = &self.overrides {
+            let fields = writes.iter().flat_map(AssignedQuery::list_conversions_to_string);
+            fields.for_each(|field| overrides.record_assignment(field));
         }
         match &self.inputs.inferred {
             Some(inputs) => Ok((inputs.review(plan, writes, self)?, types)),
@@ -138,7 +142,13 @@ impl Planner<'_> {
                 {
                     return Err(Unplanned::Needs(Need::AllFiles));
                 }
-                Binding::Bound(bound) => return Ok(bound),
+                Binding::Bound(bound) => {
+                    let samples = self.executor.files.json_samples();
+                    if !samples.is_empty() && needs_late_keys(statement, &samples, environment) {
+                        samples.expect_all_columns();
+                    }
+                    return Ok(bound);
+                }
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
                     let answer =

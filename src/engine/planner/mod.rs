@@ -168,6 +168,10 @@ pub(super) struct Planner<'a> {
     /// The destination and the inputs of the query that was planned last.
     pub(super) destination: Destination,
     pub(super) inputs: BoundInputs,
+    /// The table whose rows the statement changes, as messages show it.
+    pub(super) changed_table: Option<String>,
+    /// An ALTER TABLE that must run before the statement starts again.
+    pub(super) required_alteration: Option<SqlStatement>,
 }
 
 impl<'a> Planner<'a> {
@@ -190,6 +194,8 @@ impl<'a> Planner<'a> {
             views: MaterializedViews::default(),
             destination: Destination::default(),
             inputs: BoundInputs::default(),
+            changed_table: None,
+            required_alteration: None,
         }
     }
 

@@ -29,7 +29,7 @@ pub(crate) struct Inherited {
     pub(crate) reuses_aggregates: bool,
     /// Whether a change is only explained or described, so that it must leave no trace.
     pub(crate) is_dry_run: bool,
-    /// Set for the query of a write.
+    /// Set for the query of a write, and for one whose result goes to a file.
     pub(crate) read_set: Option<ReadSet>,
     pub(crate) update_check: Option<UpdateCheck>,
     /// The transaction as the outermost statement uses it.

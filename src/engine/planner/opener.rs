@@ -234,7 +234,7 @@ impl DatasetOpener {
         if let Purpose::Listed(function) = source.purpose {
             let files = function.list(&request)?;
             if let Some(reads) = read_set {
-                reads.add_files(files.iter());
+                reads.add_files(&source.locations, files.as_slice().into());
             }
             return Ok(function.open(files, &request)?);
         }
@@ -278,7 +278,8 @@ impl DatasetOpener {
             swath_dataset::snapshot::table_log::note_metadata_files(&dataset, &notes);
         }
         if let Some(reads) = read_set {
-            reads.add_files(dataset.files.iter().map(|file| &file.source));
+            let files = dataset.files.iter().map(|file| Arc::clone(&file.source));
+            reads.add_files(&source.locations, files.collect());
             reads.add_dataset(&source.locations, &dataset);
         }
         if matches!(source.purpose, Purpose::Check | Purpose::Rejects) {

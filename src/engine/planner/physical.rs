@@ -39,11 +39,9 @@ impl Planner<'_> {
         Ok(Planned::from_plan(self.runnable(&logical, false).await?, None))
     }
 
-    /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks
-    /// for that.
+    /// Gives a result its logical types, and marks its JSON for the JSON writer.
     pub(crate) fn with_types(&self, planned: Planned, types: &[Option<LogicalType>]) -> Planned {
-        let embeds_json = self.executor.runtime.settings().embed_json;
-        let schema = with_embedded_json(&planned.schema, types, embeds_json);
+        let schema = with_embedded_json(&planned.schema, types);
         Planned { schema, types: types.to_vec(), ..planned }
     }
 

@@ -1,4 +1,5 @@
-//! Decides whether a statement depends on columns that only files outside the sample may have.
+//! Decides whether a statement depends on columns that a sample may lack: those of other files,
+//! or of later JSON objects.
 //!
 //! The statement is bound again with one more column in each sampled table. A column with a new name
 //! reaches the result through `*` or a whole row. One that is named like an alias or an outer column
@@ -11,6 +12,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::error::{ErrorCode, Result};
 use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
+use swath_formats::json::Samples;
 use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::binder::identifiers::{is_same_name, mentioned_parts};
 use swath_sql::binder::{self, Binding, Environment, FoundTable};
@@ -41,10 +43,9 @@ pub(super) fn needs_all_files(
         return Ok(true);
     }
     let find_users = |name: &str| -> Vec<&Arc<Dataset>> {
-        let used = bind_with_column(statement, name, environment);
+        let used = bind_with_column(statement, (&sampled, name), environment);
         let is_used = |dataset: &&Arc<Dataset>| {
-            let added = Origin { dataset: dataset.id, column: dataset.schema.fields().len() };
-            used.as_ref().is_none_or(|used| used.contains(&added))
+            used.as_ref().is_none_or(|used| used.contains(&added_column(dataset)))
         };
         sampled.iter().copied().filter(is_used).collect()
     };
@@ -60,9 +61,33 @@ pub(super) fn needs_all_files(
     Ok(false)
 }
 
+/// Whether the result would have a key that appears after the sampled objects of a JSON file.
+pub(super) fn needs_late_keys(
+    statement: &SqlStatement,
+    samples: &Samples,
+    environment: Environment<'_>,
+) -> bool {
+    let has_sample = |dataset: &&Arc<Dataset>| {
+        dataset.files.iter().any(|file| samples.contains(&file.source.name))
+    };
+    let datasets = environment.tables.values().flatten().filter_map(dataset_of);
+    let sampled = Vec::from_iter(datasets.filter(has_sample));
+    picks_unnamed_columns(statement)
+        || bind_with_column(statement, (&sampled, UNMENTIONED), environment)
+            .is_none_or(|used| sampled.iter().any(|dataset| used.contains(&added_column(dataset))))
+}
+
+fn dataset_of(table: &FoundTable) -> Option<&Arc<Dataset>> {
+    Some(table.provider.downcast_ref::<DatasetTable>()?.dataset())
+}
+
+/// The column that [`bind_with_column`] adds.
+fn added_column(dataset: &Dataset) -> Origin {
+    Origin { dataset: dataset.id, column: dataset.schema.fields().len() }
+}
+
 fn sampled_dataset(table: &FoundTable) -> Option<&Arc<Dataset>> {
-    let dataset = table.provider.downcast_ref::<DatasetTable>()?.dataset();
-    dataset.files.iter().any(|file| !file.is_seen).then_some(dataset)
+    dataset_of(table).filter(|dataset| dataset.files.iter().any(|file| !file.is_seen))
 }
 
 fn lacks(dataset: &Dataset, name: &str) -> bool {
@@ -90,12 +115,15 @@ fn find_shadowable_names(statement: &SqlStatement, plan: &LogicalPlan) -> Result
 /// `None` if that is not known.
 fn bind_with_column(
     statement: &SqlStatement,
-    name: &str,
+    (sampled, name): (&[&Arc<Dataset>], &str),
     environment: Environment<'_>,
 ) -> Option<BTreeSet<Origin>> {
+    let is_extended = |dataset: &&Arc<Dataset>| {
+        sampled.iter().any(|other| Arc::ptr_eq(other, dataset)) && lacks(dataset, name)
+    };
     let extend = |table: &FoundTable| FoundTable {
         name: table.name.clone(),
-        provider: match sampled_dataset(table).filter(|dataset| lacks(dataset, name)) {
+        provider: match dataset_of(table).filter(is_extended) {
             Some(dataset) => Arc::new(DatasetTable::with_assumed_column(dataset, name)),
             None => Arc::clone(&table.provider),
         },

@@ -2,8 +2,10 @@
 
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::notes::{NoteTag, Notes};
+use swath_sql::binder::identifiers::is_same_name;
 
 use crate::planner::Planner;
+use crate::planner::assignment::format_widening_hint;
 use crate::planner::column_use::TypeOverrides;
 
 /// `mismatch` is the first error that has widened a column, if there was one.
@@ -17,11 +19,25 @@ pub(super) async fn explain(error: Error, mismatch: Option<Error>, planner: &Pla
             with_target_hints(error, widening, "ON_ERROR 'reject'")
         }
         None if planner.overrides.as_ref().is_some_and(TypeOverrides::has_declared_types) => {
-            with_target_hints(error, None, "on_error => 'reject' to the read function")
+            let widening = suggest_widening(&error, planner);
+            with_target_hints(error, widening, "on_error => 'reject' to the read function")
         }
-        None => error,
+        None => suggest_widening(&error, planner).into_iter().fold(error, Error::hint),
     };
     with_string_column_hints(with_header_hints(error, &executor.notes), &executor.notes)
+}
+
+/// The statement that gives a column of the changed table the type that a value needs.
+fn suggest_widening(error: &Error, planner: &Planner<'_>) -> Option<String> {
+    let (name, sql_type) = error.wider_type()?;
+    let table = planner.changed_table.as_ref()?;
+    let mut column = name.to_string();
+    // A reader knows a column by its name in the file.
+    if error.has_detail(&Detail::RejectableRow) {
+        let mut fields = planner.overrides.as_ref()?.assigned_fields().into_iter();
+        column = fields.find(|it| is_same_name(&it.field, name))?.column;
+    }
+    Some(format_widening_hint(table, &column, sql_type))
 }
 
 /// A reader's hint to change the type of a column does not help if the target has fixed it.
@@ -33,7 +49,9 @@ fn with_target_hints(error: Error, widening: Option<String>, option: &str) -> Er
     let notation =
         "if all values have another notation, state it: FROM read_csv(..., dateformat => ...)";
     let rejection = format!("to load the other rows, add the option {option}");
-    let hints = widening.into_iter().chain([rejection]);
+    let cast =
+        widening.is_some().then(|| "to convert such values, select the column with a cast".into());
+    let hints = widening.into_iter().chain(cast).chain([rejection]);
     hints
         .chain(has_other_notation.then(|| notation.into()))
         .fold(error.without_hints(), Error::hint)

@@ -9,10 +9,12 @@ mod suspended;
 use std::sync::Arc;
 use std::thread::ThreadId;
 
+use datafusion::arrow::datatypes::Schema;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use swath_common::error::{Error, Result};
 use swath_optimizer::{thresholds, trace};
+use swath_output::Sheets;
 use swath_sql::error_span;
 use swath_sql::params::Params;
 use swath_sql::parser::with_stack;
@@ -34,15 +36,17 @@ use super::results::answer::AnswerStream;
 use super::runtime::batches::catch_panic;
 use super::runtime::cancel::Cancellation;
 use super::runtime::executor::Executor;
-use super::runtime::handle::Handle;
+use super::runtime::handle::{Handle, OutputPath};
 use super::runtime::planning_timeout::PlanningTimer;
-use super::runtime::sampling::prepare_delivery;
+use super::runtime::read_set::ReadSet;
+use super::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
 use super::runtime::session_runtime::SessionRuntime;
 use super::runtime::shared::done;
 use super::runtime::statement_order::Role;
 use super::runtime::watchdog::{memory_exceeded, run_watchdog};
 use super::runtime::workers::Lease;
 use super::statements::dispatch;
+use super::write::overwrite_check::OverwriteCheck;
 use crate::results::answer::Origin;
 
 /// How many batches may wait for a slow consumer.
@@ -209,6 +213,30 @@ impl Runner {
             .map_or_else(|| self.session.runtime.engine().workers.lease().map(Arc::new), Ok)
     }
 
+    /// Plans a statement, unless its result must not replace the file that the caller has named.
+    async fn dispatch_for_output(
+        &self,
+        planner: &mut Planner<'_>,
+        statement: &Statement,
+        params: &Params,
+    ) -> Result<Planned> {
+        let handle = planner.executor.cancellation.handle.clone();
+        let Some(OutputPath { path, .. }) = handle.output_file().filter(|_| self.depth == 0) else {
+            return dispatch(planner, statement, params).await;
+        };
+        let storage = planner.executor.storage.clone();
+        let check = OverwriteCheck { reads: ReadSet::default(), storage };
+        let check_file = || check.check_file(path, &Sheets::Default.names(&Schema::empty()));
+        if self.find_role(statement) != Role::Read {
+            // Once it is planned, such a statement has taken effect.
+            check_file()?;
+            return dispatch(planner, statement, params).await;
+        }
+        planner.inherited.read_set = Some(check.reads.clone());
+        let planned = dispatch(planner, statement, params).await?;
+        check_file().map(|()| planned)
+    }
+
     /// Plans a statement and runs it until it releases its first batch.
     async fn run_attempt(
         &self,
@@ -225,7 +253,7 @@ impl Runner {
             // Some statements run queries while they are planned.
             let cancellation = planner.executor.cancellation.clone();
             let planning = async {
-                let planned = dispatch(planner, statement, params).await;
+                let planned = self.dispatch_for_output(planner, statement, params).await;
                 if let (Err(error), Some(inputs)) = (&planned, &planner.inputs.inferred) {
                     inputs.hide_notes_of_unmentioned_columns(error);
                 }
@@ -253,8 +281,15 @@ impl Runner {
             let finished = AnswerStream::finished(schema, kind, ready, &planner.executor);
             return Ok(finished.with_types(types));
         };
-        let deliver = prepare_delivery(&plan, &planner.executor);
-        let mut batches = deliver(planner.executor.execute(plan, Arc::clone(&schema)).await?);
+        // Nobody sees the rows in a file until the statement has ended, so it can always restart.
+        let output = planner.executor.cancellation.handle.output_file();
+        let is_hidden = self.depth == 0 && output.is_some_and(|output| output.is_atomic);
+        let deliver = (!is_hidden).then(|| prepare_delivery(&plan, &planner.executor));
+        let batches = planner.executor.execute(plan, Arc::clone(&schema)).await?;
+        let mut batches = match deliver {
+            Some(deliver) => deliver(batches),
+            None => fail_unless_confirmed(batches, planner.executor.files.clone()),
+        };
         let first = batches.next().await.transpose()?;
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
         let engine = Arc::clone(self.session.runtime.engine());

@@ -60,9 +60,6 @@ pub struct EngineBuilder {
     /// The kinds of notes that are not fatal even then.
     #[doc(hidden)]
     pub allowed_notes: Vec<swath_common::notes::NoteKind>,
-    /// The default of `swath.embed_json`.
-    #[doc(hidden)]
-    pub embeds_json: bool,
     /// The default of `swath.duckdb_names`.
     #[doc(hidden)]
     pub has_duckdb_names: bool,

@@ -1,6 +1,7 @@
 //! The handle that cancels a statement and reports its progress.
 
 use std::fmt;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
@@ -32,6 +33,14 @@ struct HandleState {
     /// The `refused_bytes` of each account, which close when its last task has ended.
     accounts: Mutex<Vec<watch::Receiver<Option<usize>>>>,
     text_width: OnceLock<usize>,
+    output_file: OnceLock<OutputPath>,
+}
+
+/// The file to which the caller writes the result.
+pub(crate) struct OutputPath {
+    pub(crate) path: PathBuf,
+    /// Whether it gets the rows only if the statement succeeds.
+    pub(crate) is_atomic: bool,
 }
 
 /// The source of a statement's progress.
@@ -108,6 +117,7 @@ impl Default for Handle {
             running: Mutex::default(),
             accounts: Mutex::default(),
             text_width: OnceLock::new(),
+            output_file: OnceLock::new(),
         }))
     }
 }
@@ -133,6 +143,18 @@ impl Handle {
 
     pub(crate) fn text_width(&self) -> Option<usize> {
         self.0.text_width.get().copied()
+    }
+
+    /// Names the file that the caller writes the result to. The statement then fails where a COPY
+    /// to that file would. If the file `is_atomic`, the caller must restart the statement after an
+    /// error, as far as [`crate::Restart`] allows.
+    #[doc(hidden)]
+    pub fn set_output_file(&self, path: &Path, is_atomic: bool) {
+        self.0.output_file.get_or_init(|| OutputPath { path: path.to_path_buf(), is_atomic });
+    }
+
+    pub(crate) fn output_file(&self) -> Option<&OutputPath> {
+        self.0.output_file.get()
     }
 
     /// Whether [`Handle::cancel`] has been called.

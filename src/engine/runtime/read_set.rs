@@ -24,7 +24,15 @@ struct Reads {
     /// The locations, and the directories of their files. A location can be read without a file, as
     /// an empty table is, and a pattern or a link can lead to files anywhere.
     locations: BTreeSet<String>,
+    inputs: Vec<ReadFiles>,
     datasets: Vec<ReadDataset>,
+}
+
+/// The files that some locations have led to.
+#[derive(Debug, Clone)]
+pub(crate) struct ReadFiles {
+    pub(crate) locations: Arc<[String]>,
+    pub(crate) files: Arc<[Arc<SourceFile>]>,
 }
 
 /// A dataset whose rows are read.
@@ -40,18 +48,16 @@ impl ReadSet {
         self.0.lock().locations.extend(paths.cloned());
     }
 
-    pub(crate) fn add_files<'a>(&self, files: impl Iterator<Item = &'a Arc<SourceFile>>) {
-        let directory = |file: &'a Arc<SourceFile>| -> Option<&'a Path> {
-            let stored: &'a SourceFile = file.outermost();
-            if is_placeholder(stored) {
-                return Some(Path::new(&stored.name));
-            }
-            let object = stored.as_object().map(|_| Path::new(&stored.name));
-            stored.path().or(object)?.parent()
-        };
-        let directories: BTreeSet<&Path> = files.filter_map(directory).collect();
-        let names = directories.into_iter().map(|path| path.to_string_lossy().into_owned());
-        self.0.lock().locations.extend(names);
+    pub(crate) fn add_files(&self, locations: &[String], files: Arc<[Arc<SourceFile>]>) {
+        let directories: BTreeSet<&Path> = files.iter().filter_map(|it| directory_of(it)).collect();
+        let mut reads = self.0.lock();
+        reads.locations.extend(directories.iter().map(|path| path.to_string_lossy().into_owned()));
+        reads.inputs.push(ReadFiles { locations: locations.into(), files });
+    }
+
+    /// The files of each location that was opened, including placeholders.
+    pub(crate) fn inputs(&self) -> Vec<ReadFiles> {
+        self.0.lock().inputs.clone()
     }
 
     pub(crate) fn add_dataset(&self, locations: &[String], dataset: &Arc<Dataset>) {
@@ -81,9 +87,19 @@ impl ReadSet {
     }
 }
 
+/// The directory that holds a file, or that a placeholder stands for.
+fn directory_of(file: &SourceFile) -> Option<&Path> {
+    let stored = file.outermost();
+    if is_placeholder(stored) {
+        return Some(Path::new(&stored.name));
+    }
+    let object = stored.as_object().map(|_| Path::new(&stored.name));
+    stored.path().or(object)?.parent()
+}
+
 /// One path for all spellings of a location. What follows a wildcard, or does not exist, stays as
 /// it is written.
-pub(super) fn canonical(location: &str, storage: &StorageContext) -> Option<PathBuf> {
+pub(crate) fn canonical(location: &str, storage: &StorageContext) -> Option<PathBuf> {
     if is_url(location) {
         // Schemes have aliases, such as `s3a`.
         return location.split_once("://").map(|(_, rest)| rest.into());

@@ -38,8 +38,6 @@ pub(crate) struct Settings {
     pub(crate) default_order: DefaultOrder,
     /// Whether notes name the rules and the operators of each plan.
     pub(crate) trace: bool,
-    /// Whether JSON output embeds JSON values instead of quoting them.
-    pub(crate) embed_json: bool,
     /// See `swath_sql::duckdb_names`.
     pub(crate) duckdb_names: bool,
     pub(crate) lower_function_names: bool,
@@ -63,7 +61,6 @@ impl Default for Settings {
             engine_scan_bytes: None,
             default_order: DefaultOrder::default(),
             trace: false,
-            embed_json: false,
             duckdb_names: false,
             lower_function_names: false,
             immediate_file_writes: false,
@@ -79,7 +76,6 @@ impl Settings {
         let (reuse, limit) = (engine.options.reuse, engine.options.max_scan_bytes);
         Settings {
             reuse,
-            embed_json: engine.options.embeds_json,
             duckdb_names: engine.options.has_duckdb_names,
             max_scan_bytes: limit,
             engine_scan_bytes: limit,
@@ -131,7 +127,6 @@ impl ExtensionOptions for Settings {
             ("frugal", _) => self.low_memory = switch()?,
             ("repeatable", _) => self.repeatable = switch()?,
             ("trace", _) => self.trace = switch()?,
-            ("embed_json", _) => self.embed_json = switch()?,
             ("duckdb_names", _) => self.duckdb_names = switch()?,
             ("lower_function_names", _) => self.lower_function_names = switch()?,
             ("immediate_file_writes", _) => self.immediate_file_writes = switch()?,
@@ -185,7 +180,6 @@ impl ExtensionOptions for Settings {
             ("default_order", direction.to_string()),
             ("default_null_order", self.default_order.nulls.name().to_string()),
             ("trace", switch(self.trace)),
-            ("embed_json", switch(self.embed_json)),
             ("duckdb_names", switch(self.duckdb_names)),
             ("lower_function_names", switch(self.lower_function_names)),
             ("immediate_file_writes", switch(self.immediate_file_writes)),
@@ -202,7 +196,6 @@ impl ExtensionOptions for Settings {
             "Direction of a sort key without ASC or DESC",
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
             "Add notes that name the optimizer rules that changed a plan, and its operators",
-            "In JSON output and exports, write values of type JSON as they are, not as strings",
             "Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata",
             "Name the column of SUM(n) sum(n), as DuckDB does",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",

@@ -15,6 +15,7 @@ use swath_sql::types::assignment::TargetColumn;
 
 use super::find_table::has_rows;
 use super::inherited_record::Inheritance;
+use super::untyped_columns::untyped_entries;
 use crate::planner::destination::Destination;
 use crate::planner::rebind::Planning;
 use crate::planner::{Bound, Planned, Planner, Request};
@@ -41,7 +42,7 @@ pub(super) async fn run_copy(
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), None);
     let keeps_record = keeps_record.transpose()?;
-    PlannedWrite::copy(planner, &copy.query, target, keeps_record, request)
+    PlannedWrite::copy(planner, &copy.query, (target, Destination::Result), keeps_record, request)
         .await?
         .run(planner)
         .await
@@ -83,7 +84,7 @@ impl PlannedWrite {
     pub(super) async fn copy(
         planner: &mut Planner<'_>,
         query: &Query,
-        target: Target,
+        (target, destination): (Target, Destination),
         keeps_record: Option<bool>,
         request: Request<'_>,
     ) -> Result<Self> {
@@ -92,7 +93,7 @@ impl PlannedWrite {
         }
         let inherits = target.can_inherit_record() && keeps_record != Some(false);
         let plan = async |planner: &mut Planner<'_>| {
-            let target = (target, Destination::Result);
+            let target = (target, destination);
             PlannedWrite::new(
                 planner,
                 (query, request),
@@ -112,6 +113,7 @@ impl PlannedWrite {
             write.target.take_schema_of(planner.inherited.read_set.as_ref());
         }
         write.inherit_record(planner, inputs, keeps_record).await?;
+        write.target.record_untyped_columns(untyped_entries(planner));
         Ok(write)
     }
 

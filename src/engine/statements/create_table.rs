@@ -16,10 +16,12 @@ use swath_sql::statement::declarations::Declarations;
 use swath_sql::statement::table_names::as_location;
 use swath_sql::types::assignment::check_width;
 use swath_storage::catalog::Kind;
+use swath_storage::load_record::LoadRecord;
 
 use super::copy::PlannedWrite;
 use super::identity;
 use super::inherited_record::Inheritance;
+use super::untyped_columns::untyped_entries;
 use crate::catalog::ddl::{creates, stored_name};
 use crate::catalog::memory_tables::TableDetails;
 use crate::catalog::names::relation_key;
@@ -82,22 +84,13 @@ async fn create_plain_table(
         ),
         // A temporary table hides a stored one.
         false if catalog.is_stored(&name) => (TableKind::Memory, None),
-        false if has_view && table.if_exists != IfExists::Replace => {
-            (TableKind::Memory, Some(Kind::View))
-        }
+        false if has_view => (TableKind::Memory, catalog.kind_for(Kind::Table, &key)),
         false => {
             (TableKind::Memory, catalog.context().table_exist(name.clone())?.then_some(Kind::Table))
         }
     };
     let shown = shown_name(&table.name);
-    // For a table in memory, this has the exit code of an error in the data.
-    let as_released = |error: Error| match kind {
-        TableKind::Memory => {
-            Error::data(error.message()).with_code(error.code()).hint("use CREATE OR REPLACE TABLE")
-        }
-        _ => error,
-    };
-    if !creates(table.if_exists, Kind::Table, &shown, existing).map_err(as_released)? {
+    if !creates(table.if_exists, Kind::Table, &shown, existing)? {
         return Ok(Planned::done());
     }
     let (new, inputs) = Inheritance::find(planner, async |planner| {
@@ -105,8 +98,10 @@ async fn create_plain_table(
     })
     .await?;
     let inputs = inputs.for_rows(new.rows.as_ref());
-    let load_record =
+    let mut load_record =
         inputs.map(|it| it.for_new_table(planner, &key)).transpose()?.unwrap_or_default();
+    let untyped = LoadRecord { columns: untyped_entries(planner), ..LoadRecord::default() };
+    load_record.extend(untyped.encode(usize::MAX));
     if kind == TableKind::Catalog {
         create_stored(planner, &name, new, table.if_exists, &load_record).await?.commit().await?;
         catalog.drop_session_relation(&key)?;
@@ -164,7 +159,7 @@ async fn plan_table(
     planned.query = planned.query.or_else(|| has_generated.then(|| table.select_no_rows().into()));
     let (planned, in_order) =
         (SqlStatement::CreateTable(planned.into()), planner.keeps_new_order(kind));
-    let new = planner.plan_with(&planned, request, async |planner, bound| {
+    let new = planner.plan_for(Destination::NewTable, &planned, request, async |planner, bound| {
         let (plan, types) = planner.logical_with_types(&bound.statement).await?;
         let query = tie_break::break_ties(plan.inputs()[0].clone(), planner.ties)?;
         let rows = if has_rows { Some(planner.runnable(&query, in_order).await?) } else { None };
@@ -212,6 +207,7 @@ async fn create_files(
         planner.catalog.time_zone(),
         replaces.then_some(&copy.options.partition_by[..]),
     );
+    let target = (target, Destination::NewTable);
     let mut write = PlannedWrite::copy(planner, &copy.query, target, None, request).await?;
     let definition =
         Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);

@@ -5,12 +5,13 @@
 //! other sessions are not considered.
 
 use datafusion::catalog::information_schema::INFORMATION_SCHEMA;
-use swath_common::error::{Error, Result};
+use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::{table_reference, view_key};
 use swath_sql::locations::sources::nested_queries;
 use swath_sql::statement::table_names::{as_location, change_references};
 use swath_sql::statement::{Dependents, DropObjects, ObjectKind};
+use swath_storage::catalog::Kind;
 
 use super::view::undefined_view;
 use crate::catalog::ddl::drop_stored;
@@ -30,6 +31,10 @@ pub(super) fn drop_relations(planner: &Planner<'_>, drop: &DropObjects) -> Resul
                     Error::undefined_table(&key).hint("the table of this name is not temporary")
                 );
             }
+        } else if drops_tables && catalog.kind_for(Kind::Table, &key) == Some(Kind::View) {
+            return Err(Error::sql(format!("`{key}` is a view, not a table"))
+                .with_code(ErrorCode::WrongObjectType)
+                .hint(format!("to drop it: DROP VIEW {name}")));
         } else if catalog.is_view(&key) || drops_tables && catalog.stored_kind(&key).is_some() {
             keys.push(key);
         } else if drops_tables

@@ -1,7 +1,7 @@
 //! From a resolved name to its table.
 
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{LogicalPlanBuilder, lit};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident, lit};
 use futures::TryStreamExt;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::{ObjectName, build};
@@ -57,8 +57,26 @@ pub(super) async fn has_rows(planner: &Planner<'_>, name: &ObjectName) -> Result
     table_has_rows(planner, find_table(&planner.quiet(), name).await?.as_ref()).await
 }
 
-/// A location without files has no rows.
+/// Whether a column has a value other than NULL.
+pub(super) async fn has_values(
+    planner: &Planner<'_>,
+    name: &ObjectName,
+    column: &str,
+) -> Result<bool> {
+    let table = find_table(&planner.quiet(), name).await?;
+    has_matching_row(planner, table.as_ref(), ident(column).is_not_null()).await
+}
+
 pub(super) async fn table_has_rows(planner: &Planner<'_>, table: &dyn Table) -> Result<bool> {
+    has_matching_row(planner, table, lit(true)).await
+}
+
+/// A location without files has no rows.
+async fn has_matching_row(
+    planner: &Planner<'_>,
+    table: &dyn Table,
+    condition: Expr,
+) -> Result<bool> {
     let quiet = planner.quiet();
     let table = match table.scan(&quiet).await {
         Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => {
@@ -66,8 +84,8 @@ pub(super) async fn table_has_rows(planner: &Planner<'_>, table: &dyn Table) -> 
         }
         table => provider_as_source(table?),
     };
-    let first =
-        LogicalPlanBuilder::scan("rows", table, None)?.project([lit(1)])?.limit(0, Some(1))?;
+    let matching = LogicalPlanBuilder::scan("rows", table, None)?.filter(condition)?;
+    let first = matching.project([lit(1)])?.limit(0, Some(1))?;
     let rows = quiet.executor.stream_rows(quiet.plan_declared(&first.build()?).await?).await?;
     rows.try_any(|batch| std::future::ready(batch.num_rows() > 0)).await
 }

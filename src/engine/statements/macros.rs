@@ -56,6 +56,15 @@ pub(super) fn create_macro(
     {
         overloads.clear();
     }
+    let existing = planner.catalog.macros();
+    for ((key, new), _) in &overloads {
+        if existing.get(key).is_some_and(|old| old.is_table() != new.is_table()) {
+            let kind = if new.is_table() { "scalar" } else { "table" };
+            return Err(Error::sql(format!("{kind} macro `{}` already exists", key.0))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint(format!("choose another name, or DROP MACRO {} first", key.0)));
+        }
+    }
     let source = request.statement.source.as_deref();
     define(planner, overloads, source, (create.if_exists, create.is_temporary))
 }

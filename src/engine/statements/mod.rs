@@ -33,6 +33,7 @@ mod stored_definitions;
 mod summarize;
 mod table_context;
 pub(super) mod transaction;
+mod untyped_columns;
 mod validate;
 mod view;
 
@@ -57,6 +58,18 @@ use super::write::immediate::report_immediate_write;
 
 /// Plans a statement. One that writes, or changes the session, also takes effect here.
 pub(super) async fn dispatch(
+    planner: &mut Planner<'_>,
+    statement: &Statement,
+    params: &Params,
+) -> Result<Planned> {
+    let planned = dispatch_with_locks(planner, statement, params).await;
+    if planned.is_err() {
+        Box::pin(untyped_columns::run_required_alteration(planner)).await?;
+    }
+    planned
+}
+
+async fn dispatch_with_locks(
     planner: &mut Planner<'_>,
     statement: &Statement,
     params: &Params,

@@ -1,6 +1,7 @@
 //! The step before a change runs, is explained or is described: its table is opened, and the
 //! statement is bound against that version.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
@@ -20,6 +21,7 @@ use super::change::{PlannedChange, run_edits};
 use super::find_table::find_table;
 use super::identity::check_no_identity;
 use super::inherited_record::Inheritance;
+use super::untyped_columns::check_typed;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::remote::Remote;
@@ -121,9 +123,15 @@ pub(super) async fn run_change(
     change: &Change,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let open = OpenChange::new(planner, change).await?;
+    let mut open = OpenChange::new(planner, change).await?;
     let (planned, inputs) =
         Inheritance::find(planner, async |planner| open.plan(planner, request).await).await?;
+    let read_record = || match &mut open.target {
+        Target::Append(target) => target.writer.load_record(),
+        Target::Change(target) => target.writer.load_record(),
+        Target::Foreign(..) => Ok(HashSet::new()),
+    };
+    Box::pin(check_typed(planner, &change.table, read_record)).await?;
     let table = open.table.as_ref();
     match open.target {
         Target::Foreign(..) => Ok(Planned::from_plan(planned.1, None)),

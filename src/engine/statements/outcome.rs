@@ -80,7 +80,7 @@ pub(super) fn describe_outcome(statement: &Statement, result: &Planned) -> Optio
             let [removed, added, deleted] =
                 ["files_removed", "files_added", "files_deleted"].map(|it| counted(it, "file"));
             match command {
-                Command::Optimize => format!("combined {removed} of {table} into {added}"),
+                Command::Optimize { .. } => format!("combined {removed} of {table} into {added}"),
                 Command::Vacuum { is_dry_run: false, .. } => {
                     format!("deleted {deleted} that {table} no longer needs")
                 }

@@ -12,7 +12,7 @@ use swath_storage::catalog::Kind;
 
 use super::macros::NewMacro;
 use crate::catalog::ddl::{check_no_secret, creates, not_storable, reload};
-use crate::catalog::definitions::{Object, base_line};
+use crate::catalog::definitions::{EXTERNAL_LINE, Object, base_line};
 use crate::catalog::store::Store;
 use crate::planner::Planner;
 use crate::planner::resolve::Resolver;
@@ -23,6 +23,7 @@ pub(super) fn store_view(
     key: &str,
     view: &CreateView,
     source: &str,
+    is_external: bool,
 ) -> Result<()> {
     let (catalog, if_exists) = (planner.catalog, view.if_exists);
     if !creates(if_exists, Kind::View, key, catalog.relation_kind(key))? {
@@ -30,13 +31,16 @@ pub(super) fn store_view(
     }
     let persistent = &catalog.open_snapshot()?.catalog;
     let definition = SqlStatement::CreateView(Box::new(view.clone()));
-    let text = definition_text(
+    let mut text = definition_text(
         planner.resolver(),
         Kind::View,
         &definition,
         Some(source),
         &persistent.store,
     )?;
+    if is_external {
+        text = format!("{EXTERNAL_LINE}\n{text}");
+    }
     persistent.commit(None, &planner.executor, |now| {
         now.create_relation(Kind::View, key, text, if_exists)
     })?;

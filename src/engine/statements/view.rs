@@ -1,7 +1,7 @@
 //! CREATE VIEW, and the renaming of a view.
 //!
 //! A view holds syntax, not a plan, so that every statement lists its files again. An external
-//! table is a view.
+//! table is a view that also counts as a table.
 
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ use swath_sql::binder::identifiers::view_key;
 use swath_sql::differences::remark_on_syntax;
 use swath_sql::locations::sources::check_no_nested_statement;
 use swath_sql::macros::type_name;
-use swath_sql::statement::create::{CreateView, IfExists};
+use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::statement::create::CreateView;
 use swath_sql::statement::source_text::{replace_references, replace_view_name};
 use swath_sql::statement::table_names::qualify_references;
 use swath_storage::catalog::Kind;
@@ -59,9 +60,17 @@ pub(super) async fn create_view(
         return Err(Error::unsupported("storing a view whose macros depend on the search path")
             .hint("qualify the macro, and the tables in it or in query_table, with their schema"));
     }
-    let exists = planner.catalog.has_temporary_view(&name)
-        || is_stored && planner.catalog.stored_kind(&name) == Some(Kind::View);
-    let keeps_existing = !creates(if_exists, Kind::View, &name, exists.then_some(Kind::View))?;
+    let is_external = matches!(request.statement.parsed, SqlStatement::CreateExternalTable(_));
+    let kind = if is_external { Kind::Table } else { Kind::View };
+    let existing = if catalog.has_hiding_table(&name) {
+        Some(Kind::Table)
+    } else if is_temporary && !catalog.has_temporary_view(&name) {
+        // It hides what has its name.
+        None
+    } else {
+        catalog.kind_for(kind, &name)
+    };
+    let keeps_existing = !creates(if_exists, kind, &name, existing)?;
     // The view must be valid when it is created.
     planner.resolver().with_variables(query.clone())?;
     if keeps_existing {
@@ -73,16 +82,18 @@ pub(super) async fn create_view(
         Box::pin(check_query(planner, query)).await?;
     }
     if is_stored {
-        store_view(planner, &name, definition, &source)?;
+        store_view(planner, &name, definition, &source, is_external)?;
     } else {
         check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
         planner.executor.commit()?;
     }
-    if if_exists == IfExists::Replace {
-        planner.catalog.drop_hiding_table(&name)?;
+    if is_external && existing.is_some() && !keeps_existing {
+        catalog.drop_hiding_table(&name)?;
+        catalog.drop_session_relation(&name)?;
     }
     if !is_stored && !keeps_existing {
-        catalog.add_view(name, View { is_temporary, source: Some(source), macros, ..view });
+        let source = Some(source);
+        catalog.add_view(name, View { is_temporary, is_external, source, macros, ..view });
     }
     Ok(Planned::done())
 }

@@ -35,6 +35,10 @@ impl Target {
         let CopyOptions { file, directory: options, returns_stats, .. } = options;
         super::options::check_format(OutputFormat::Parquet, &file)?;
         super::options::check_no_pattern(&options)?;
+        if options.keeps_other_files {
+            return Err(Error::sql("OVERWRITE_OR_IGNORE does not apply to a Delta table")
+                .hint("to delete the existing rows, use OVERWRITE or REPLACE_PARTITIONS; to keep them, use APPEND"));
+        }
         if path.is_file() {
             return Err(Error::usage(format!("{} is a file, not a directory", path.display()))
                 .with_code(ErrorCode::DuplicateFile)

@@ -15,7 +15,7 @@ use swath_output::commit::{DirectoryChanges, DirectoryVersion};
 use swath_output::partition::names::is_varchar_key;
 use swath_sql::locations::sources::Source;
 use swath_sql::statement::copy::{CopyValue, WrittenOptions};
-use swath_storage::load_record::Load;
+use swath_storage::load_record::{ColumnEntry, Load};
 use swath_storage::object_store::is_url;
 use swath_storage::table_format::TableFormat;
 
@@ -106,6 +106,20 @@ impl Target {
         if let DirectoryKind::Delta(write) = &mut directory.kind {
             write.table.pending_load = directory.options.load.take();
         }
+    }
+
+    /// Adds the entries of the columns of a new table that have no type yet.
+    pub(crate) fn record_untyped_columns(&mut self, columns: Vec<ColumnEntry>) {
+        if columns.is_empty() || !self.can_inherit_record() {
+            return;
+        }
+        let inherited = self.directory.as_ref().and_then(|it| it.options.load.as_deref());
+        #[cfg(feature = "delta")]
+        let inherited = inherited.or_else(|| self.as_delta()?.table.pending_load.as_deref());
+        let base = inherited.and_then(|load| load.base.clone());
+        let mut added = inherited.map(|load| load.added.clone()).unwrap_or_default();
+        added.columns.extend(columns);
+        self.set_load(Load { base, added, is_inherited: true });
     }
 
     /// The columns of the target; none if it is new.

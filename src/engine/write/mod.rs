@@ -13,6 +13,7 @@ pub(super) mod load_record;
 mod logical_types;
 mod null_partitions;
 pub(super) mod options;
+pub(super) mod overwrite_check;
 pub(super) mod padded_keys;
 pub(super) mod plan;
 mod read_back;
@@ -513,17 +514,10 @@ impl Target {
     }
 
     /// The schema of rows with these logical types, with marks on the JSON that is written as it
-    /// is. A column that a directory declares as JSON would read a quoted number back as a string.
-    pub(super) fn mark_json(
-        &self,
-        runtime: &SessionRuntime,
-        schema: &SchemaRef,
-        types: &[Option<LogicalType>],
-    ) -> SchemaRef {
-        let is_asked = || self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json);
-        let embeds_json = self.is_insert || self.load.is_none() && is_asked();
+    /// is.
+    pub(super) fn mark_json(&self, schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
         let is_json = matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl);
-        let marked = with_embedded_json(schema, if is_json { types } else { &[] }, embeds_json);
+        let marked = with_embedded_json(schema, if is_json { types } else { &[] });
         self.format.mark_types(&marked, types)
     }
 

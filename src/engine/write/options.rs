@@ -7,7 +7,7 @@ use swath_output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptio
 use swath_sql::statement::copy::{CopyValue, SHEET_PER_COLUMN, WrittenOptions};
 
 /// The name, value and description of each option.
-pub const OPTION_DOCS: [(&str, &str, &str); 29] = [
+pub const OPTION_DOCS: [(&str, &str, &str); 28] = [
     (
         "FORMAT",
         "name",
@@ -19,7 +19,7 @@ pub const OPTION_DOCS: [(&str, &str, &str); 29] = [
     (
         "OVERWRITE_OR_IGNORE",
         "",
-        "Replace only the files that swath has named, in the directories that get new files",
+        "Replace only the output of an earlier run, in the directories that get new files",
     ),
     ("APPEND", "", "Add files to the directory"),
     ("REPLACE_PARTITIONS", "", "Replace only the partitions that the query produces"),
@@ -57,7 +57,6 @@ pub const OPTION_DOCS: [(&str, &str, &str); 29] = [
         "boolean",
         "CSV: start each file with a byte order mark, so that Excel reads it as UTF-8",
     ),
-    ("EMBED_JSON", "boolean", "JSON: write values of type JSON as they are, not as strings"),
     ("ARRAY", "boolean", "JSON: write one array, or else one object per line. Default: by format"),
     ("DATEFORMAT", "'format'", "CSV, JSON: the `strftime` format of DATE columns"),
     ("TIMESTAMPFORMAT", "'format'", "CSV, JSON: the `strftime` format of timestamp columns"),
@@ -154,7 +153,6 @@ impl CopyOptions {
                 "header" | "has_header" => file.no_header = !value.flag()?,
                 "escape_formulas" => file.escapes_formulas = value.flag()?,
                 "bom" => file.has_byte_order_mark = value.flag()?,
-                "embed_json" => file.embeds_json = Some(value.flag()?),
                 "array" => file.is_json_array = Some(value.flag()?),
                 "dateformat" | "date_format" => file.date_format = Some(value.time_format()?),
                 "timestampformat" | "timestamp_format" => {
@@ -284,8 +282,8 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
         return wrong("NULLSTR");
     }
     let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
-    if (file.embeds_json == Some(true) || file.is_json_array.is_some()) && !is_json {
-        return wrong(if file.is_json_array.is_some() { "ARRAY" } else { "EMBED_JSON" });
+    if file.is_json_array.is_some() && !is_json {
+        return wrong("ARRAY");
     }
     if (file.date_format.is_some() || file.timestamp_format.is_some()) && !is_csv && !is_json {
         return wrong("DATEFORMAT or TIMESTAMPFORMAT");

@@ -74,7 +74,7 @@ impl Target {
         let physical = planner.runnable(&format_times(planner, self, plan, &names)?, false).await?;
         let planned =
             Planned::from_plan(Arc::clone(&physical), Some(names.into_iter().map(Some).collect()));
-        Ok((physical, self.mark_json(&planner.executor.runtime, &planned.schema, &types)))
+        Ok((physical, self.mark_json(&planned.schema, &types)))
     }
 }
 

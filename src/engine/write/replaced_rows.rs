@@ -1,4 +1,5 @@
-//! Counts the rows of the plain files that OVERWRITE or REPLACE_PARTITIONS is about to remove.
+//! Checks the plain files that OVERWRITE or REPLACE_PARTITIONS is about to remove, and counts their
+//! rows.
 //!
 //! Parquet files give their count in the footer; other formats are read. Counting is bounded,
 //! because other writers wait for it, and it never fails the write.
@@ -10,17 +11,22 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::Schema;
 use parking_lot::Mutex;
 use swath_common::commit_point::CommitPoint;
-use swath_common::error::ErrorCode;
+use swath_common::error::{ErrorCode, Result};
 use swath_common::notes::Notes;
 use swath_common::parallel::in_parallel;
+use swath_common::platform::paths::path_text;
 use swath_common::replaced::Replaced;
 use swath_dataset::REQUESTS_MAX;
-use swath_dataset::listing::{self, StorageContext};
+use swath_dataset::listing;
 use swath_formats::csv::Depth;
 use swath_formats::csv::reject::Rejects;
 use swath_formats::source_file::SourceFile;
 use swath_formats::{FilePart, FormatOptions, InputFormat, ReadRequest};
 use swath_output::RemovalObserver;
+use swath_output::commit::IfExists;
+
+use super::Target;
+use super::overwrite_check::OverwriteCheck;
 
 /// The most that is read of files that have no row count, on a disk and in an object store.
 const READ_LEN_MAX_BYTES: [u64; 2] = [64_000_000, 8_000_000];
@@ -33,26 +39,33 @@ const BATCH_ROWS: usize = 8192;
 /// Counts for one write, and keeps the result until that has committed.
 #[derive(Debug)]
 pub(super) struct ReplacedRows {
-    storage: StorageContext,
+    check: OverwriteCheck,
+    /// Whether the write replaces a whole directory with rows that it reads there.
+    rewrites: bool,
     thread_count: usize,
     commit_point: CommitPoint,
     replaced: Mutex<Replaced>,
 }
 
 impl ReplacedRows {
-    pub(super) fn new(
-        storage: &StorageContext,
-        thread_count: usize,
-        commit_point: &CommitPoint,
-    ) -> Self {
-        let (storage, commit_point) = (storage.clone(), commit_point.clone());
-        ReplacedRows { storage, thread_count, commit_point, replaced: Mutex::default() }
+    pub(super) fn new(target: &Target, check: OverwriteCheck, commit_point: &CommitPoint) -> Self {
+        let rewrites = target.directory.as_ref().is_some_and(|directory| {
+            let options = &directory.options;
+            options.moves_rows && options.if_exists == IfExists::Overwrite
+        });
+        ReplacedRows {
+            check,
+            rewrites,
+            thread_count: target.file.thread_count,
+            commit_point: commit_point.clone(),
+            replaced: Mutex::default(),
+        }
     }
 
     /// Counts the rows of the one file or object that is about to be replaced, if it exists.
     pub(super) fn observe_file(&self, path: &Path) {
-        if let Ok(listing) = listing::list(&[path.to_string_lossy().into_owned()], &self.storage) {
-            self.count(listing.files, &HashSet::from([path]));
+        if let Ok(listing) = listing::list(&[path_text(path)], &self.check.storage) {
+            self.count(&listing.files);
         }
     }
 
@@ -60,9 +73,7 @@ impl ReplacedRows {
         self.replaced.lock().report(written_row_count, notes);
     }
 
-    /// Counts the rows of those `files` that are removed.
-    fn count(&self, mut files: Vec<Arc<SourceFile>>, removed: &HashSet<&Path>) {
-        files.retain(|file| removed.contains(Path::new(&file.outermost().name)));
+    fn count(&self, files: &[Arc<SourceFile>]) {
         let is_remote = files.iter().any(|file| file.outermost().as_object().is_some());
         let read_len: u64 = files.iter().map(|file| estimate_read_len(file)).sum();
         let is_quick = files.len() <= FILES_MAX[usize::from(is_remote)]
@@ -83,23 +94,28 @@ impl ReplacedRows {
 }
 
 impl RemovalObserver for ReplacedRows {
-    fn observe(&self, removed: &[PathBuf]) {
-        let holds_all = |directory: &&Path| removed.iter().all(|path| path.starts_with(directory));
-        let Some(directory) = removed.first().and_then(|it| it.ancestors().skip(1).find(holds_all))
+    fn observe(&self, directory: &Path, removed: &[PathBuf]) -> Result<()> {
+        let holds_all = |above: &&Path| removed.iter().all(|path| path.starts_with(above));
+        let Some(above) = removed.first().and_then(|it| it.ancestors().skip(1).find(holds_all))
         else {
-            return;
+            return Ok(());
         };
         // The listing decides which files hold data, as it does for a query.
-        match listing::list(&[format!("{}/", directory.display())], &self.storage) {
-            Ok(listing) => {
-                self.count(listing.files, &removed.iter().map(PathBuf::as_path).collect())
-            }
-            Err(error) if error.code() == ErrorCode::UndefinedFile => {}
-            Err(_) => {
-                let file_count = removed.len() as u64;
-                *self.replaced.lock() = Replaced { file_count, ..Replaced::default() };
-            }
+        let location = format!("{}/", path_text(&directory.join(above)).trim_end_matches('/'));
+        let (mut files, is_listed) = match listing::list(&[location], &self.check.storage) {
+            Ok(listing) => (listing.files, true),
+            Err(error) => (Vec::new(), error.code() == ErrorCode::UndefinedFile),
+        };
+        let paths: HashSet<PathBuf> = removed.iter().map(|file| directory.join(file)).collect();
+        files.retain(|file| paths.contains(Path::new(&file.outermost().name)));
+        self.check.check_removed(directory, removed, &files, self.rewrites)?;
+        if is_listed {
+            self.count(&files);
+        } else {
+            let file_count = removed.len() as u64;
+            *self.replaced.lock() = Replaced { file_count, ..Replaced::default() };
         }
+        Ok(())
     }
 }
 

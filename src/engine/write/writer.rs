@@ -24,6 +24,7 @@ use super::delegated::DelegatedWrite;
 use super::immediate::{check_immediate_write, report_immediate_write};
 use super::load_record::LoadTurn;
 use super::null_partitions::find_null_word_keys;
+use super::overwrite_check::OverwriteCheck;
 use super::padded_keys::find_padded_keys;
 use super::read_back::ReadBack;
 use super::replaced_rows::ReplacedRows;
@@ -91,8 +92,8 @@ impl Target {
         let mut read_back = ReadBack::new(&self, &schema).map(Box::new);
         let padded_keys = find_padded_keys(planner, &self, &schema).await;
         self = self.with_resources(runtime.thread_count(), runtime.row_group_len_max_bytes());
-        let replaced =
-            Arc::new(ReplacedRows::new(&self.storage, self.file.thread_count, &commit_point));
+        let check = OverwriteCheck { reads: read_set, storage: self.storage.clone() };
+        let replaced = Arc::new(ReplacedRows::new(&self, check.clone(), &commit_point));
         if let Some(directory) = &mut self.directory {
             directory.options.null_word_keys = null_word_keys;
             directory.options.padded_keys = padded_keys;
@@ -121,6 +122,9 @@ impl Target {
         let (format, open_output) = (self.format, runtime.engine().options.open_output.clone());
         let given = Arc::clone(&schema);
         let begin = move || {
+            if self.directory.is_none() && self.may_replace && !self.is_pipe() {
+                check.check_file(&self.path, &self.file.sheets.names(&given))?;
+            }
             if self.overwrites_file {
                 replaced.observe_file(&self.path);
             }

@@ -24,11 +24,11 @@ use crate::expr::is_wrapper;
 
 /// Increment this when the same plan over the same files may give other rows, or when the
 /// serialized form of our aggregate states changes.
-const RESULTS_VERSION: u32 = 12;
+const RESULTS_VERSION: u32 = 13;
 
 /// The settings that change only how fast a statement runs, or whether it may run. The defaults of
 /// some follow from the number of threads and the memory limit.
-const SETTINGS_IGNORED: [&str; 15] = [
+const SETTINGS_IGNORED: [&str; 14] = [
     "datafusion.execution.batch_size",
     "datafusion.execution.planning_concurrency",
     "datafusion.execution.sort_spill_reservation_bytes",
@@ -36,7 +36,6 @@ const SETTINGS_IGNORED: [&str; 15] = [
     "datafusion.optimizer.hash_join_single_partition_threshold",
     "datafusion.optimizer.hash_join_single_partition_threshold_rows",
     "swath.column_cache",
-    "swath.embed_json",
     "swath.frugal",
     "swath.max_scan_bytes",
     "swath.planning_limit",

@@ -16,7 +16,7 @@ use datafusion::arrow::array::{
     StringArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast_with_options};
-use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Decimal128Type, DecimalType, IntervalUnit, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Detail, Error, ErrorCode, ReadHint, Suits};
 use swath_common::logical_type::LogicalType;
@@ -73,9 +73,8 @@ pub struct ColumnSpec {
     pub has_quoted_numbers: bool,
     /// Quoted numbers beyond the samples may be different spellings of one number.
     pub needs_all_spellings: bool,
-    /// The type of the column that the statement assigns the values to, if that may round them. The
-    /// reader reports such values, and rounds them itself if this is also `data_type`.
-    pub assigned_type: Option<DataType>,
+    /// If the column is VARCHAR because its dates fit several orders, the options that set one.
+    pub date_order_options: Vec<String>,
     /// The type is that of a column or an operation in the statement, and not given by an option.
     pub is_typed_by_use: bool,
     /// What the load record keeps of its notation. It is set only for the source of COPY INTO.
@@ -103,7 +102,7 @@ impl ColumnSpec {
             has_no_values: false,
             has_quoted_numbers: false,
             needs_all_spellings: false,
-            assigned_type: None,
+            date_order_options: Vec::new(),
             is_typed_by_use: false,
             seen_notation: SeenNotation::default(),
             drift: Drift::None,
@@ -115,26 +114,23 @@ impl ColumnSpec {
         self.text_of.as_deref().unwrap_or(&self.name)
     }
 
-    /// The subject of the note about the values that their assignment rounds, or strips of zeros.
-    pub(crate) fn describe_rounding(&self) -> String {
-        let type_name = sql_type_name(self.assigned_type.as_ref().unwrap_or(&self.data_type));
-        if self.conversion.leading_zeros == LeadingZeros::Report {
-            let option = format!("types => {{{}: '{type_name}'}}", quote_literal(&self.name));
-            return format!(
-                "dropped leading zeros in `{}`; if they are padding: {option}",
-                self.name
-            );
-        }
-        format!("rounded values in `{}` to assign them to a column of type {type_name}", self.name)
-    }
-
-    fn rounds_values(&self) -> bool {
-        self.assigned_type.as_ref() == Some(&self.data_type)
-    }
-
     /// The name of the type in messages about values that do not fit.
     pub(crate) fn type_name(&self) -> String {
         if self.labels().is_some() { "ENUM".to_string() } else { sql_type_name(&self.data_type) }
+    }
+
+    /// Whether a field is an identifier such as `007`, which must not become a number.
+    #[inline]
+    pub(crate) fn rejects_code(&self, text: &[u8]) -> bool {
+        let text = trim_spaces(text);
+        match self.conversion.leading_zeros {
+            LeadingZeros::Accept => false,
+            LeadingZeros::TwoDigits if self.data_type.is_integer() => {
+                text.len() > 2 && is_code(text)
+            }
+            LeadingZeros::TwoDigits => text.len() > 2 && parse::has_leading_zero(text),
+            LeadingZeros::Reject => is_code(text),
+        }
     }
 
     /// The values that the column accepts, if it is declared as an ENUM.
@@ -210,9 +206,6 @@ impl ColumnSpec {
         if let Some(zone) = self.local_zone() {
             name += &format!("\n{zone}");
         }
-        if self.rounds_values() {
-            name += "\nrounded";
-        }
         name
     }
 
@@ -230,8 +223,6 @@ pub enum ValueIssue {
     NotOfType,
     /// The bytes are not UTF-8.
     NotUtf8,
-    /// The value was accepted, but it is the first that its assignment rounds.
-    Rounded,
 }
 
 /// Collects the values of one column.
@@ -242,9 +233,6 @@ pub struct ColumnBuilder {
     pub(crate) null_words_seen: Option<(u64, String)>,
     /// DOUBLE and REAL values that lost digits since the last report.
     pub rounded_count: u64,
-    /// Values that their assignment rounds, since the last report.
-    pub(crate) assignment_rounded_count: u64,
-    has_located_rounding: bool,
     /// Quoted numbers that were spelled unlike the sample since the last report: the count and the
     /// first of them.
     pub(crate) respelled_seen: Option<(u64, String)>,
@@ -305,7 +293,6 @@ impl ColumnBuilder {
             DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Float32
         );
         let has_null_words = spec.null_words.as_ref().is_some_and(|words| !words.is_empty());
-        let is_cast_later = spec.assigned_type.is_some() && !spec.rounds_values();
         let labels: Option<HashSet<Vec<u8>>> = spec
             .labels()
             .map(|labels| labels.iter().map(|label| label.as_bytes().to_vec()).collect());
@@ -315,16 +302,13 @@ impl ColumnBuilder {
         // The fast path would take these for a part of the number, or of its quoting.
         let has_odd_units = (notation.units.iter().flat_map(|unit| unit.bytes()))
             .any(|byte| matches!(byte, b'0'..=b'9' | b'"' | b'\'' | b'\\'));
-        let has_rules =
-            labels.is_some() || has_null_words || has_odd_units || is_narrow || is_cast_later;
+        let has_rules = labels.is_some() || has_null_words || has_odd_units || is_narrow;
         let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
         ColumnBuilder {
             spec,
             values,
             null_words_seen: None,
             rounded_count: 0,
-            assignment_rounded_count: 0,
-            has_located_rounding: false,
             respelled_seen: None,
             has_rules,
             strips_quotes: false,
@@ -360,14 +344,6 @@ impl ColumnBuilder {
             Values::Date(builder) => builder.append_null(),
             Values::Text(builder) | Values::Cast(builder) => builder.append_null(),
         }
-    }
-
-    /// Whether the last value is the first that its assignment rounds. Call it after each
-    /// [`ColumnBuilder::push`].
-    #[inline]
-    pub(crate) fn take_first_rounding(&mut self) -> bool {
-        self.assignment_rounded_count > 0
-            && !std::mem::replace(&mut self.has_located_rounding, true)
     }
 
     pub(crate) fn is_text(&self) -> bool {
@@ -468,16 +444,8 @@ impl ColumnBuilder {
         if self.labels.as_ref().is_some_and(|labels| !labels.contains(text)) {
             return Err(ValueIssue::NotOfType);
         }
-        let zeros = self.spec.conversion.leading_zeros;
-        let loses_zeros =
-            zeros == LeadingZeros::Report && parse::has_leading_zero(trim_spaces(text));
-        let is_pushed = match self.spec.assigned_type {
-            _ if zeros == LeadingZeros::Reject && is_code(trim_spaces(text)) => false,
-            Some(_) => self.push_assigned(text),
-            None => self.push_value(text),
-        };
-        if is_pushed {
-            self.assignment_rounded_count += u64::from(loses_zeros);
+        if !self.spec.rejects_code(text) && (self.push_value(text) || self.push_exact_number(text))
+        {
             return Ok(());
         }
         let Some(text) = std::str::from_utf8(text).ok().filter(|_| !is_text) else {
@@ -496,42 +464,33 @@ impl ColumnBuilder {
         self.push_null();
     }
 
-    /// Like [`ColumnBuilder::push_value`], and counts the value if its assignment rounds it.
-    fn push_assigned(&mut self, text: &[u8]) -> bool {
-        let count_before = self.rounded_count;
-        if !self.push_value(text) {
-            return self.spec.rounds_values() && self.push_rounded(text).is_some();
-        }
-        let (spec, notation) = (&self.spec, &self.spec.notation);
-        let is_rounded = match spec.assigned_type.as_ref().filter(|_| !spec.rounds_values()) {
-            Some(to) if to.is_numeric() => self.without_notation(text).is_some_and(|number| {
-                rounding::rounds_number(trim_spaces(&number), notation.decimal, to)
-            }),
-            Some(to) => notation
-                .moment(trim_spaces(text), spec.order)
-                .is_some_and(|moment| rounding::rounds_moment(moment, to)),
-            None => std::mem::replace(&mut self.rounded_count, count_before) > count_before,
+    /// Appends a number such as `7.0` or `1.5e3` if a given integer or DECIMAL type holds it exactly.
+    #[cold]
+    fn push_exact_number(&mut self, text: &[u8]) -> bool {
+        let spec = &self.spec;
+        let Some(text) = self.without_notation(text).filter(|_| !spec.guessed) else {
+            return false;
         };
-        self.assignment_rounded_count += u64::from(is_rounded);
-        true
-    }
-
-    /// Appends a number that the exact parser of an integer or DECIMAL type rejects.
-    fn push_rounded(&mut self, text: &[u8]) -> Option<()> {
-        let (text, spec) = (self.without_notation(text)?, &self.spec);
-        let (number, is_rounded) =
-            rounding::round_number(trim_spaces(&text), spec.notation.decimal, &spec.data_type)?;
-        match &mut self.values {
-            Values::Integer(builder) => builder
-                .append_value(i64::try_from(number).ok().filter(|it| fits(*it, &spec.data_type))?),
-            Values::Decimal(builder, precision, _) => {
-                let limit = 10_u128.checked_pow(u32::from(*precision))?;
-                builder.append_value((number.unsigned_abs() < limit).then_some(number)?);
+        let number = rounding::parse_exact_number(
+            trim_spaces(&text),
+            spec.notation.decimal,
+            &spec.data_type,
+        );
+        match (&mut self.values, number) {
+            (Values::Integer(builder), Some(number))
+                if let Ok(number) = i64::try_from(number)
+                    && fits(number, &spec.data_type) =>
+            {
+                builder.append_value(number);
             }
-            _ => return None,
+            (Values::Decimal(builder, precision, _), Some(number))
+                if Decimal128Type::is_valid_decimal_precision(number, *precision) =>
+            {
+                builder.append_value(number);
+            }
+            _ => return false,
         }
-        self.assignment_rounded_count += u64::from(is_rounded);
-        Some(())
+        true
     }
 
     /// A number without its separators, currency or unit. Other values stay as they are.
@@ -576,6 +535,12 @@ impl ColumnBuilder {
                 }
                 let loses_precision = self.spec.data_type == DataType::Float32
                     && rounding::is_rounded_as_real(number);
+                // A query also rounds other long numbers to DOUBLE.
+                let is_long_integer =
+                    rounded && text.trim_ascii().iter().skip(1).all(u8::is_ascii_digit);
+                if conversion.is_exact && (loses_precision || is_long_integer) {
+                    return false;
+                }
                 self.rounded_count += u64::from(rounded || loses_precision);
                 builder.append_value(number);
             }

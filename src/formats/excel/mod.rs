@@ -132,6 +132,12 @@ impl SheetLayout {
             _ => None,
         }
     }
+
+    /// The names of all sheets that are read.
+    pub fn sheet_names(&self) -> impl Iterator<Item = &str> {
+        let more = self.more.iter().map(|(layout, _)| layout);
+        [self].into_iter().chain(more).filter_map(SheetLayout::sheet_name)
+    }
 }
 
 /// The spreadsheet format.

@@ -197,8 +197,6 @@ struct Decoder {
     typed: ColumnBuilder,
     /// The first cell of the column that lost its leading zeros.
     padded: Option<Cell>,
-    /// The first cell of the column that its assignment rounds.
-    rounded: Option<Cell>,
 }
 
 impl Decoder {
@@ -206,7 +204,6 @@ impl Decoder {
         let plain = ColumnSpec {
             guessed: spec.guessed,
             null_words: spec.null_words.clone(),
-            assigned_type: spec.assigned_type.clone(),
             conversion: Conversion {
                 mixes_zones: spec.conversion.mixes_zones,
                 truncates_nanos: spec.conversion.truncates_nanos,
@@ -215,7 +212,7 @@ impl Decoder {
             ..ColumnSpec::new(spec.name.clone(), spec.data_type.clone())
         };
         let [text, typed] = [spec.clone(), plain].map(|it| ColumnBuilder::for_reader(it, on_error));
-        Decoder { column, cells, text, typed, padded: None, rounded: None }
+        Decoder { column, cells, text, typed, padded: None }
     }
 
     /// Appends a cell. If it does not fit the type of the column, appends NULL and returns false.
@@ -228,9 +225,6 @@ impl Decoder {
                 self.padded = self.padded.or(cell.copied().filter(|_| kind == Kind::Padded));
             }
             Some(Value::Unreadable) | None => {}
-        }
-        if self.text.take_first_rounding() || self.typed.take_first_rounding() {
-            self.rounded = self.rounded.or(cell.copied());
         }
         if !has_text {
             self.text.push_null();
@@ -282,13 +276,6 @@ impl Decoder {
         let (name, type_name) = (&spec.name, spec.type_name());
         self.text.report_changed_values(file, notes);
         self.typed.report_changed_values(file, notes);
-        let count = std::mem::take(&mut self.text.assignment_rounded_count)
-            + std::mem::take(&mut self.typed.assignment_rounded_count);
-        if let Some(cell) = self.rounded.filter(|_| count > 0) {
-            let first = || format!("{file}, {}", describe_position(&cell, sheet));
-            let order = Some((file.clone(), 0, 0));
-            notes.tally_in_order(NoteKind::Rounded, &spec.describe_rounding(), count, order, first);
-        }
         if let Some(cell) = self
             .padded
             .filter(|_| spec.guessed || spec.conversion.leading_zeros != LeadingZeros::Accept)

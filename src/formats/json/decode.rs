@@ -1,8 +1,8 @@
 //! JSON decoding: appends the values of tokenized records to Arrow builders.
 //!
 //! Scalars are parsed by the column builders of CSV, so both formats accept the same values.
-//! Objects and arrays in a VARCHAR column are kept as JSON strings. In a column that is declared as
-//! JSON, strings keep their quotes too.
+//! Objects and arrays in a VARCHAR column are kept as JSON strings. In a JSON column, strings keep
+//! their quotes too.
 //!
 //! Invariant: every call appends exactly one value, which is NULL for a value of the wrong type.
 
@@ -16,6 +16,7 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::error::ArrowError;
 use serde::de::IgnoredAny;
+use swath_common::error::Place;
 use swath_common::logical_type::{LogicalType, VALUE};
 use swath_common::nested_types::contains_type;
 use swath_common::nested_values::build_maps;
@@ -33,8 +34,6 @@ use crate::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
 
 /// Further keys of one path are not remembered, which bounds the memory for map-like objects.
 const KEYS_MAX: usize = 50_000;
-/// Further keys of one path that the sample lacked share one note.
-const LATE_KEYS_NAMED_MAX: usize = 10;
 
 /// The state that all decoders of a file share.
 #[derive(Default)]
@@ -42,6 +41,9 @@ pub(super) struct Context {
     pub(super) events: Events,
     /// The values of the current record that do not have the type of their column.
     pub(super) mismatches: Vec<Mismatch>,
+    /// The first key of the current batch that the sample lacked, at the top level and below it.
+    pub(super) late_column: Option<(Arc<str>, Place)>,
+    pub(super) late_field: Option<(Arc<str>, Place)>,
     pub(super) unescaper: Unescaper,
     /// Whether objects and arrays are read as JSON strings without a note.
     pub(super) has_depth_limit: bool,
@@ -156,8 +158,9 @@ impl Decoder {
                 let mut spec = ColumnSpec { null_words: Some([].into()), ..spec.clone() };
                 if data_type.is_numeric() {
                     spec.notation = json_notation(&spec.notation);
-                    let leading_zeros = spec.conversion.leading_zeros;
-                    spec.conversion = Conversion { leading_zeros, ..Conversion::default() };
+                    let Conversion { leading_zeros, is_exact, .. } = spec.conversion;
+                    spec.conversion =
+                        Conversion { leading_zeros, is_exact, ..Conversion::default() };
                 }
                 let builder = Box::new(ColumnBuilder::new(spec));
                 match logical_type {
@@ -206,7 +209,8 @@ impl Decoder {
                 is_pushed
             }
             Values::Json(builder) => {
-                let is_quoted = kind == Kind::String && is_quoted_json(text);
+                let is_quoted =
+                    kind == Kind::String && self.basis == Basis::Declared && is_quoted_json(text);
                 let json = if is_quoted { text } else { value.json() };
                 let is_pushed = builder.push(json, true).is_ok();
                 context.unescaper.has_replaced = false;
@@ -242,11 +246,6 @@ impl Decoder {
         };
         if !is_pushed {
             self.push_mismatch(value, context);
-        } else if let Values::Scalar(builder) = &mut self.values
-            && std::mem::take(&mut builder.assignment_rounded_count) > 0
-        {
-            let place = || records.place_in_record(value.offset());
-            context.events.count_assignment(&self.path, builder.spec(), place);
         }
     }
 
@@ -392,7 +391,6 @@ pub(super) struct ObjectDecoder {
     keys: KeyIndex,
     /// The target of each key in `keys`.
     targets: Vec<Target>,
-    late_key_count: usize,
     /// For each decoder, the position after that of its value on the tape; 0 if it has none.
     slots: Vec<usize>,
     /// Pairs of decoders of one key: that of its value and that of its text.
@@ -409,7 +407,6 @@ impl ObjectDecoder {
             by_lower_name: HashMap::new(),
             keys: KeyIndex::default(),
             targets: Vec::new(),
-            late_key_count: 0,
             slots: Vec::new(),
             twins: Vec::new(),
         }
@@ -448,7 +445,7 @@ impl ObjectDecoder {
     }
 
     #[cold]
-    fn resolve(&mut self, key: &[u8]) -> Target {
+    fn resolve(&self, key: &[u8]) -> Target {
         let key = String::from_utf8_lossy(key);
         if let Some(target) = self.match_key(&key) {
             return target;
@@ -456,8 +453,7 @@ impl ObjectDecoder {
         if self.basis != Basis::Sample {
             return Target::Skip;
         }
-        self.late_key_count += 1;
-        let key = if self.late_key_count > LATE_KEYS_NAMED_MAX { "*" } else { &key };
+        let key = key.as_ref();
         Target::Late(self.path.as_ref().map_or(key.into(), |path| format!("{path}.{key}").into()))
     }
 
@@ -485,7 +481,15 @@ impl ObjectDecoder {
             };
             match target {
                 Target::Skip => {}
-                Target::Late(path) if value.kind() != Kind::Null => count(Event::LateKey, path),
+                Target::Late(path) if value.kind() != Kind::Null => {
+                    let late = match self.path {
+                        Some(_) => &mut context.late_field,
+                        None => &mut context.late_column,
+                    };
+                    late.get_or_insert_with(|| {
+                        (Arc::clone(path), records.place_in_record(value.offset()))
+                    });
+                }
                 Target::Late(_) => {}
                 Target::Decode(idx) | Target::DecodeRespelled(idx) => {
                     if std::mem::replace(&mut self.slots[*idx], value.index() + 1) != 0 {

@@ -1,4 +1,4 @@
-//! Notes of the JSON reader: counts what was skipped or converted in a batch.
+//! Notes of the JSON reader: counts what was converted in a batch.
 //!
 //! An event can occur in every record, so its message is formatted once per batch and its line is
 //! computed only for the first occurrence.
@@ -6,19 +6,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use swath_common::error::Place;
 use swath_common::notes::{NoteKind, Notes};
 
-use crate::csv::decode::ColumnSpec;
-
-const SAMPLE_HINT: &str = "sample_size => -1 inspects all objects";
+pub(super) const SAMPLE_HINT: &str = "sample_size => -1 inspects all objects";
 
 /// Something that happened to a value and must be reported to the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Event {
     DuplicateKey,
     RespelledKey,
-    LateKey,
     NestedAsString,
     ScalarAsString,
     UnpairedSurrogate,
@@ -31,9 +27,6 @@ pub(super) struct Events {
     /// The count and the first line of each event at each path.
     counts: BTreeMap<(Event, Arc<str>), (u64, u64)>,
     rounded: Vec<(Arc<str>, u64)>,
-    /// For each path whose values an assignment rounds: the count, the subject and the first
-    /// position.
-    assignments: BTreeMap<Arc<str>, (u64, String, Place)>,
 }
 
 impl Events {
@@ -48,26 +41,15 @@ impl Events {
         }
     }
 
-    /// Counts a value that its assignment rounds.
-    pub(super) fn count_assignment(
-        &mut self,
-        path: &Arc<str>,
-        spec: &ColumnSpec,
-        place: impl FnOnce() -> Place,
-    ) {
-        let first = || (0, spec.describe_rounding(), place());
-        self.assignments.entry(Arc::clone(path)).or_insert_with(first).0 += 1;
-    }
-
     pub(super) fn has_duplicate_keys(&self) -> bool {
         self.counts.keys().any(|(event, _)| *event == Event::DuplicateKey)
     }
 
-    /// Whether a value was skipped or converted that a longer sample may have a place for.
+    /// Whether a value was converted that a longer sample may have a place for.
     pub(super) fn has_unsampled_values(&self) -> bool {
-        self.counts.keys().any(|(event, _)| {
-            matches!(event, Event::LateKey | Event::ScalarAsString | Event::NestedAsString)
-        })
+        self.counts
+            .keys()
+            .any(|(event, _)| matches!(event, Event::ScalarAsString | Event::NestedAsString))
     }
 
     /// Moves the events to the notes of the statement. One note serves all files. `uncounted_lines`
@@ -88,12 +70,6 @@ impl Events {
                 Event::RespelledKey => (
                     NoteKind::Renamed,
                     format!("`{path}` includes keys that differ from it only by case"),
-                ),
-                Event::LateKey => (
-                    NoteKind::MissingColumn,
-                    format!(
-                        "skipped key `{path}`, which is not in the sampled objects; {SAMPLE_HINT}"
-                    ),
                 ),
                 Event::NestedAsString => (
                     NoteKind::Widened,
@@ -122,14 +98,6 @@ impl Events {
             notes.tally_in_order(kind, &subject, count, order, || match uncounted_lines() {
                 Some(before) => format!("{file}:{}", before + line),
                 None => file.to_string(),
-            });
-        }
-        for (count, subject, place) in std::mem::take(&mut self.assignments).into_values() {
-            let Place::File { path, line: Some(line), column } = place else { continue };
-            let order = Some((file.to_string(), split_offset, line));
-            notes.tally_in_order(NoteKind::Rounded, &subject, count, order, || {
-                let line = uncounted_lines().map(|before| before + line);
-                Place::File { path, line, column }.to_string()
             });
         }
         for (path, count) in self.rounded.drain(..) {

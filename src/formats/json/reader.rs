@@ -13,11 +13,12 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
-use swath_common::error::{Error, Place, ReadHint, Result, Suits, TypeMismatch};
+use swath_common::error::{Error, ErrorCode, Place, ReadHint, Result, Suits, TypeMismatch};
 use swath_common::notes::{Counts, NoteKind};
 use swath_common::sql_type::sql_type_name;
 
 use super::decode::{Basis, Context, Decoder, Mismatch, ObjectDecoder};
+use super::events::SAMPLE_HINT;
 use super::provisional::{Verifier, unconfirmed};
 use super::records::{Next, Position, RecordOptions, Records, excerpt};
 use super::tokenizer::Value;
@@ -174,11 +175,7 @@ impl JsonReader {
             }
             verifier.check_types(self.records.holds_values())?;
         }
-        if let Some((samples, file)) = &self.samples
-            && self.context.events.has_unsampled_values()
-        {
-            samples.require(file, self.record_count)?;
-        }
+        self.check_sample()?;
         let batch = self.finish_batch(kept);
         let (name, notes) = (self.records.file_name(), &self.policy.request.notes);
         let batch = batch.map_err(|error| Error::data(error.to_string()).at(Place::file(name)))?;
@@ -189,6 +186,36 @@ impl JsonReader {
         });
         Counts::bump(&notes.counts().rows_read, batch.num_rows() as u64);
         Ok(Some(batch))
+    }
+
+    /// Asks for a longer sample if the current batch has values that the sample lacked. If it is
+    /// too late for that, fails rather than drop a key that the result would have.
+    fn check_sample(&mut self) -> Result<()> {
+        let late_column = self.context.late_column.take();
+        let late_field = self.context.late_field.take();
+        let needs_all_columns = match &self.samples {
+            Some((samples, _)) => samples.needs_all_columns(),
+            // An executor knows only the columns of its scan.
+            None => self.policy.specs.len() >= self.key_count,
+        };
+        if let Some((samples, file)) = &self.samples
+            && (late_column.is_some()
+                || late_field.is_some()
+                || self.context.events.has_unsampled_values())
+        {
+            samples.require(file, self.record_count)?;
+        }
+        let (path, place) = match (late_column, late_field) {
+            (Some(late), _) if needs_all_columns => late,
+            (_, Some(late)) => late,
+            _ => return Ok(()),
+        };
+        Err(Error::data(format!(
+            "the key `{path}` is not in the sampled objects, and would be lost"
+        ))
+        .with_code(ErrorCode::SchemaChanged)
+        .at(place)
+        .hint(format!("{SAMPLE_HINT} first; `columns` declares the keys to read")))
     }
 
     /// Appends the current record to the columns; returns false if its row is rejected.

@@ -4,7 +4,7 @@
 //! lacks, the statement restarts and more is inspected.
 //!
 //! Invariant: a scan asks for a restart only until the first row leaves the statement. After that,
-//! it reports what the sample lacks in a note.
+//! a key that the sample lacks fails the statement if its result would have it.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -46,6 +46,8 @@ struct Attempt {
     sampled: HashMap<String, u64>,
     /// The sampled files that the plan reads to their end.
     read_whole: HashSet<String>,
+    /// Whether another column would change the result, as under `SELECT *`.
+    needs_all_columns: bool,
     /// A file whose sample was found to be too short.
     too_short: Option<String>,
 }
@@ -94,6 +96,20 @@ impl Samples {
 
     pub fn is_empty(&self) -> bool {
         self.0.lock().attempt.sampled.is_empty()
+    }
+
+    /// Records that the result depends on the columns that a sample may lack.
+    pub fn expect_all_columns(&self) {
+        self.0.lock().attempt.needs_all_columns = true;
+    }
+
+    pub(super) fn needs_all_columns(&self) -> bool {
+        self.0.lock().attempt.needs_all_columns
+    }
+
+    /// Whether only the start of the file with this name was inspected.
+    pub fn contains(&self, name: &str) -> bool {
+        self.0.lock().attempt.sampled.contains_key(name)
     }
 
     /// Records that the plan reads a file to its end, so a restart may as well inspect all of it.

@@ -4,11 +4,12 @@
 //! result does not depend on how rows are split into files or byte ranges. A `null`, `[]` or `{}`
 //! therefore says nothing about the type of what it could contain.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
-use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Fields};
+use datafusion::arrow::datatypes::{DataType, Field};
 use serde::{Deserialize, Serialize};
+use swath_common::logical_type::LogicalType;
 use swath_common::values::parse::DateOrder;
 
 use crate::text::type_inference::Evidence;
@@ -38,6 +39,16 @@ pub struct Member {
     /// Some object also has a key that differs from this one only by case.
     pub has_case_twin: bool,
 }
+
+/// How the values of a shape are read.
+enum Form<'a> {
+    Scalar,
+    List(&'a Shape),
+    Struct(&'a [Member]),
+    Json,
+}
+
+type NamedShape<'a> = (&'a str, Cow<'a, Shape>);
 
 impl Shape {
     /// The shape of scalar values that another format found.
@@ -110,19 +121,42 @@ impl Shape {
     }
 
     /// The type of a nested column, or of a part of one. Values that have no common type are
-    /// VARCHAR.
+    /// JSON, which is stored as VARCHAR.
     pub fn data_type(&self) -> DataType {
+        match self.form() {
+            Form::Scalar => self.scalar_type(),
+            Form::List(item) => DataType::new_list(item.data_type(), true),
+            Form::Struct(members) => {
+                let fields = struct_fields(members).into_iter();
+                let field =
+                    |(name, shape): NamedShape<'_>| Field::new(name, shape.data_type(), true);
+                DataType::Struct(fields.map(field).collect())
+            }
+            Form::Json => DataType::Utf8View,
+        }
+    }
+
+    /// Where [`Shape::data_type`] holds JSON.
+    pub fn logical_type(&self) -> Option<LogicalType> {
+        match self.form() {
+            Form::Scalar => None,
+            Form::List(item) => item.logical_type().map(LogicalType::into_list),
+            Form::Struct(members) => {
+                let fields = struct_fields(members).into_iter();
+                LogicalType::new_struct(fields.map(|(name, shape)| (name, shape.logical_type())))
+            }
+            Form::Json => Some(LogicalType::Json),
+        }
+    }
+
+    fn form(&self) -> Form<'_> {
         let has_scalars = !self.evidence.is_empty();
         match (&self.item, &self.members) {
-            _ if self.is_opaque => DataType::Utf8View,
-            (None, None) => self.scalar_type(),
-            (Some(item), None) if !has_scalars => {
-                DataType::List(Arc::new(Field::new_list_field(item.data_type(), true)))
-            }
-            (None, Some(members)) if !has_scalars && !members.is_empty() => {
-                DataType::Struct(struct_fields(members))
-            }
-            _ => DataType::Utf8View,
+            _ if self.is_opaque => Form::Json,
+            (None, None) => Form::Scalar,
+            (Some(item), None) if !has_scalars => Form::List(item),
+            (None, Some(members)) if !has_scalars && !members.is_empty() => Form::Struct(members),
+            _ => Form::Json,
         }
     }
 
@@ -173,23 +207,23 @@ pub(super) fn merge_members(members: &mut Vec<Member>, others: &[Member]) {
 }
 
 /// Keys that differ only by case are one field, as columns are, unless an object has two of them.
-fn struct_fields(members: &[Member]) -> Fields {
+fn struct_fields(members: &[Member]) -> Vec<NamedShape<'_>> {
     let mut spellings: HashMap<String, Vec<&Member>> = HashMap::new();
     for member in members {
         spellings.entry(member.name.to_lowercase()).or_default().push(member);
     }
     let fields = members.iter().filter_map(|member| {
         let all = &spellings[&member.name.to_lowercase()];
-        let data_type = if all.len() == 1 || all.iter().any(|other| other.has_case_twin) {
-            member.shape.data_type()
+        let shape = if all.len() == 1 || all.iter().any(|other| other.has_case_twin) {
+            Cow::Borrowed(&member.shape)
         } else if all[0].name == member.name {
             let mut shape = Shape::default();
             all.iter().for_each(|other| shape.merge(&other.shape));
-            shape.data_type()
+            Cow::Owned(shape)
         } else {
             return None;
         };
-        Some(Field::new(&member.name, data_type, true))
+        Some((member.name.as_str(), shape))
     });
     fields.collect()
 }

@@ -14,7 +14,7 @@ use datafusion::arrow::datatypes::DataType;
 use rusqlite::InterruptHandle;
 use rusqlite::types::ValueRef;
 use swath_common::error::{Error, Place, Result, TypeMismatch};
-use swath_common::notes::{Counts, NoteKind};
+use swath_common::notes::Counts;
 use swath_common::units::quote_literal;
 
 use super::database::{Database, quote_name};
@@ -218,10 +218,7 @@ impl Column {
                 self.values.push(if flag == 1 { b"true" } else { b"false" }, false)?;
             }
             (_, None) => {
-                match self.values.push(as_text(value, self.decimal, &mut self.number), true) {
-                    Err(ValueIssue::Rounded) => {}
-                    pushed => pushed?,
-                }
+                self.values.push(as_text(value, self.decimal, &mut self.number), true)?;
             }
         }
         Ok(())
@@ -233,11 +230,6 @@ impl Column {
             return Ok(Arc::new(bytes.finish()));
         }
         self.values.report_changed_values(file, &request.notes);
-        let count = std::mem::take(&mut self.values.assignment_rounded_count);
-        if count > 0 {
-            let subject = self.values.spec().describe_rounding();
-            request.notes.tally(NoteKind::Rounded, &subject, count, || file.to_string());
-        }
         Ok(self.values.finish()?)
     }
 }

@@ -1,5 +1,5 @@
-//! Lossless cast check: a value must not be changed by the cast to a column type that was only
-//! inferred, or by a load.
+//! Lossless cast check: the cast of an assignment must not change a value of a file, nor any value
+//! for a column whose type was only inferred.
 
 use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::datatypes::DataType;

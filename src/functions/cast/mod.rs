@@ -14,6 +14,5 @@ pub(crate) mod nested;
 pub mod nested_to_string;
 pub mod number_text;
 pub mod opaque;
-pub mod rounding_check;
 pub mod table;
 pub(crate) mod timestamp_range;

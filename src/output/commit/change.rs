@@ -113,6 +113,14 @@ impl DirectoryChange {
         Ok(writer.with_existing_partitions(Some(existing)))
     }
 
+    /// Marks a file for removal, and returns a writer for the rows that take its place and its name.
+    pub fn replacement_writer(&self, file: usize) -> Result<PartitionedWriter> {
+        let NewFiles { schema, keys, file: file_options, options, .. } = self.new.clone();
+        let destination = Box::new(ReplacedFile(Mutex::new(Some(self.replace(file, false)?))));
+        let format = OutputFormat::Parquet;
+        PartitionedWriter::new(destination, format, file_options, options, schema, keys)
+    }
+
     /// Adds to the load record in the same commit.
     pub fn set_load(&self, load: Load) {
         self.commit.lock().options.load = Some(Arc::new(load));
@@ -146,6 +154,20 @@ impl DirectoryChange {
 impl Destination for DirectoryChange {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
         self.commit.lock().create(partition, extension)
+    }
+
+    fn commit(self: Box<Self>, _files: &mut [WrittenFile]) -> Result<bool> {
+        Ok(true)
+    }
+}
+
+/// The destination of the rows of one file, which are all in its partition.
+struct ReplacedFile(Mutex<Option<CreateFile>>);
+
+impl Destination for ReplacedFile {
+    fn create(&self, _partition: &str, _extension: &str) -> Result<OutputFile> {
+        let create = self.0.lock().take();
+        create.ok_or_else(|| Error::internal("the rows of a file are in several partitions"))?()
     }
 
     fn commit(self: Box<Self>, _files: &mut [WrittenFile]) -> Result<bool> {

@@ -60,6 +60,11 @@ impl Disk {
         rename(self.0.pin(from)?, self.0.pin(to)?)
     }
 
+    pub(super) fn hard_link(&self, existing: &Path, new: &Path) -> io::Result<()> {
+        fail_point()?;
+        fs::hard_link(self.0.pin(existing)?, self.0.pin(new)?)
+    }
+
     /// Swaps two directories: atomically where the system supports it, otherwise in three renames.
     pub(crate) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         fail_point()?;

@@ -12,7 +12,7 @@
 //!        turn         the row change lock, held from before a statement lists the files
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
 //!        loaded/PART  names files that COPY INTO has loaded
-//!        origins/     lists the source files of each compacted file
+//!        origins/     lists the source files of each compacted or renamed file
 //!        declared/    stores the constraints and defaults of the directory
 //!        tx-ID.*      belong to a commit to several locations ([`swath_storage::two_phase`])
 //! ```
@@ -129,6 +129,12 @@ impl Journal {
         self.disk.write(&staged, bytes)?;
         self.disk.rename(&staged, path)?;
         self.disk.sync_directory(&self.directory)
+    }
+
+    /// Writes the entry of a commit, from which on readers skip the files that it adds.
+    pub(super) fn begin(&self, entry: &Path, change: &Change) -> io::Result<()> {
+        self.write(entry, &serde_json::to_vec(change).map_err(io::Error::other)?)?;
+        self.bump_version()
     }
 
     /// Gives the journal a version that it never had before.

@@ -21,6 +21,7 @@ mod compressor;
 mod declarations;
 pub(super) mod destination;
 mod directory_schema;
+mod file_names;
 mod file_pattern;
 pub(super) mod fs_ops;
 mod journal;
@@ -239,6 +240,7 @@ impl Commit {
         let (number, directory) = (self.files.len(), self.resolve_partition(directory));
         let marker = if self.options.moves_rows { origins::MOVED_ROWS } else { "" };
         let is_new_directory = self.is_staged_outside();
+        let mode = own_files::mode_mark(&self.options);
         let name = match &mut self.options.file_pattern {
             Some(pattern) => {
                 pattern.next_name(&directory, &format!("{marker}.{extension}"), |name| {
@@ -251,9 +253,9 @@ impl Commit {
                             .any(|it| check_name_free(&it).is_err())
                 })
             }
-            None if is_new_directory => format!("part-{number:05}.{extension}"),
+            None if is_new_directory => format!("part-{number:05}{mode}.{extension}"),
             // In an existing directory, the ID keeps the names of different commits distinct.
-            None => format!("part-{}-{number:05}{marker}.{extension}", self.id),
+            None => format!("part-{}-{number:05}{mode}{marker}.{extension}", self.id),
         };
         let file = self.stage_file(directory, name)?;
         if let Some(permissions) = self.options.permissions.clone() {

@@ -7,6 +7,7 @@
 //! part-ID-N.patch-new.EXT       may have rows of any file of the directory
 //! STEM.compacted-ID-N.EXT       has all rows of the files in .swath/origins/ID-N.KEYS
 //! part-N.EXT                    may have rows of any file, if .swath/origins/overwritten exists
+//! NAME                          has some rows of the file in .swath/origins/KEY.KEYS, if KEY is its own
 //! ```
 //!
 //! These names are a stored format.
@@ -73,11 +74,12 @@ pub(super) fn overwrite_marker() -> PathBuf {
 /// The markers that list the files which were merged into the file `name`.
 pub(super) fn compaction_markers(name: &str, keys: &[u64]) -> Vec<PathBuf> {
     let id = compaction_id(name).unwrap_or_default();
-    let marker = |keys: &[u64]| {
-        let bytes: Vec<u8> = keys.iter().flat_map(|key| key.to_le_bytes()).collect();
-        marker_path(&format!("{id}.{}", URL_SAFE_NO_PAD.encode(bytes)))
-    };
-    keys.chunks(KEYS_PER_MARKER).map(marker).collect()
+    keys.chunks(KEYS_PER_MARKER).map(|keys| format_marker(id, keys)).collect()
+}
+
+fn format_marker(id: &str, keys: &[u64]) -> PathBuf {
+    let bytes: Vec<u8> = keys.iter().flat_map(|key| key.to_le_bytes()).collect();
+    marker_path(&format!("{id}.{}", URL_SAFE_NO_PAD.encode(bytes)))
 }
 
 /// The markers of compacted files that are removed.
@@ -89,6 +91,39 @@ pub(super) fn obsolete_markers(target: &Path, removed: &[PathBuf]) -> io::Result
     }
     let markers = read_markers_by_id(target)?;
     Ok(ids.filter_map(|id| markers.get(id)).flatten().map(|name| marker_path(name)).collect())
+}
+
+/// The changes to the markers of a directory that keep the origins of renamed files.
+pub(super) struct OriginMarkers {
+    existing: MarkersById,
+    pub(super) added: Vec<PathBuf>,
+    pub(super) removed: Vec<PathBuf>,
+}
+
+impl OriginMarkers {
+    pub(super) fn read(directory: &Path) -> io::Result<Self> {
+        let existing = read_markers_by_id(directory)?;
+        Ok(OriginMarkers { existing, added: Vec::new(), removed: Vec::new() })
+    }
+
+    /// Moves the origin in the name of a file to a marker.
+    pub(super) fn follow_rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let name = from.file_name().unwrap_or_default().to_string_lossy();
+        let Some(key) = inherited_key(&name) else { return Ok(()) };
+        let mut keys = vec![key];
+        // The replaced file may have had an origin itself.
+        if let Some([earlier]) = self.existing.get(&key_id(key)).map(Vec::as_slice) {
+            keys = decode_keys(earlier).unwrap_or(keys);
+            self.removed.push(marker_path(earlier));
+        }
+        let own_key = origin_key_from_metadata(to, &from.metadata()?);
+        self.added.push(format_marker(&key_id(own_key), &keys));
+        Ok(())
+    }
+}
+
+fn key_id(key: u64) -> String {
+    format!("{key:016x}")
 }
 
 type MarkersById = HashMap<String, Vec<String>>;
@@ -124,13 +159,16 @@ impl OriginFinder {
         OriginFinder { sandbox, markers: HashMap::new() }
     }
 
-    pub fn find(&mut self, path: &Path) -> Origin {
+    /// `key` is the [`origin_key`] of the file.
+    pub fn find(&mut self, path: &Path, key: u64) -> Origin {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if let Some(key) = inherited_key(&name) {
             return Origin::Files(vec![key]);
         }
-        if let Some(id) = compaction_id(&name) {
-            let markers = self.find_markers(path, id);
+        let compaction = compaction_id(&name);
+        let markers =
+            self.find_markers(path, &compaction.map_or_else(|| key_id(key), String::from));
+        if compaction.is_some() || markers.is_some() {
             let keys = markers.and_then(|names| names.iter().map(|it| decode_keys(it)).collect());
             return keys
                 .map_or(Origin::Rewritten, |all: Vec<Vec<u64>>| Origin::Files(all.concat()));

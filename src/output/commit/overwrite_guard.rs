@@ -1,39 +1,42 @@
 //! Keeps OVERWRITE from deleting a directory that contains more than a dataset.
 
+use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
 use swath_common::error::{Error, Result};
+use swath_formats::part_names::is_by_product;
 use swath_storage::sandbox::Sandbox;
 
-use super::JOURNAL;
-
-/// Fails if the directory contains the working directory, or hidden entries such as `.git`.
+/// Fails if the directory contains the working directory, or hidden entries such as `.git` or
+/// `.env`. A [`crate::RemovalObserver`] judges the other files.
 pub(super) fn check_safe_to_overwrite(directory: &Path, sandbox: &Sandbox) -> Result<()> {
-    let lost = match std::env::current_dir().is_ok_and(|current| current.starts_with(directory)) {
-        true => Some("the current directory".to_string()),
-        false if sandbox.excludes_hidden() => {
-            has_concealed_entry(directory, sandbox).then(|| "hidden files".to_string())
+    let lost = if std::env::current_dir().is_ok_and(|current| current.starts_with(directory)) {
+        "the current directory".to_string()
+    } else {
+        match find_hidden_entry(directory, sandbox) {
+            None => return Ok(()),
+            Some(name) if sandbox.conceals(&name) => "hidden files".to_string(),
+            Some(name) => name.to_string_lossy().into_owned(),
         }
-        false => find_foreign_directory(directory),
     };
-    lost.map_or(Ok(()), |lost| {
-        Err(Error::usage(format!("overwriting {} would delete {lost}", directory.display()))
-            .hint("write to a directory that contains only data files, or use REPLACE_PARTITIONS"))
-    })
+    Err(Error::usage(format!("overwriting {} would delete {lost}", directory.display()))
+        .hint("write to a directory that contains only data files, or use REPLACE_PARTITIONS"))
 }
 
-/// Whether the sandbox conceals an entry at any depth, other than journals, stages, checksum files
-/// and `.DS_Store`.
-fn has_concealed_entry(directory: &Path, sandbox: &Sandbox) -> bool {
-    fs::read_dir(directory).into_iter().flatten().flatten().any(|entry| {
+/// The name of a hidden or concealed entry at any depth, other than a by-product.
+fn find_hidden_entry(directory: &Path, sandbox: &Sandbox) -> Option<OsString> {
+    fs::read_dir(directory).ok()?.flatten().find_map(|entry| {
         let name = entry.file_name();
-        if !sandbox.conceals(&name) {
-            return entry.file_type().is_ok_and(|kind| kind.is_dir())
-                && has_concealed_entry(&entry.path(), sandbox);
+        if is_by_product(&name.to_string_lossy()) {
+            None
+        } else if name.as_encoded_bytes().starts_with(b".") || sandbox.conceals(&name) {
+            Some(name)
+        } else if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            find_hidden_entry(&entry.path(), sandbox)
+        } else {
+            None
         }
-        let name = name.to_string_lossy();
-        !(name.contains(JOURNAL) || name.ends_with(".crc") || name == ".DS_Store")
     })
 }
 
@@ -44,7 +47,7 @@ pub fn find_foreign_directory(directory: &Path) -> Option<String> {
         entry.file_name() == ".git" || entry.file_type().is_ok_and(|kind| kind.is_dir())
     });
     directories.find_map(|entry| match entry.file_name().to_string_lossy() {
-        name if name.contains(JOURNAL) || name == ".ipynb_checkpoints" => None,
+        name if is_by_product(&name) => None,
         name if name.starts_with('.') => Some(name.into_owned()),
         _ => find_foreign_directory(&entry.path()),
     })

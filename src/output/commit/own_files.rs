@@ -1,19 +1,26 @@
 //! OVERWRITE_OR_IGNORE: of the files that a write would replace, it removes only those that swath
-//! has named, or with FILENAME_PATTERN those of that pattern, and keeps the others.
+//! has named, or with FILENAME_PATTERN those of that pattern. It keeps the others, and all that
+//! were appended.
 //!
 //! Invariant: if removing a file could lose the rows of another writer, and keeping it could repeat
 //! rows or break a constraint, the write fails before it changes anything.
 
+use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::paths::path_text;
-use swath_formats::part_names::{is_own_stem, may_be_earlier_output, original_stem};
+use swath_formats::part_names::{APPENDED, is_own_stem, may_be_earlier_output, original_stem};
 
-use super::origins::COMPACTED;
-use super::{Commit, FilePattern};
+use super::origins::{COMPACTED, MOVED_ROWS};
+use super::{Commit, FilePattern, IfExists};
 use crate::{OutputFormat, PartitionedWriteOptions, key_and_value};
+
+/// What follows the number in the default names of the files of a write.
+pub(super) fn mode_mark(options: &PartitionedWriteOptions) -> &'static str {
+    if options.if_exists == IfExists::Append { APPENDED } else { "" }
+}
 
 /// Restricts a write to replacing the files that swath has named.
 #[derive(Debug, Clone)]
@@ -45,6 +52,9 @@ impl OwnFiles {
                 selected.push(file);
             }
         }
+        if self.pattern.is_none() {
+            check_one_write(&selected)?;
+        }
         Ok(selected)
     }
 
@@ -73,6 +83,8 @@ impl OwnFiles {
         };
         let reason = if is_sibling && name.contains(COMPACTED) {
             "it was compacted, so it may have the rows of several writers"
+        } else if is_sibling && stem.ends_with(APPENDED) && name.contains(MOVED_ROWS) {
+            "a change wrote it, so it may have both new rows and rows of the replaced files"
         } else if is_sibling && is_own {
             return Ok(true);
         } else if is_sibling && may_be_own {
@@ -84,11 +96,29 @@ impl OwnFiles {
         } else {
             return Ok(false);
         };
-        let file = path_text(file);
-        Err(Error::usage(format!("OVERWRITE_OR_IGNORE can neither replace nor keep {file}: {reason}"))
-            .with_code(ErrorCode::DuplicateFile)
-            .hint("to delete the existing files, use OVERWRITE or REPLACE_PARTITIONS; to keep them, use APPEND"))
+        Err(cannot_replace(file, reason))
     }
+}
+
+/// Fails if the files of one directory come from several writes. Releases up to 0.1.5 did not mark
+/// the files that they appended.
+fn check_one_write(files: &[impl AsRef<Path>]) -> Result<()> {
+    let mut writes = HashMap::new();
+    for file in files.iter().map(AsRef::as_ref) {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        let write = original_stem(&name).rsplit_once('-').unwrap_or_default().0.to_string();
+        if *writes.entry(file.parent()).or_insert_with(|| write.clone()) != write {
+            return Err(cannot_replace(file, "it may have been appended"));
+        }
+    }
+    Ok(())
+}
+
+fn cannot_replace(file: &Path, reason: &str) -> Error {
+    let file = path_text(file);
+    Error::usage(format!("OVERWRITE_OR_IGNORE can neither replace nor keep {file}: {reason}"))
+        .with_code(ErrorCode::DuplicateFile)
+        .hint("to delete the existing files, use OVERWRITE or REPLACE_PARTITIONS; to keep them, use APPEND")
 }
 
 impl Commit {

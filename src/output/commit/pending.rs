@@ -14,6 +14,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use swath_common::commit_point::transaction_ended;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::identity::is_same_file;
 use swath_common::platform::paths::canonicalize;
 use swath_storage::load_record::Load;
 use swath_storage::sandbox::resolve_links;
@@ -227,11 +228,14 @@ impl DirectoryChanges {
     /// Finds a directory around or below `path` to which the changes no longer apply: another
     /// writer has replaced it, or a file that they replace. Readers skip the `invisible` files.
     pub fn find_outdated(&self, path: &Path, invisible: &HashSet<PathBuf>) -> Option<&PathBuf> {
-        let is_gone = |file: PathBuf| invisible.contains(&file) || file.symlink_metadata().is_err();
+        let is_gone = |file: PathBuf, then: &Metadata| {
+            invisible.contains(&file)
+                || !fs::symlink_metadata(&file).is_ok_and(|now| is_same_file(then, &now))
+        };
         let outdated = self.0.iter().find(|(root, changes)| {
             (root.starts_with(path) || path.starts_with(root))
                 && (!changes.workspace.stage.path.is_dir()
-                    || changes.removed.keys().any(|file| is_gone(root.join(file))))
+                    || changes.removed.iter().any(|(file, then)| is_gone(root.join(file), then)))
         });
         outdated.map(|(root, _)| root)
     }
@@ -295,7 +299,7 @@ impl Commit {
             version => version.clone(),
         };
         let removed = self.find_removed(before)?;
-        self.notify_removal(&Vec::from_iter(removed.keys().cloned()));
+        self.notify_removal(&Vec::from_iter(removed.keys().cloned()))?;
 
         let mut all = pending.0.lock();
         let all = all.as_mut().ok_or_else(|| io::Error::other(transaction_ended()))?;

@@ -71,7 +71,7 @@ impl Commit {
 
     /// Syncs `root` and all directories between it and the new files, so that their entries survive
     /// a power failure.
-    fn sync_directories(&self, root: &Path) -> io::Result<()> {
+    pub(super) fn sync_directories(&self, root: &Path) -> io::Result<()> {
         let ancestors =
             self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors());
         let directories: BTreeSet<&Path> = ancestors.chain([Path::new("")]).collect();
@@ -133,7 +133,7 @@ impl Commit {
             self.write_markers(&self.stage.path, &journal.list_decision_markers()?)?;
             let mut replaced = Vec::new();
             collect_files(&self.target, Path::new(""), &mut replaced)?;
-            self.notify_removal(&replaced);
+            self.notify_removal(&replaced)?;
             self.check_not_open_for_writing(&replaced)?;
             self.seal_stage()?;
             self.disk.exchange(&self.stage.path, &self.target)?;
@@ -147,11 +147,9 @@ impl Commit {
         Ok(true)
     }
 
-    pub(super) fn notify_removal(&self, removed: &[PathBuf]) {
-        if let Some(observer) = &self.options.observer {
-            observer
-                .observe(&removed.iter().map(|path| self.target.join(path)).collect::<Vec<_>>());
-        }
+    pub(super) fn notify_removal(&self, removed: &[PathBuf]) -> io::Result<()> {
+        let Some(observer) = &self.options.observer else { return Ok(()) };
+        observer.observe(&self.target, removed).map_err(io::Error::other)
     }
 
     /// Rejects a rewrite of a directory from itself while a replaced file is open for writing.
@@ -241,7 +239,7 @@ impl Commit {
         }
         remove.extend(origins::obsolete_markers(&self.target, &remove)?);
         check_within(&self.target, add.iter().chain(&remove))?;
-        self.notify_removal(&remove);
+        self.notify_removal(&remove)?;
         self.check_not_open_for_writing(&remove)?;
         let [add, remove] =
             [add, remove].map(|paths| paths.into_iter().map(portable_path).collect::<Vec<_>>());
@@ -250,9 +248,7 @@ impl Commit {
         let begin = journal.file_path(&format!("{BEGIN}{id}"));
         let committed = journal.file_path(&format!("{COMMIT}{id}"));
         let begun = (|| {
-            let json = serde_json::to_vec(&change).map_err(io::Error::other)?;
-            journal.write(&begin, &json)?;
-            journal.bump_version()?;
+            journal.begin(&begin, &change)?;
             for (directory, name) in &self.files {
                 let parent = self.target.join(directory);
                 self.disk.create_dir_all(&parent)?;
@@ -276,7 +272,8 @@ impl Commit {
         let Entry { committed, mut change, .. } = entry;
         let moved = self.move_replaced_to_stage();
         change.remove.retain(|path| !moved.contains_key(path));
-        let _ = journal.finish(&committed, &change);
+        // The commit has taken effect, so it must not report an error.
+        let _ = journal.finish(&committed, &change).and_then(|()| self.restore_names(journal));
         if !REPLACES_DIRECTORIES && self.options.if_exists == IfExists::Overwrite {
             self.remove_empty_directories(&self.parent_directories(change.remove.iter()));
         }

@@ -25,7 +25,7 @@ use tempfile::TempDir;
 
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
-use super::own_files::OwnFiles;
+use super::own_files::{OwnFiles, mode_mark};
 use super::staging_area::{is_abandoned, is_staged};
 use super::{FilePattern, IfExists, StagingArea};
 use crate::format::{FileOptions, OutputFormat};
@@ -207,7 +207,10 @@ impl Destination for Upload {
         }
         let replaced = self.find_replaced(files)?;
         if let Some(observer) = &self.options.observer {
-            observer.observe(&replaced.iter().map(PathBuf::from).collect::<Vec<_>>());
+            let directory = Path::new(&self.directory.url);
+            let names =
+                replaced.iter().filter_map(|url| Path::new(url).strip_prefix(directory).ok());
+            observer.observe(directory, &Vec::from_iter(names.map(PathBuf::from)))?;
         }
         // A process that is canceled may exit before it has deleted what it uploaded.
         self.options.commit_point.pass()?;
@@ -232,7 +235,7 @@ impl Upload {
             Some(pattern) => pattern
                 .lock()
                 .next_name(partition, &end, |name| self.directory.is_taken(&join(partition, name))),
-            None => format!("part-{}-{:05}{end}", self.id, urls.len()),
+            None => format!("part-{}-{:05}{}{end}", self.id, urls.len(), mode_mark(&self.options)),
         };
         urls.push(join(&self.directory.url, &join(partition, &name)));
         (urls.len() - 1, name)

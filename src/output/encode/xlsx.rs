@@ -44,20 +44,17 @@ impl<W: Write + Send> XlsxWriter<W> {
         sheets: &Sheets,
     ) -> io::Result<Self> {
         let mut workbook = Workbook::new();
-        let mut start = |name: &str, fields: &[FieldRef]| {
+        let has_sheet_per_column = *sheets == Sheets::OnePerColumn;
+        let start = |(idx, name): (usize, &str)| {
+            let fields: &[FieldRef] = if has_sheet_per_column {
+                fields_of(schema.field(idx).data_type())
+            } else {
+                schema.fields()
+            };
             SheetWriter::new(&mut workbook, name, &Arc::new(Schema::new(fields)), has_header)
         };
-        let has_sheet_per_column = *sheets == Sheets::OnePerColumn;
-        let sheets = match sheets {
-            Sheets::Default => vec![start("Sheet1", schema.fields())?],
-            Sheets::Named(name) => vec![start(name, schema.fields())?],
-            Sheets::OnePerColumn => {
-                let columns = schema.fields().iter();
-                columns
-                    .map(|it| start(it.name(), fields_of(it.data_type())))
-                    .collect::<io::Result<_>>()?
-            }
-        };
+        let sheets = sheets.names(schema).into_iter().enumerate().map(start);
+        let sheets = sheets.collect::<io::Result<_>>()?;
         Ok(XlsxWriter { out, workbook, sheets, has_sheet_per_column })
     }
 }

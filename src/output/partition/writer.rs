@@ -46,11 +46,15 @@ const BACKGROUND_LEN_MAX_BYTES: u64 = 1 << 20;
 /// A file can end only between two slices of a batch, of which it has at least this many.
 const SLICES_PER_FILE: u64 = 16;
 
-/// Is notified of the plain files that a write removes, just before its commit, while they can
-/// still be read.
+/// Is shown the plain files that a write removes, just before its commit, while they can still be
+/// read.
 pub trait RemovalObserver: std::fmt::Debug + Send + Sync {
-    /// `removed` has absolute paths or URLs, and includes files that hold no data.
-    fn observe(&self, removed: &[PathBuf]);
+    /// `directory` is an absolute path or a URL. `removed` is relative to it, and includes files
+    /// that hold no data.
+    ///
+    /// # Errors
+    /// When the write must not remove one of the files.
+    fn observe(&self, directory: &Path, removed: &[PathBuf]) -> Result<()>;
 }
 
 /// The options of a write to a directory.
@@ -88,7 +92,7 @@ pub struct PartitionedWriteOptions {
     pub read_schema: Option<Arc<DirectorySchema>>,
     /// Whether the rows may be those of the files that they replace.
     pub moves_rows: bool,
-    /// Notified of the files that are replaced.
+    /// Checks and counts the files that are replaced.
     pub observer: Option<Arc<dyn RemovalObserver>>,
     /// The approximate size at which a new file is started.
     pub file_len_bytes: Option<u64>,

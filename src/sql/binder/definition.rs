@@ -105,13 +105,12 @@ impl Definition {
     }
 
     /// Converts the columns of `rows` to the columns `assigned`, and adds the defaults of the
-    /// others. The assignments of the columns `unreported` of `rows` warn about rounded values.
+    /// others. The columns `exact` of `rows` must be stored unchanged.
     pub fn assign_rows(
         &self,
         (rows, types): (LogicalPlan, &LogicalTypes),
         assigned: &[usize],
-        unreported: &[usize],
-        is_exact: bool,
+        exact: &[usize],
         state: &SessionState,
     ) -> Result<LogicalPlan> {
         let schema = rows.schema();
@@ -122,11 +121,8 @@ impl Definition {
             };
             let value = Expr::from(schema.qualified_field(given));
             let given_type = types.get(given).and_then(Option::as_ref);
-            column.reports_rounding |= unreported.contains(&given);
-            match is_exact {
-                true => column.assign_exactly(value, given_type, schema, state),
-                false => column.assign(value, given_type, schema, state),
-            }
+            column.is_exact |= exact.contains(&given);
+            column.assign(value, given_type, schema, state)
         });
         let values = values.collect::<Result<_>>()?;
         Ok(projected(rows, values)?)

@@ -5,15 +5,14 @@
 //!   INSERT INTO t SELECT * FROM read_csv('a.csv', header => true, delimiter => ';')
 //! ```
 //!
-//! JSON keys are matched with columns by name, and the columns of other formats by position. Text
-//! is read with the types of the table, so that no inferred type changes a value on its way.
+//! JSON keys are matched with columns by name, and the columns of other formats as in an INSERT.
+//! Text is read with the types of the table, so that no inferred type changes a value on its way.
 
-use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::datatypes::Field;
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName,
 };
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::nested_types::contains_type;
 use swath_dataset::options::{OptionDoc, ReadOptions};
 use swath_formats::compression::Compression;
 use swath_formats::csv::sniff::declared::{DeclaredColumn, DeclaredValues};
@@ -117,12 +116,10 @@ pub(super) fn named_argument(name: &str, value: Expr) -> FunctionArg {
 #[derive(Debug, Clone)]
 pub struct CopiedColumns {
     pub columns: Vec<(Field, Option<LogicalType>)>,
-    /// Whether the file is read with their types. Those of a directory may be only inferred.
-    pub have_fixed_types: bool,
 }
 
 impl CopiedColumns {
-    /// Adapts the options of the file.
+    /// Lets the reader tell a header from a first row by them.
     pub fn apply(&self, options: &mut ReadOptions) {
         let declare = |(field, logical_type): &(Field, Option<LogicalType>)| {
             let values = match logical_type {
@@ -133,31 +130,8 @@ impl CopiedColumns {
             };
             DeclaredColumn { name: field.name().clone(), values }
         };
-        // For the detection of the header.
         if matches!(options.format.format, Some(InputFormat::Csv | InputFormat::Excel)) {
             options.format.csv.declared_columns = self.columns.iter().map(declare).collect();
-        }
-        let fields = self.columns.iter().map(|(field, _)| field);
-        match options.format.format {
-            Some(InputFormat::Csv | InputFormat::Excel) if self.have_fixed_types => {
-                options.types_in_order = fields.map(|field| viewed(field.data_type())).collect();
-            }
-            Some(InputFormat::Json) => {
-                for (field, logical_type) in &self.columns {
-                    let (name, own) = (field.name().to_lowercase(), viewed(field.data_type()));
-                    // A string keeps its quotes in a JSON column, and is decoded in a BLOB.
-                    let is_json = logical_type.as_ref().is_some_and(LogicalType::is_document);
-                    let is_fixed = self.have_fixed_types && !own.is_nested();
-                    options
-                        .logical_types
-                        .extend(is_json.then(|| (name.clone(), LogicalType::Json)));
-                    if is_json || is_fixed || contains_type(&own, DataType::is_binary) {
-                        options.types.insert(name, own);
-                    }
-                }
-                options.allows_unused_types = true;
-            }
-            _ => {}
         }
     }
 }

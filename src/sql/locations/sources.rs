@@ -12,6 +12,7 @@ use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path};
 use std::sync::LazyLock;
 
+use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr, Ident,
     ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
@@ -28,10 +29,15 @@ use crate::ast::inspect::{args_of_call, positional, text_in};
 use crate::ast::visit::{flow, result, visit_expressions_mut, walk_mut};
 use crate::binder::identifiers::{name_parts, view_key};
 use crate::desugar::derived_tables;
-use crate::parser::markers::{NESTED_STATEMENT, is_marker};
+use crate::parser::markers::{NESTED_STATEMENT, PREFIX, is_marker};
 use crate::parser::parse;
 use crate::statement::Statement;
 use crate::statement::table_names::{CteScopes, other_schema, qualify_references, visit_tables};
+
+/// Whether `table` replaces a location, as `"__swath_1"` does.
+pub(crate) fn is_location_table(table: &TableReference) -> bool {
+    table.table().strip_prefix(PREFIX).is_some_and(|id| id.parse::<u64>().is_ok())
+}
 
 /// A dataset that a statement reads.
 #[derive(Debug, Clone)]
@@ -452,7 +458,7 @@ impl Binder<'_> {
             return known.table.clone();
         }
         let id = (self.context.next_id)();
-        let table = format!("__swath_{id}");
+        let table = format!("{PREFIX}{id}");
         let written = call.iter().flat_map(|(_, args)| args).filter_map(as_option);
         let mut written_options =
             Vec::from_iter(written.map(|(name, value)| (name.to_lowercase(), value.to_string())));

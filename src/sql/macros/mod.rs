@@ -49,6 +49,11 @@ impl Macro {
         Macro { args, definition, base: None }
     }
 
+    /// Whether it is called in FROM.
+    pub fn is_table(&self) -> bool {
+        matches!(self.definition, MacroDefinition::Table(_))
+    }
+
     /// The length of its body as SQL.
     pub fn text_len(&self) -> usize {
         self.definition.to_string().len()

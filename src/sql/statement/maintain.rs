@@ -18,7 +18,7 @@ pub enum MaintainedTable {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
     Vacuum { hours: Option<Expr>, is_forced: bool, is_dry_run: bool },
-    Optimize,
+    Optimize { is_forced: bool },
     RestoreVersion(Expr),
     RestoreTimestamp(Expr),
     SetProperties(Vec<(String, Expr)>),

@@ -286,7 +286,7 @@ traverse! { visitor;
                     part(value, visitor)?;
                 }
             }
-            Command::Optimize | Command::UnsetProperties { .. } | Command::ShowProperties => {}
+            Command::Optimize { .. } | Command::UnsetProperties { .. } | Command::ShowProperties => {}
         }
     }
 }

@@ -1,27 +1,36 @@
 //! Assignments: a value is stored in a column of a given type.
 //!
-//! Invariant: a value is never silently rounded to a type that nobody declared. Rows that are
-//! appended are refused if an inferred integer or date would cut them; all other rounding to an
-//! inferred or widened type has a warning.
+//! Invariant: only a computed value is rounded, and only to a declared type. A value of a file is
+//! stored unchanged or refused.
 
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::common::DFSchema;
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast, when};
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, Operator, binary_expr, cast, lit, try_cast, when,
+};
 use datafusion::prelude::SessionConfig;
-use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::nested_types::{contains_type, element_of, fields_of, list_item};
+use swath_common::error::{Detail, Error, ErrorCode, Result};
+use swath_common::nested_types::{
+    contains_type, element_of, fields_of, find_new_field, list_item, with_new_fields,
+};
 use swath_common::sql_type::{sql_type_name, wider_type_name};
 use swath_common::units::format_counted;
 use swath_functions::cast::common_type::{Context, common_type};
+use swath_functions::cast::from_string;
 use swath_functions::cast::lossless::{self, Hint};
 use swath_functions::cast::table::{CastLevel, TypeClass, cast_level, field_pairs};
-use swath_functions::cast::{from_string, rounding_check};
 
 use super::json_conversion::{SqlType, convert_json};
 use super::logical::{LogicalType, LogicalTypeExt};
 use super::postgres_literals::read_bytea;
 use super::propagation::ColumnTypes;
+
+/// A code such as `007` or a telephone number, which a number does not stand for. Two digits, as in
+/// the month `01`, are a number.
+const CODE_PATTERN: &str = r"^\s*(-?0\d\S|\+\d{7,}\s*$)";
+/// An integer from about 2^53 on, where DOUBLE has gaps.
+const LONG_INTEGER_PATTERN: &str = r"^\s*-?(9\d{15}|\d{17,})\s*$";
 
 /// A column of a table, as the target of an INSERT.
 #[derive(Debug, Clone)]
@@ -33,9 +42,8 @@ pub struct TargetColumn {
     pub is_inferred: bool,
     /// Whether its values are part of the names of directories.
     pub is_in_path: bool,
-    /// Whether a rounded value gets a warning, because its own type or that of the column is not
-    /// declared.
-    pub reports_rounding: bool,
+    /// Whether a value that its cast would change is refused, as it is for an inferred type.
+    pub is_exact: bool,
 }
 
 impl TargetColumn {
@@ -48,7 +56,7 @@ impl TargetColumn {
             default: None,
             is_inferred: false,
             is_in_path: false,
-            reports_rounding: false,
+            is_exact: false,
         }
     }
 
@@ -70,23 +78,15 @@ impl TargetColumn {
 
     /// Converts a value to the Arrow type of the column.
     fn convert(&self, value: Expr, schema: &DFSchema, config: &SessionConfig) -> Result<Expr> {
-        match self.is_inferred {
-            true => self.convert_losslessly(value, schema, config),
-            false => self.cast(value, schema, config),
+        if self.is_inferred || self.is_exact {
+            return self.convert_losslessly(value, schema, config);
         }
+        self.cast(value, schema, config)
     }
 
     /// Casts a value to the Arrow type of the column, which may round it.
     pub fn cast(&self, value: Expr, schema: &DFSchema, config: &SessionConfig) -> Result<Expr> {
-        assignment_cast(self.report_rounding(value, schema)?, &self.field, schema, config)
-    }
-
-    fn report_rounding(&self, value: Expr, schema: &DFSchema) -> Result<Expr> {
-        if !self.reports_rounding {
-            return Ok(value);
-        }
-        let given = value.get_type(schema)?;
-        Ok(rounding_check::call(value, &given, &self.field)?)
+        assignment_cast(value, &self.field, schema, config)
     }
 
     /// Gives a converted value the logical type and the name of the column.
@@ -109,7 +109,7 @@ impl TargetColumn {
         Ok(())
     }
 
-    /// A type that is only inferred must not truncate or round a value.
+    /// Casts a value, with a check that the cast neither truncates nor rounds it.
     fn convert_losslessly(
         &self,
         value: Expr,
@@ -134,24 +134,62 @@ impl TargetColumn {
         }
         let converted = self.cast(value.clone(), schema, config)?;
         if wanted.is_nested() {
-            return self.check_elements(self.report_rounding(value, schema)?, converted, &given);
-        }
-        let may_cut = wanted.is_integer() && !given.is_integer()
-            || *wanted == DataType::Date32
-            || self.is_in_path && (wanted.is_decimal() || *wanted == DataType::Boolean);
-        if !may_cut || given == *wanted || given.is_null() {
-            return Ok(converted);
+            self.check_fields(&given)?;
+            return self.check_elements(value, converted, &given);
         }
         let text = cast(value.clone(), DataType::Utf8);
-        let mut is_same = match given.is_numeric() {
-            true => converted.clone().eq(value),
-            false => survives_cast(value, wanted.clone(), compared_type(&given, wanted)),
-        };
-        if self.is_in_path && wanted.is_integer() {
-            // The month 01 is the month 1.
-            is_same = is_same.or(text.clone().like(lit("0_")));
+        if given.is_string() && wanted.is_numeric() {
+            let lacks = |pattern| binary_expr(text.clone(), Operator::RegexNotMatch, lit(pattern));
+            let mut is_number = lacks(CODE_PATTERN);
+            let converted = match wanted {
+                DataType::Float64 => {
+                    is_number = is_number.and(lacks(LONG_INTEGER_PATTERN));
+                    converted
+                }
+                DataType::Float32 => {
+                    let double = self.field.clone().with_data_type(DataType::Float64);
+                    let number = assignment_cast(value, &double, schema, config)?;
+                    self.convert_losslessly(number, schema, config)?
+                }
+                _ => from_string::exact_call(value, wanted)?,
+            };
+            return self.fail_unless(is_number, text, converted, "VARCHAR".to_string());
         }
-        self.fail_unless(is_same, text, converted, Hint::Append)
+        if !may_change(&given, wanted) {
+            return Ok(converted);
+        }
+        let compared = compared_type(&given, wanted);
+        let original = try_cast(value, compared.clone());
+        let equals_original = |stored: Expr| {
+            let restored = try_cast(stored, compared.clone());
+            binary_expr(restored, Operator::IsNotDistinctFrom, original.clone())
+        };
+        let stored = cast(original.clone(), wanted.clone());
+        let mut is_same = equals_original(stored.clone());
+        if wanted.is_floating() || given.is_floating() && wanted.is_decimal() {
+            // 0.1 has no exact binary form, but is the same number as long as it prints alike.
+            let prints_alike = equals_original(cast(stored, DataType::Utf8));
+            is_same = when(is_same, lit(true)).otherwise(prints_alike)?;
+        }
+        self.fail_unless(is_same, text, converted, wider_type_name(&compared))
+    }
+
+    /// Fails if a nested value has a field that the cast would drop.
+    fn check_fields(&self, given: &DataType) -> Result<()> {
+        let (name, stored) = (self.field.name(), self.field.data_type());
+        let Some(grown) = with_new_fields(stored, given) else { return Ok(()) };
+        let path = find_new_field(stored, &grown).unwrap_or_default();
+        let wider = LogicalType::column_type_name(self.logical_type.as_ref(), &grown);
+        let error = Error::sql(format!("the target has no field `{name}.{path}`"))
+            .with_code(ErrorCode::DatatypeMismatch)
+            .hint(format!(
+                "to store only the fields that it has, cast to {}",
+                sql_type_name(stored)
+            ));
+        Err(match self.is_inferred {
+            true => error.hint("to add the field, use COPY ... (APPEND)"),
+            false => error.with_detail(Detail::WiderType(name.clone(), wider)),
+        })
     }
 
     /// Fails for a nested value whose conversion changes an element.
@@ -166,49 +204,22 @@ impl TargetColumn {
         let compared = replace_changed_elements(given, wanted, compared_type);
         let is_same =
             survives_cast(value.clone(), narrow, compared.unwrap_or_else(|| given.clone()));
-        let hint = match self.is_inferred {
-            true => Hint::Append,
-            false => Hint::WiderType(LogicalType::column_type_name(
-                self.logical_type.as_ref(),
-                &widen_elements(given, wanted),
-            )),
-        };
-        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, hint)
+        let widened = widen_elements(given, wanted);
+        let wider = LogicalType::column_type_name(self.logical_type.as_ref(), &widened);
+        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, wider)
     }
 
-    /// The converted value, with the check of [`lossless::call`].
-    fn fail_unless(&self, is_same: Expr, text: Expr, converted: Expr, hint: Hint) -> Result<Expr> {
-        Ok(when(lossless::call(is_same, text, self.field.name(), hint), converted).end()?)
-    }
-
-    /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a
-    /// time. A string or an element that becomes a floating-point number is rounded with a warning.
-    pub fn assign_exactly(
+    /// The converted value, with the check of [`lossless::call`]. The type `wider` would hold the
+    /// values that fail it.
+    fn fail_unless(
         &self,
-        value: Expr,
-        source: Option<&LogicalType>,
-        schema: &DFSchema,
-        state: &SessionState,
+        is_same: Expr,
+        text: Expr,
+        converted: Expr,
+        wider: String,
     ) -> Result<Expr> {
-        let value = convert_json(value, source, self.sql_type(), schema)?;
-        let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
-        let value = match contains_type(wanted, DataType::is_floating) && !given.is_numeric() {
-            true => rounding_check::call(value, &given, &self.field)?,
-            false => value,
-        };
-        let mut converted = self.convert(value.clone(), schema, state.config())?;
-        if wanted.is_nested() && !self.is_inferred {
-            converted = self.check_elements(value, converted, &given)?;
-        } else if given.is_string() && wanted.is_decimal() {
-            converted = from_string::exact_call(value, wanted)?;
-        } else if may_change(&given, wanted) || given.is_string() && wanted.is_integer() {
-            let (text, compared) =
-                (cast(value.clone(), DataType::Utf8), compared_type(&given, wanted));
-            let hint = Hint::WiderType(wider_type_name(&compared));
-            let is_same = survives_cast(value, wanted.clone(), compared);
-            converted = self.fail_unless(is_same, text, converted, hint)?;
-        }
-        self.finish(converted, state)
+        let hint = if self.is_inferred { Hint::Append } else { Hint::WiderType(wider) };
+        Ok(when(lossless::call(is_same, text, self.field.name(), hint), converted).end()?)
     }
 }
 
@@ -218,7 +229,9 @@ fn may_change(from: &DataType, to: &DataType) -> bool {
     from != to
         && match to {
             DataType::Date32 => from.is_string() || matches!(from, DataType::Timestamp(..)),
+            DataType::Timestamp(unit, _) if from.is_string() => *unit != TimeUnit::Nanosecond,
             DataType::Timestamp(..) => matches!(from, DataType::Timestamp(..)),
+            _ if from.is_integer() && to.is_integer() => false,
             _ => from.is_numeric() && (to.is_numeric() || *to == DataType::Boolean),
         }
 }
@@ -232,6 +245,9 @@ fn is_checked_element(from: &DataType, to: &DataType) -> bool {
 fn compared_type(from: &DataType, to: &DataType) -> DataType {
     match to {
         DataType::Date32 if from.is_string() => DataType::Timestamp(TimeUnit::Microsecond, None),
+        DataType::Timestamp(_, zone) if from.is_string() => {
+            DataType::Timestamp(TimeUnit::Nanosecond, zone.clone())
+        }
         _ => from.clone(),
     }
 }

@@ -83,7 +83,7 @@ fn an_allowed_note_is_not_fatal() {
 fn flags_are_accepted() {
     let fixtures = fixtures();
     let dir = fixtures.path();
-    let args = ["--embed-json", "--format", "jsonl", "SELECT json_array(1) AS a"];
+    let args = ["--format", "jsonl", "SELECT json_array(1) AS a"];
     assert_eq!(stdout(dir, &args), r#"{"a":[1]}"#);
 }
 

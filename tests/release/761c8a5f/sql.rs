@@ -77,7 +77,7 @@ fn settings_and_read_options_are_accepted() {
         ("PRAGMA threads = 1; SELECT current_setting('threads')", "1"),
         ("SET temp_directory = '.'; RESET temp_directory", ""),
         ("SET swath.immediate_file_writes = on", ""),
-        ("SET swath.embed_json = on; COPY (SELECT json_object('k', 5) AS j) TO 'a.json'", "1"),
+        ("COPY (SELECT json_object('k', 5) AS j) TO 'a.json'", "1"),
         ("SELECT j.k + 1 FROM read_json('a.json', records => true)", "6"),
         ("SELECT label FROM read_csv('book.csv', names => ['label']) WHERE n = 1", "tea"),
         ("SELECT min(n) FROM read_csv('book.csv', auto_type_candidates => ['DOUBLE'])", "1.0"),
@@ -92,7 +92,7 @@ fn copy_options_write_the_same_text() {
         ("1", "csv, BOM", "\u{feff}a\n1\n"),
         ("DATE '2024-01-31'", "csv, DATEFORMAT '%d/%m/%Y'", "a\n31/01/2024\n"),
         ("TIMESTAMP '2024-01-31 12:00'", "csv, TIMESTAMPFORMAT '%Y %H'", "a\n2024 12\n"),
-        ("json_array(1)", "json, ARRAY false, EMBED_JSON", "{\"a\":[1]}\n"),
+        ("json_array(1)", "json, ARRAY false", "{\"a\":[1]}\n"),
         ("NULL", "list, HEADER false, NULLSTR 'NA'", "NA\n"),
     ];
     for (value, options, expected) in cases {

@@ -64,6 +64,8 @@ pub struct Conversion {
     /// The logical type that the user has declared.
     pub logical_type: Option<Box<LogicalType>>,
     pub leading_zeros: LeadingZeros,
+    /// A number that REAL would change does not fit it, nor an integer that DOUBLE would change.
+    pub is_exact: bool,
 }
 
 /// How `01234` is read in a column whose numeric type is not inferred from its file.
@@ -71,8 +73,8 @@ pub struct Conversion {
 pub enum LeadingZeros {
     #[default]
     Accept,
-    /// As a number, with a note.
-    Report,
+    /// As a number if it has two digits, as a month or an hour has, and otherwise as for `Reject`.
+    TwoDigits,
     /// As an identifier that does not fit the type, like `12E4` or a telephone number.
     Reject,
 }

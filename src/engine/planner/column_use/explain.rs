@@ -3,7 +3,6 @@
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::notes::{NoteKind, NoteTag};
-use swath_common::sql_type::sql_type_name;
 use swath_dataset::columns::field_text::has_notation;
 use swath_dataset::columns::stray_value::StrayValue;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
@@ -44,17 +43,6 @@ impl InferredColumn {
             false => format!("to read such values as NULL: {call}"),
         }
     }
-}
-
-/// Reports that a table gets the strings of a column that queries see converted.
-pub(super) fn report_stored(column: &InferredColumn) {
-    let (name, inferred) = (column.name(), column.field().data_type());
-    let message = format!(
-        "`{name}` is stored as VARCHAR, as it is written; to store it as {}: {}",
-        sql_type_name(inferred),
-        column.read_call(inferred, "")
-    );
-    column.source.dataset.notes.add(NoteKind::Widened, message);
 }
 
 /// Reports that a column of numbers or dates is sorted or compared as strings.
@@ -129,14 +117,9 @@ impl Inputs {
             let source = self.sources.iter().find(|source| source.dataset.id == origin.dataset)?;
             let spec = source.dataset.columns.get(origin.column)?;
             let is_out_of_range = |text: &str| {
-                let rounding = ColumnSpec {
-                    data_type: to.clone(),
-                    guessed: false,
-                    assigned_type: Some(to.clone()),
-                    ..spec.clone()
-                };
+                let declared = ColumnSpec { data_type: to.clone(), guessed: false, ..spec.clone() };
                 text.trim().parse::<f64>().is_ok()
-                    && ColumnBuilder::new(rounding).push(text.as_bytes(), false).is_err()
+                    && ColumnBuilder::new(declared).push(text.as_bytes(), false).is_err()
             };
             let value = match error.invalid_value() {
                 _ if to.is_string() != error.has_detail(&Detail::CastTarget("ENUM".into())) => None,

@@ -7,6 +7,7 @@
 
 mod alternatives;
 mod explain;
+mod new_columns;
 mod overrides;
 mod text_fields;
 
@@ -30,9 +31,10 @@ use swath_sql::locations::scan_hints::may_compare_columns;
 use swath_sql::statement::Statement as SqlStatement;
 
 use self::overrides::Override;
-pub(crate) use self::overrides::{TypeChange, TypeOverrides};
+pub(crate) use self::overrides::{AssignedField, TypeChange, TypeOverrides};
 use super::Planner;
 use super::assignment::AssignedQuery;
+use super::destination::Destination;
 use super::lineage::{Basis, Origin, Partner, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
@@ -52,6 +54,8 @@ pub(crate) struct Inputs {
     usage: OnceLock<Usage>,
     /// The fields that are cast after they are read, each with the type.
     field_casts: OnceLock<Vec<(Origin, DataType)>>,
+    /// The names of the new columns of a table that are VARCHAR only for lack of values.
+    untyped_columns: OnceLock<Vec<String>>,
 }
 
 /// A source of the statement that is a dataset.
@@ -125,13 +129,6 @@ impl InferredColumn {
         usage.partners(self.origin).any(|it| is_literal(it) && it.meeting.is_comparison())
     }
 
-    /// Whether it is a converted column of the files whose values the statement does not need.
-    fn is_only_copied(&self, usage: &Usage) -> bool {
-        self.spec().is_some_and(|spec| spec.guessed && spec.is_converted)
-            && usage.uses(self.origin).all(|how| *how == Use::Consumed)
-            && !self.is_compared_with_literal(usage)
-    }
-
     /// Whether it has fields that may be codes or numbers, and the statement says which: `x > 2`.
     /// JSON declares its strings, so those are cast like any others.
     fn is_used_as_number(&self, usage: &Usage) -> bool {
@@ -185,6 +182,7 @@ impl Inputs {
                 may_type_fields,
                 usage: OnceLock::new(),
                 field_casts: OnceLock::new(),
+                untyped_columns: OnceLock::new(),
             })
         })
     }
@@ -201,7 +199,7 @@ impl Inputs {
             return Ok(plan);
         }
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
-        let mut usage = Usage::analyze(Some(&plan), writes, &traced);
+        let usage = Usage::analyze(Some(&plan), writes, &traced);
         let is_boolean = |it: &Partner| it.data_type == DataType::Boolean && !it.is_traced;
         let mut changes = Vec::new();
         for column in &self.columns {
@@ -220,16 +218,11 @@ impl Inputs {
             return Err(Unplanned::Needs(Need::Types(changes)));
         }
         if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(new)) = &mut plan {
-            // Later statements may use a column as a string, and could not get it as written.
-            let copied = Vec::from_iter(self.columns.iter().filter(|it| it.is_only_copied(&usage)));
-            new.input = Arc::new(cast_to_text(&new.input, |idx, _| {
-                let found = copied.iter().find(|it| usage.stored[idx].contains(&it.origin));
-                let Some(column) = found else { return false };
-                explain::report_stored(column);
-                usage.used.remove(&column.origin);
-                true
-            })?);
+            new.input = Arc::new(self.define_columns(&new.input, &[])?);
+        } else if matches!(planner.destination, Destination::NewTable) {
+            plan = self.define_columns(&plan, &[])?;
         } else if let ([query], Some(_)) = (writes, planner.destination.as_load()) {
+            plan = self.define_columns(&plan, &query.targets)?;
             // The writer of a load converts its columns after the plan has run.
             plan = cast_to_text(&plan, |idx, value| {
                 query.targets[idx].as_ref().is_some_and(|it| it.data_type.is_string())

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
 use swath_common::logical_type::LogicalType;
-use swath_dataset::options::{Counterpart, ReadOptions};
+use swath_dataset::options::ReadOptions;
 
 /// How a column is read because of the statement.
 #[derive(Debug, Clone)]
@@ -22,13 +22,29 @@ pub(super) enum Override {
     Declared(DataType),
     /// With the JSON values of such a column. This adds to `Declared`.
     Logical(LogicalType),
-    /// With regard to the digits of such a column. This adds to any other override.
-    Counterpart(Counterpart),
+    /// With the digits of such a column, which is a DECIMAL. This adds to any other override.
+    Counterpart(DataType),
+    /// Without rounding to such a column, which is a REAL or a DOUBLE. This adds to `Declared`.
+    Exact,
+}
+
+/// A column of a query that the statement assigns to a column of a table.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct AssignedField {
+    pub(crate) field: String,
+    /// The type that a query sees.
+    pub(crate) inferred: DataType,
+    pub(crate) column: String,
+    pub(crate) column_type: DataType,
 }
 
 /// The overrides of one statement. All clones share them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct TypeOverrides(Arc<Mutex<ByColumn>>);
+pub(crate) struct TypeOverrides {
+    by_column: Arc<Mutex<ByColumn>>,
+    /// As they were before any override.
+    assigned: Arc<Mutex<Vec<AssignedField>>>,
+}
 
 /// By the position of the source in the statement and the lower-case column name, the oldest first.
 type ByColumn = BTreeMap<(usize, String), Vec<Override>>;
@@ -45,28 +61,44 @@ impl TypeOverrides {
     pub(super) fn get(&self, source: usize, column: &str) -> Option<Override> {
         let has_type =
             |it: &&Override| matches!(it, Override::Assumed { .. } | Override::Declared(_));
-        self.0.lock().get(&(source, column.to_lowercase()))?.iter().rfind(has_type).cloned()
+        self.by_column.lock().get(&(source, column.to_lowercase()))?.iter().rfind(has_type).cloned()
     }
 
     pub(crate) fn change(&self, changes: &[TypeChange]) {
         for TypeChange { source, column, how } in changes {
-            self.0.lock().entry((*source, column.to_lowercase())).or_default().push(how.clone());
+            self.by_column
+                .lock()
+                .entry((*source, column.to_lowercase()))
+                .or_default()
+                .push(how.clone());
         }
     }
 
     /// Whether some field is read with the type of a column of a table, other than VARCHAR.
     pub(crate) fn has_declared_types(&self) -> bool {
         let is_typed = |how: &Override| matches!(how, Override::Declared(it) if !it.is_string());
-        self.0.lock().values().flatten().any(is_typed)
+        self.by_column.lock().values().flatten().any(is_typed)
     }
 
     pub(crate) fn clear(&self) {
-        self.0.lock().clear();
+        self.by_column.lock().clear();
+        self.assigned.lock().clear();
+    }
+
+    pub(crate) fn record_assignment(&self, field: AssignedField) {
+        let mut assigned = self.assigned.lock();
+        if !assigned.contains(&field) {
+            assigned.push(field);
+        }
+    }
+
+    pub(crate) fn assigned_fields(&self) -> Vec<AssignedField> {
+        self.assigned.lock().clone()
     }
 
     /// Adds the overrides of one source to its options.
     pub(crate) fn apply(&self, source: usize, options: &mut ReadOptions) {
-        for ((_, name), all) in self.0.lock().iter().filter(|((at, _), _)| *at == source) {
+        for ((_, name), all) in self.by_column.lock().iter().filter(|((at, _), _)| *at == source) {
             for how in all {
                 // The other uses of a column that was VARCHAR still get its strings.
                 if let Override::WithText | Override::Assumed { .. } = how {
@@ -79,6 +111,8 @@ impl TypeOverrides {
                     options.logical_types.insert(name.clone(), logical_type.clone());
                 } else if let Override::Counterpart(counterpart) = how {
                     options.counterparts.insert(name.clone(), counterpart.clone());
+                } else if let Override::Exact = how {
+                    options.exact_fields.insert(name.clone());
                 }
             }
         }

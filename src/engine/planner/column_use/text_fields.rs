@@ -3,9 +3,9 @@
 //! This applies to the columns of CSV, JSON and spreadsheets, and to partition keys, whose type is
 //! only inferred. A field keeps its type where the other would change what the rest of the
 //! statement computes. A VARCHAR column then gets its text. For another, its values are cast, and
-//! the reader still reports those that the cast rounds.
+//! the assignment refuses those that the cast would change.
 //!
-//! Invariant: no field is rounded because of a comparison alone, or before it is matched with `=`.
+//! Invariant: no field is rounded to the column that stores it.
 
 use std::collections::BTreeSet;
 
@@ -13,11 +13,10 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::values::rounding::{exceeds_double, may_round};
 use swath_dataset::Dataset;
-use swath_dataset::options::Counterpart;
 use swath_formats::csv::reject::OnError;
 use swath_plan::field_text::find_blob_parts;
 
-use super::overrides::Override;
+use super::overrides::{AssignedField, Override};
 use super::{Inference, InferredColumn, Inputs, OpenSource, TypeChange};
 use crate::planner::assignment::{AssignedQuery, Conversion, Target};
 use crate::planner::lineage::{Basis, Meeting, Origin, Partner, Usage, Use};
@@ -71,6 +70,7 @@ impl Inputs {
                     continue;
                 }
                 let field = self.describe_field(source, origin, &usage);
+                field.list_assignments().for_each(|it| self.overrides.record_assignment(it));
                 let overrides = field.choose_overrides();
                 changes.extend(overrides.into_iter().map(|how| field.column.change_to(how)));
                 casts.extend(field.cast_types().into_iter().map(|to| (origin, to)));
@@ -145,6 +145,18 @@ impl FieldUse<'_> {
         is_inferred(&self.column.source.dataset, self.column.origin.column)
     }
 
+    /// The columns that it is assigned to, as long as it has its inferred type.
+    fn list_assignments(&self) -> impl Iterator<Item = AssignedField> {
+        let is_open = self.known.is_none() && self.is_inferred();
+        let all = if is_open { self.usage.assignments(self.column.origin) } else { &[] };
+        all.iter().map(|assignment| AssignedField {
+            field: self.column.name().to_string(),
+            inferred: assignment.given.clone(),
+            column: assignment.target.name.clone(),
+            column_type: assignment.target.data_type.clone(),
+        })
+    }
+
     fn choose_overrides(&self) -> Vec<Override> {
         let is_open = self.known.is_none() && self.is_inferred();
         if is_open && let Some(decoding) = self.choose_decoding() {
@@ -158,20 +170,22 @@ impl FieldUse<'_> {
         if let Some(to) = parsed.map(|it| &it.data_type).min_by_key(|to| !to.is_string()) {
             let keeps_value = meets_strings && to.is_string() && self.can_have_text();
             let is_open = is_open || matches!(self.known, Some(Override::Assumed { .. }));
-            return Vec::from_iter(
-                (is_open && !keeps_value).then(|| Override::Declared(to.clone())),
-            );
+            return if is_open && !keeps_value { self.declare(to) } else { Vec::new() };
         }
         if is_open && let Some(target) = self.find_adopted_target() {
-            let data_type = target.data_type.clone();
-            let counterpart = Counterpart { data_type: data_type.clone(), is_assigned: true };
-            let rounding = data_type.is_numeric().then_some(Override::Counterpart(counterpart));
-            return [Override::Declared(data_type)].into_iter().chain(rounding).collect();
+            return self.declare(&target.data_type);
         }
         if is_open && self.is_real() {
-            return vec![Override::Declared(DataType::Float32)];
+            return self.declare(&DataType::Float32);
         }
         Vec::from_iter(self.find_counterpart().map(Override::Counterpart))
+    }
+
+    /// Has the reader parse it as the type of a column.
+    fn declare(&self, data_type: &DataType) -> Vec<Override> {
+        let is_exact = data_type.is_floating() && !self.targets.is_empty();
+        let declared = Override::Declared(data_type.clone());
+        [declared].into_iter().chain(is_exact.then_some(Override::Exact)).collect()
     }
 
     /// Has the reader decode it, if it is assigned to a column with BLOB or JSON values.
@@ -244,17 +258,13 @@ impl FieldUse<'_> {
         let is_parsed = is_number
             || matches!(to, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..))
             || *to == DataType::Time64(TimeUnit::Nanosecond);
-        // A value that does not fit must not fail the scan if its row is dropped. A long stream
-        // cannot be searched for it later.
+        // A long stream cannot be searched later for the position of a value that does not fit.
         let is_stream = self.column.source.dataset.files.iter().any(|file| file.source.is_stream());
-        let is_useful = match field_type.is_string() {
-            true => is_parsed && self.is_always_assigned,
-            false => {
-                field_type.is_numeric()
-                    && is_number
-                    && (may_round(field_type, to)
-                        || field_type != to && is_stream && self.is_always_assigned)
-            }
+        let is_useful = if field_type.is_string() {
+            is_parsed
+        } else {
+            let is_converted = field_type.is_numeric() && is_number && field_type != to;
+            is_converted && (to.is_floating() || may_round(field_type, to) || is_stream)
         };
         let is_alike = |it: &Partner| {
             it.data_type == *to
@@ -270,7 +280,9 @@ impl FieldUse<'_> {
                 .iter()
                 .all(|it| it.conversion == Conversion::Cast && it.data_type == *to)
             && self.targets.len() == self.usage.assignments(self.column.origin).len();
-        (self.column.spec().is_some() && is_useful && is_only_use).then_some(target)
+        // A value that does not fit must not fail the scan if its row is dropped.
+        let is_safe = is_only_use && self.is_always_assigned;
+        (self.column.spec().is_some() && is_useful && is_safe).then_some(target)
     }
 
     /// Whether it only meets REAL columns. The DOUBLE 0.1 is not equal to the REAL 0.1.
@@ -283,24 +295,22 @@ impl FieldUse<'_> {
             && !self.has(Use::Consumed)
     }
 
-    /// The column that the field would lose digits to, unless the reader already knows it.
-    fn find_counterpart(&self) -> Option<Counterpart> {
-        let (field_type, name) = (self.field_type(), self.column.name().to_lowercase());
-        if self.column.spec().is_none()
-            || self.column.source.dataset.options.counterparts.contains_key(&name)
+    /// The DECIMAL that has digits of the field which DOUBLE would lose, unless the reader already
+    /// knows it.
+    fn find_counterpart(&self) -> Option<DataType> {
+        let counterparts = &self.column.source.dataset.options.counterparts;
+        if self.column.spec().is_none_or(|spec| spec.data_type != DataType::Float64)
+            || !self.is_inferred()
+            || counterparts.contains_key(&self.column.name().to_lowercase())
         {
             return None;
         }
-        let cast = self.targets.iter().filter(|it| it.conversion == Conversion::Cast);
-        let rounding = cast.map(|it| &it.data_type).filter(|to| may_round(field_type, to));
-        if let Some(to) =
-            rounding.reduce(|one, other| if may_round(one, other) { other } else { one })
-        {
-            return Some(Counterpart { data_type: to.clone(), is_assigned: true });
+        let mut assigned = self.targets.iter().map(|it| &it.data_type);
+        match assigned.find(|it| exceeds_double(it)) {
+            Some(assigned) => Some(assigned.clone()),
+            None if self.has(Use::Computed) => None,
+            None => self.compared_types().find(|it| exceeds_double(it)).cloned(),
         }
-        let compared = self.compared_types().find(|it| exceeds_double(it))?;
-        (*field_type == DataType::Float64 && self.is_inferred() && !self.has(Use::Computed))
-            .then(|| Counterpart { data_type: compared.clone(), is_assigned: false })
     }
 
     /// The types that its values are cast to after they are read, which may fail. A string type may

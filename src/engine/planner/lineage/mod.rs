@@ -90,8 +90,6 @@ pub(crate) struct Assignment {
 pub(super) struct Usage {
     /// The columns that the result depends on, other than through the text of traced ones.
     pub(super) used: BTreeSet<Origin>,
-    /// For each column of CREATE TABLE AS, the traced columns whose values it stores unchanged.
-    pub(super) stored: Vec<BTreeSet<Origin>>,
     /// Whether some rows of a scan may not reach the result.
     pub(super) drops_rows: bool,
     uses: BTreeMap<Origin, BTreeSet<Use>>,
@@ -327,7 +325,6 @@ impl Tracer<'_> {
             }
             // Statements such as CREATE TABLE AS and EXPLAIN consume all columns of their query.
             _ => {
-                self.usage.stored = scope.flows().map(|flow| flow.values.clone()).collect();
                 scope.flows().for_each(|flow| self.require(flow));
                 Vec::new()
             }

@@ -13,6 +13,7 @@ use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::statement::table_names::quote_name;
 
 use super::query::Selection;
+use crate::planner::assignment::format_widening_hint;
 
 const ALLOW_HINT: &str = "to add new columns and fields to it, add the option ALLOW_NEW_COLUMNS";
 const SELECT_HINT: &str = "to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)";
@@ -169,7 +170,7 @@ impl TargetColumns {
                 )
             }
             TargetKind::Declared | TargetKind::Delta | TargetKind::ParquetDirectory => {
-                format!("ALTER TABLE {table} ALTER COLUMN {quoted} TYPE {sql_type}")
+                return Some(format_widening_hint(table, column.name(), sql_type));
             }
             TargetKind::OtherDirectory => {
                 format!(

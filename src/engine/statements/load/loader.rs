@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Schema;
 use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
@@ -28,6 +27,7 @@ use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::runtime::shared::blocking;
 use crate::statements::find_table::{find_table, has_rows, names_files};
+use crate::statements::untyped_columns::check_typed;
 use crate::write::load_record::{path_of, read_record_at};
 
 /// The most files that a message names.
@@ -204,6 +204,9 @@ impl Loader {
                 let is_plan_outdated = self.exclude_only_recorded();
                 let has_files = self.loaded().next().is_some();
                 if !has_files || !is_plan_outdated {
+                    if has_files {
+                        check_typed(planner, &self.table, || Ok(self.parts.clone())).await?;
+                    }
                     return Ok((self, has_files.then_some(plan)));
                 }
             }
@@ -381,32 +384,6 @@ impl Loader {
             planner.executor.notes.add_tagged(NoteKind::NotWritten, NoteTag::Routine, message);
         }
         Ok(())
-    }
-
-    /// Names the new columns that are strings for lack of values, which makes later numbers strings.
-    pub(super) fn report_empty_columns(&self, planner: &Planner<'_>, written: &Schema) {
-        let Some(dataset) = &self.selection.dataset else { return };
-        let is_new_string = |name: &str| {
-            written.field_with_name(name).is_ok_and(|it| it.data_type().is_string())
-                && !planner
-                    .destination
-                    .expected_columns()
-                    .iter()
-                    .any(|it| it.name().eq_ignore_ascii_case(name))
-        };
-        let columns = dataset.schema.fields().iter().enumerate().filter(|(idx, field)| {
-            dataset.columns.get(*idx).is_some_and(|it| it.has_no_values)
-                && is_new_string(field.name())
-        });
-        let names = Vec::from_iter(columns.map(|(_, field)| format!("`{}`", field.name())));
-        if !names.is_empty() {
-            let message = format!(
-                "no values in {}; stored as VARCHAR, as later numbers and dates there will be; for \
-                 other types, declare them with CREATE TABLE before the first load",
-                format_first(names.into_iter(), 5)
-            );
-            planner.executor.notes.add_tagged(NoteKind::Widened, NoteTag::Routine, message);
-        }
     }
 
     pub(super) fn report_outcome(&self, planner: &Planner<'_>, row_count: u64) {

@@ -53,6 +53,7 @@ use self::source::find_source;
 use super::change::insert::append;
 use super::copy::PlannedWrite;
 use super::outcome::shown_table;
+use super::untyped_columns::untyped_entries;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
 use crate::planner::destination::Destination;
@@ -165,8 +166,12 @@ async fn load_files(
     if options.allows_new_columns {
         write.target.add_columns(&write.schema)?;
     }
-    loader.report_empty_columns(planner, &write.schema);
-    write.target.set_load(loader.to_load());
+    let mut load = loader.to_load();
+    // The readers of other directories infer the type of a column from all its values.
+    if kind != TargetKind::OtherDirectory {
+        load.added.columns.extend(untyped_entries(planner));
+    }
+    write.target.set_load(load);
     let staged = write.stage(planner).await.map_err(|error| loader.explain(planner, error))?;
     loader.prepare_commit(planner).await?;
     loader.report_outcome(planner, staged.row_count());

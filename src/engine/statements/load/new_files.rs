@@ -123,8 +123,11 @@ impl NewFiles {
             new.find_unchanged();
         }
         let mut finder = OriginFinder::new(new.executor.storage.sandbox.clone());
-        let origins: HashMap<usize, Origin> =
-            new.unread().map(|idx| (idx, finder.find(&new.files[idx].address))).collect();
+        let find_origin = |idx: usize| {
+            let LoadableFile { address, entry, .. } = &new.files[idx];
+            (idx, finder.find(address, entry.origin))
+        };
+        let origins: HashMap<usize, Origin> = new.unread().map(find_origin).collect();
         let old_hashes: HashSet<u64> =
             new.history.old_entries.iter().flat_map(|(a, b)| [*a, *b]).collect();
         let is_familiar = |idx: &usize| {
@@ -220,9 +223,12 @@ impl NewFiles {
         let (gone, copied_sources) = (Gone::find(self), self.find_copied_sources(&rest));
         for idx in rest {
             let origin = origins.get(&idx).unwrap_or(&Origin::Original);
-            self.statuses[idx] = match self.follow_earlier_version(idx, &moved_sources) {
-                Some(change) => Status::Changed(change),
-                None => self.match_by_origin(idx, origin, &moved_sources, &gone),
+            let change = self.follow_earlier_version(idx, &moved_sources);
+            let by_origin = self.match_by_origin(idx, origin, &moved_sources, &gone);
+            self.statuses[idx] = match change {
+                // A file keeps its name when DELETE removes some of its rows.
+                Some(change) if by_origin != Status::Recognized => Status::Changed(change),
+                _ => by_origin,
             };
             if self.statuses[idx] == Status::Recognized {
                 self.replacements.insert(self.files[idx].entry.address);
@@ -353,7 +359,7 @@ impl NewFiles {
         self.has_values(idx).then_some(original)
     }
 
-    /// The status of a file that has no earlier version with a fingerprint.
+    /// The status of a file by the files that it has replaced.
     fn match_by_origin(
         &self,
         idx: usize,

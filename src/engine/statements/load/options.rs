@@ -82,7 +82,6 @@ impl LoadOptions {
                     | "batch"
                     | "date_format"
                     | "dateformat"
-                    | "embed_json"
                     | "error"
                     | "keep_load_record"
                     | "overwrite"

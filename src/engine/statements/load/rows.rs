@@ -110,10 +110,7 @@ impl LoadQuery {
             Some(TargetColumn::declared(additions.iter().find(is_named).unwrap_or(field), logical))
         };
         let columns = Vec::from_iter(names.iter().map(find_column));
-        let to_target = |column: &TargetColumn| {
-            let (data_type, logical) = (column.field.data_type(), column.logical_type.clone());
-            assignment::Target::new(data_type, logical, Conversion::Parse)
-        };
+        let to_target = |column: &TargetColumn| assignment::Target::new(column, Conversion::Parse);
         let targets = columns.iter().map(|column| column.as_ref().map(to_target)).collect();
         let assigned = AssignedQuery { plan: query.plan.clone(), targets };
         let (plan, types) = planner.review(query, &[assigned])?;
@@ -151,8 +148,8 @@ fn assign_nested(
             && given.data_type().is_nested()
         {
             let source = std::mem::replace(&mut rows.types[idx], column.logical_type.clone());
-            let value =
-                column.assign_exactly(values[idx].clone(), source.as_ref(), &schema, &state)?;
+            let column = TargetColumn { is_exact: true, ..column.clone() };
+            let value = column.assign(values[idx].clone(), source.as_ref(), &schema, &state)?;
             values[idx] = value.unalias().alias_qualified(table.cloned(), given.name());
         }
     }

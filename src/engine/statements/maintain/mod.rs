@@ -68,12 +68,12 @@ async fn run_command(
     // A transaction must learn of its own commits, which take effect outside it.
     let inside = planner;
     let planner = &mut planner.clone();
-    if matches!(command, Command::Optimize | Command::Vacuum { .. }) {
+    if matches!(command, Command::Optimize { .. } | Command::Vacuum { .. }) {
         let may_commit = !matches!(command, Command::Vacuum { is_dry_run: true, .. });
         planner.executor.storage = planner.executor.storage.leave_transaction(&path, may_commit)?;
     }
-    if *command == Command::Optimize {
-        let counts = blocking(inside, move |executor| optimize(&path, executor)).await?;
+    if let Command::Optimize { is_forced } = *command {
+        let counts = blocking(inside, move |executor| optimize(&path, is_forced, executor)).await?;
         return count_row(command, &counts);
     }
     #[cfg(feature = "delta")]
@@ -106,7 +106,7 @@ fn result_schema(command: &Command) -> SchemaRef {
     let (strings, counts): (&[&str], &[&str]) = match command {
         Command::Vacuum { is_dry_run: false, .. } => (&[], &["files_deleted", "bytes_deleted"]),
         Command::Vacuum { is_dry_run: true, .. } => (&["filename"], &["file_size_bytes"]),
-        Command::Optimize => {
+        Command::Optimize { .. } => {
             (&[], &["files_removed", "files_added", "bytes_removed", "bytes_added"])
         }
         Command::RestoreVersion(_) | Command::RestoreTimestamp(_) => {
@@ -134,7 +134,7 @@ fn count_row(command: &Command, counts: &[u64]) -> Result<Planned> {
 fn empty_result(command: &Command, name: &str) -> Result<Planned> {
     match command {
         Command::Vacuum { is_dry_run: false, .. } => count_row(command, &[0; 2]),
-        Command::Optimize => count_row(command, &[0; 4]),
+        Command::Optimize { .. } => count_row(command, &[0; 4]),
         Command::Vacuum { is_dry_run: true, .. } => Ok(describe_maintenance(command)),
         _ => Err(Error::sql(format!("{name} is not a Delta table"))
             .with_code(ErrorCode::FeatureNotSupported)

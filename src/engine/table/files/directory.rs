@@ -42,22 +42,6 @@ pub(super) fn define_directory(
     Ok(Definition::new(name.to_string(), TableKind::Files, schema, types, declared))
 }
 
-/// Marks the columns whose type is inferred from text, or widened because the files differ.
-pub(super) fn mark_undeclared_types(table: &mut Definition, dataset: &Dataset) {
-    let layouts: Vec<_> = dataset.distinct_layouts().collect();
-    let is_widened = |spec: &ColumnSpec| {
-        let types =
-            layouts.iter().filter_map(|it| Some(it.column_type(it.position_of_column(spec)?)));
-        let mut types = types.filter(|it| !it.is_null());
-        types.next().is_some_and(|first| types.any(|other| !other.equals_datatype(&first)))
-    };
-    for (idx, column) in table.columns.iter_mut().enumerate() {
-        column.reports_rounding =
-            !dataset.options.types.contains_key(&column.field.name().to_lowercase())
-                && dataset.columns.get(idx).is_none_or(|spec| spec.guessed || is_widened(spec));
-    }
-}
-
 #[async_trait(?Send)]
 impl Table for Directory {
     async fn scan(&self, context: &dyn Context) -> Result<Arc<dyn TableProvider>> {
@@ -91,7 +75,6 @@ impl Table for Directory {
                 inferred_column.guessed || inferred_column.is_converted
             });
         }
-        mark_undeclared_types(&mut definition, &inferred);
         definition.key_text = KeyText::find(&dataset, &definition.schema);
         let has_commas = |(_, column): &(usize, &ColumnSpec)| {
             column.is_converted && column.notation.decimal == b','

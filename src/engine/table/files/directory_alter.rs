@@ -1,19 +1,24 @@
 //! ALTER TABLE on a directory. Only its files record its columns, so a change of those rewrites it.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use swath_common::error::Result;
 use swath_common::notes::NoteKind;
+use swath_dataset::DatasetFile;
 use swath_dataset::partitions::hive_partitions;
 use swath_dataset::provider::DatasetTable;
+use swath_formats::part_names::is_generated_name;
 use swath_sql::binder::identifiers::is_same_name;
 
 use super::directory_checks::{find_lossy_column, is_geometry};
+use super::directory_rewriter::DirectoryRewriter;
 use super::directory_writer::ChangedDirectory;
 use super::writer::{FileTable, FileWriter};
 use super::{Location, cannot_modify, rewrite};
 use crate::table::Staged;
 use crate::table::alter::{AlterStep, BindAlter};
+use crate::table::change::ChangeWriter;
 use crate::table::context::Context;
 
 pub(super) async fn alter(
@@ -66,8 +71,16 @@ pub(super) async fn alter(
                 context.executor().notes.add(NoteKind::Lost, message);
             }
         }
-        return rewrite(context, &new, Box::new(FileWriter::new(directory, context.executor())))
-            .await;
+        let is_named = |file: &DatasetFile| {
+            let name = Path::new(&file.source.name).file_name().unwrap_or_default();
+            !is_generated_name(&name.to_string_lossy())
+        };
+        let writer: Box<dyn ChangeWriter> = if dataset.files.iter().any(is_named) {
+            Box::new(DirectoryRewriter::new(directory))
+        } else {
+            Box::new(FileWriter::new(directory, context.executor()))
+        };
+        return rewrite(context, &new, writer).await;
     }
     if alteration.adds_constraint {
         new.validate(context).await?;

@@ -4,7 +4,7 @@
 //! change that removes the last file with a column leaves a file without rows. In an empty table,
 //! its partition values are NULL for strings and zero for other types, such as `day=1970-01-01`.
 //!
-//! A replacement keeps the permissions of its file, and usually its place in the order of files. A
+//! A replacement keeps the permissions of its file, and its name if a person has chosen that. A
 //! file with moved or inserted rows takes the schema of the directory, and the permissions that all
 //! its files grant. UPDATE and MERGE treat a column of Parquet's NULL type in all files as VARCHAR.
 
@@ -43,7 +43,7 @@ use swath_storage::load_record::Load;
 use swath_storage::object_store;
 use swath_storage::table_format::{check_no_table_below, check_outside_table};
 
-use super::directory::{define_directory, mark_undeclared_types};
+use super::directory::define_directory;
 use super::directory_checks::{
     check_one_table, find_lossy_move, find_obstacle, find_unwritable_column, footers, is_parquet,
     stored_fields,
@@ -117,7 +117,10 @@ impl ChangedDirectory {
         let types = context.catalog().default_schema().logical_types.get(&with_row_ids(&dataset)?);
         let mut definition =
             define_directory(shown, path, text.as_deref(), &dataset.schema, &types)?;
-        mark_undeclared_types(&mut definition, &dataset);
+        // Nothing is rounded to the type of a key, which only the names of directories suggest.
+        for key in definition.columns.iter_mut().skip(dataset.columns.len()) {
+            key.is_exact = !dataset.options.types.contains_key(&key.field.name().to_lowercase());
+        }
         definition.key_text = KeyText::find(&dataset, &definition.schema);
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
@@ -223,9 +226,16 @@ pub(super) struct ChangedDirectory {
 }
 
 impl ChangedDirectory {
-    fn change(&mut self) -> Result<&DirectoryChange> {
+    pub(super) fn change(&mut self) -> Result<&DirectoryChange> {
         let change = self.change.take().map_or_else(|| self.begin(), Ok)?;
         Ok(self.change.insert(change))
+    }
+
+    /// Fails unless a file that is written from rows keeps all Parquet types.
+    pub(super) fn check_writable(&self) -> Result<()> {
+        let Some(name) = find_unwritable_column(&self.dataset) else { return Ok(()) };
+        let reason = format!("new or moved rows cannot keep the Parquet type of column `{name}`");
+        Err(cannot_modify(&self.shown, &reason))
     }
 
     fn begin(&self) -> Result<DirectoryChange> {
@@ -365,11 +375,7 @@ impl FileTable for ChangedDirectory {
     }
 
     fn row_writer(&mut self) -> Result<PartitionedWriter> {
-        if let Some(name) = find_unwritable_column(&self.dataset) {
-            let reason =
-                format!("new or moved rows cannot keep the Parquet type of column `{name}`");
-            return Err(cannot_modify(&self.shown, &reason));
-        }
+        self.check_writable()?;
         self.change()?.row_writer()
     }
 

@@ -13,6 +13,7 @@ pub(crate) mod delta_create;
 mod directory;
 mod directory_alter;
 mod directory_checks;
+mod directory_rewriter;
 mod directory_writer;
 mod writer;
 
@@ -158,7 +159,7 @@ impl Appender for FileAppender {
         if let Some(load) = load {
             target.set_load(load);
         }
-        let schema = target.mark_json(&context.executor().runtime, &schema, &types);
+        let schema = target.mark_json(&schema, &types);
         let rows = rows.map(|batch| relabel(&batch?, &schema));
         context.write(target, Arc::clone(&schema), rows.boxed_local()).await.map(into_staged)
     }

@@ -68,8 +68,6 @@ impl ColumnBuilder {
                         return issues;
                     }
                     self.push_null();
-                } else if self.take_first_rounding() {
-                    issues.push((ValueIssue::Rounded, field, fields.record(row + lane)));
                 }
                 lane += 1;
             }

@@ -6,7 +6,6 @@
 use swath_common::error::Result;
 
 use super::{Column, CsvReader};
-use crate::csv::decode::ValueIssue;
 use crate::csv::tokenizer::is_blank_line;
 
 impl CsvReader {
@@ -109,8 +108,6 @@ impl CsvReader {
                     if let Err(issue) = builder.push(&value, field.quoted) {
                         builder.push_null();
                         issues.push((issue, column_idx, field));
-                    } else if builder.take_first_rounding() {
-                        issues.push((ValueIssue::Rounded, column_idx, field));
                     }
                 }
             }

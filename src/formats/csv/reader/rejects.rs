@@ -16,8 +16,7 @@ use crate::csv::reject::{OnError, Reject};
 use crate::csv::tokenizer::Field;
 
 impl CsvReader {
-    /// Applies `on_error` to an invalid value in the record at `position`, or reports a rounded
-    /// one.
+    /// Applies `on_error` to an invalid value in the record at `position`.
     pub(super) fn handle_invalid_value(
         &mut self,
         issue: ValueIssue,
@@ -27,14 +26,6 @@ impl CsvReader {
     ) -> Result<()> {
         let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
         let spec = builder.spec();
-        if issue == ValueIssue::Rounded {
-            // The values are counted at the end of the batch.
-            let order = Some((self.input.name.clone(), self.offset(), 0));
-            let place = || self.locate(self.position, field.start).to_string();
-            let subject = spec.describe_rounding();
-            self.request.notes.tally_in_order(NoteKind::Rounded, &subject, 0, order, place);
-            return Ok(());
-        }
         let expected = spec.type_name();
         if self.input.on_error == OnError::Null {
             let subject = format!("treated invalid {expected} values in `{}` as NULL", spec.name);
@@ -160,7 +151,6 @@ impl CsvReader {
             let type_name = builder.spec().type_name();
             let has_note = builder.null_words_seen.is_some()
                 || builder.rounded_count > 0
-                || builder.assignment_rounded_count > 0
                 || builder.respelled_seen.is_some();
             if let (true, Some(zones)) = (has_note, &mut self.zones) {
                 zones.discard_column(column_idx);
@@ -180,11 +170,6 @@ impl CsvReader {
                 self.request.notes.tally(NoteKind::Dialect, &subject, count, || {
                     format!("{}, {}", self.input.name, quote_literal(&first))
                 });
-            }
-            let count = std::mem::take(&mut builder.assignment_rounded_count);
-            if count > 0 {
-                let (subject, file) = (builder.spec().describe_rounding(), &self.input.name);
-                self.request.notes.tally(NoteKind::Rounded, &subject, count, || file.clone());
             }
             let rounded = std::mem::take(&mut builder.rounded_count);
             if rounded > 0 {

@@ -199,10 +199,7 @@ impl CsvReader {
                 };
                 let stops_at_error = self.input.on_error == OnError::Error;
                 let issues = builder.push_fields(&fields, stops_at_error);
-                if stops_at_error
-                    && let Some(&(issue, _, record)) = issues.last()
-                    && issue != ValueIssue::Rounded
-                {
+                if stops_at_error && let Some(&(_, _, record)) = issues.last() {
                     run.truncate_at(record);
                 }
                 run.issues.extend(

@@ -32,6 +32,8 @@ const SEMICOLON_DELIMITED: u32 = 1 << 7;
 const GROUPS: u32 = 1 << 8;
 /// A load inferred that the column is numeric.
 const INFERRED: u32 = 1 << 9;
+/// The column of the table was created as VARCHAR for lack of values.
+const UNTYPED: u32 = 1 << 10;
 /// The first of the bits for the separators of dates.
 const DATE_SEPARATORS_SHIFT: u32 = 12;
 /// The first of the bits for [`DateOrder::ALL`].
@@ -57,6 +59,7 @@ pub enum NotationConflict {
 
 impl SeenNotation {
     pub const INFERRED_NUMBERS: SeenNotation = SeenNotation { flags: INFERRED, currency: 0 };
+    pub const NO_VALUES: SeenNotation = SeenNotation { flags: UNTYPED, currency: 0 };
 
     pub fn merge(&mut self, other: SeenNotation) {
         self.flags |= other.flags;

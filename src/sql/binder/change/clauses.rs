@@ -214,12 +214,12 @@ impl ChangeQuery {
         !self.outputs.is_empty()
     }
 
-    /// Gives the query of some clauses the columns of their [`Layout`]. The assignments of the items
-    /// `unreported` warn about rounded values.
+    /// Gives the query of some clauses the columns of their [`Layout`]. The items `exact` must be
+    /// stored unchanged.
     pub fn convert(
         &mut self,
         table: &Definition,
-        unreported: &[usize],
+        exact: &[usize],
         state: &SessionState,
     ) -> Result<(), Error> {
         let (mut items, mut plan): (Vec<Expr>, _) = match std::mem::take(&mut self.plan) {
@@ -243,7 +243,7 @@ impl ChangeQuery {
             let mut branches = Vec::new();
             for &(clause, column, item) in new {
                 let mut column = table.columns[column].clone();
-                column.reports_rounding |= item.is_some_and(|item| unreported.contains(&item));
+                column.is_exact |= item.is_some_and(|item| exact.contains(&item));
                 let (value, given) = match item {
                     Some(item) => (items[item].clone(), self.logical_types[item].as_ref()),
                     None => (column.default.clone().unwrap_or_default(), None),

@@ -5,9 +5,13 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::FieldRef;
+use datafusion::common::TableReference;
 use datafusion::datasource::empty::EmptyTable;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::sql::sqlparser::ast::Ident;
-use swath_common::error::Error;
+use swath_common::error::{Error, ErrorCode};
+use swath_plan::field_text::{Source, find_sources};
 
 use super::clauses::ResolvedClause;
 use super::merge::MergeSource;
@@ -17,6 +21,7 @@ use crate::ast::inspect::inherits_column_order;
 use crate::binder::definition::{Definition, TableKind};
 use crate::binder::identifiers::name_parts;
 use crate::binder::{Binder, Result};
+use crate::locations::sources::is_location_table;
 use crate::parser::written_headers;
 use crate::statement::change::{Action, Insert, InsertColumns, Rows};
 use crate::statement::on_conflict::{ConflictKey, OnConflict, Resolution};
@@ -41,6 +46,7 @@ impl Binder<'_> {
         let mut headers = headers.into_iter().flatten();
         let names = rows.fields().iter().map(|it| it.name().clone());
         let names = Vec::from_iter(names.map(|name| headers.next().flatten().unwrap_or(name)));
+        let mut query = ChangeQuery::new(Role::NewRows, rows)?;
         let assigned = match (&insert.columns, written) {
             (_, None) => Vec::new(),
             (InsertColumns::ByName, _) => table.find_assigned(&names)?,
@@ -50,16 +56,15 @@ impl Binder<'_> {
                 bound.note = Some(message.to_string());
                 table.find_assigned(&names)?
             }
-            (_, Some(written)) => {
+            (columns, Some(written)) => {
                 check_width(names.len(), listed.len())?;
-                if inherits_column_order(&written.body) {
-                    let targets = Vec::from_iter(targets.iter().map(|it| it.field.name()));
-                    bound.note = describe_misplaced(&targets, &names);
+                if inherits_column_order(&written.body) && has_order_of_file(&query.plan) {
+                    match_header(table, (columns, listed), &names)?
+                } else {
+                    listed
                 }
-                listed
             }
         };
-        let mut query = ChangeQuery::new(Role::NewRows, rows)?;
         query.targets.iter_mut().zip(&assigned).for_each(|(it, column)| *it = Some(*column));
         bound.queries.push(query);
         // The table of a program implements OR REPLACE itself.
@@ -156,16 +161,45 @@ pub(super) fn are_reordered(table: &Definition, names: &[String]) -> bool {
         && table.find_assigned(names).is_ok_and(|positions| !positions.is_sorted())
 }
 
-/// A warning if the names of the source contradict the order of their targets.
-fn describe_misplaced(targets: &[&String], names: &[String]) -> Option<String> {
-    // VALUES and files without a header have names such as `column1`.
+/// Whether the columns of a query come from a file, in the order in which that has them.
+fn has_order_of_file(rows: &LogicalPlan) -> bool {
+    let find_position = |column: (Option<&TableReference>, &FieldRef)| {
+        let value = Expr::from(column);
+        find_sources(&value, &[rows], &[]).iter().find_map(|source| match source {
+            Source::Column(scan, position) if is_location_table(&scan.table_name) => {
+                Some(*position)
+            }
+            _ => None,
+        })
+    };
+    let positions = Vec::from_iter(rows.schema().iter().filter_map(find_position));
+    !positions.is_empty() && positions.is_sorted()
+}
+
+/// The columns of a table for those of a file. They are the `listed` ones by position, unless the
+/// names in the file contradict that.
+fn match_header(
+    table: &Definition,
+    (columns, listed): (&InsertColumns, Vec<usize>),
+    names: &[String],
+) -> Result<Vec<usize>, Error> {
+    // Files without a header have names such as `column1`.
     let is_invented =
         |name: &str| name.strip_prefix("column").is_some_and(|it| it.parse::<usize>().is_ok());
-    let (target, source) = find_misplaced(targets, names).find(|(_, it)| !is_invented(it))?;
-    Some(format!(
-        "assigned `{source}` to `{target}`, because columns are matched by position; use \
-         INSERT INTO ... BY NAME, or list the columns in a SELECT"
-    ))
+    let targets = Vec::from_iter(listed.iter().map(|idx| table.schema.field(*idx).name()));
+    let misplaced = find_misplaced(&targets, names).find(|(_, name)| !is_invented(name));
+    let Some((target, source)) = misplaced else { return Ok(listed) };
+    if *columns == InsertColumns::All
+        && let Ok(by_name) = table.find_assigned(names)
+    {
+        return Ok(by_name);
+    }
+    Err(Error::sql(format!("the column `{source}` of the file would be assigned to `{target}`"))
+        .with_code(ErrorCode::DatatypeMismatch)
+        .hint("to match columns by name: INSERT INTO ... BY NAME FROM ...")
+        .hint(
+            "to choose the column for each target, list them: INSERT INTO ... SELECT a, b FROM ...",
+        ))
 }
 
 /// The pairs of a target and its source by position, where the source has the name of another

@@ -27,7 +27,10 @@ pub(super) fn parse_maintenance(parser: &mut Parser<'_>) -> Parse<Option<Mainten
     let (table, command) = if parser.parse_keyword(Keyword::VACUUM) {
         (parse_table(parser)?, parse_vacuum(parser)?)
     } else if parser.parse_keyword(Keyword::OPTIMIZE) {
-        (parse_table(parser)?, Command::Optimize)
+        (
+            parse_table(parser)?,
+            Command::Optimize { is_forced: parser.parse_keyword(Keyword::FORCE) },
+        )
     } else if parser.consume_word("restore") {
         (parse_table(parser)?, parse_restore(parser)?)
     } else if parser.parse_keywords(&[Keyword::SHOW, Keyword::TBLPROPERTIES]) {
