@@ -95,6 +95,16 @@ fn a_field_is_stored_unchanged_or_refused() {
 }
 
 #[test]
+fn a_time_of_day_takes_no_timestamp() {
+    let dir = Scratch::new();
+    let file = dir.write("a.csv", "id,v\n1,2024-01-15 10:30:00\n");
+    dir.run("CREATE TABLE t (id INTEGER, v TIME)");
+    for script in ASSIGNMENTS.map(|script| script.replace("$t", "t").replace("$f", &file)) {
+        assert_eq!(dir.read_after(&script, "FROM t"), None, "{script}");
+    }
+}
+
+#[test]
 fn a_computed_value_is_rounded() {
     let dir = Scratch::new();
     let file = dir.write("a.csv", "id,v\n1,2.75\n");

@@ -255,7 +255,8 @@ fn a_failed_or_canceled_compaction_changes_nothing() {
     bytes[30] ^= 1;
     fs::write(&name, bytes).expect("written");
     let before = files(dir.path());
-    let (engine, options) = (Engine::open().expect("opens"), CompactOptions::default().force(true));
+    let engine = Engine::open().expect("opens");
+    let options = CompactOptions::default().force(true);
     let error = engine.compact(&path, &options).expect_err("a page is damaged");
     assert!(with_slashes(error.to_string()).contains(&with_slashes(&name)), "{error}");
     let handle = Handle::default();

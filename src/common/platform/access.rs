@@ -51,7 +51,7 @@ pub fn restrict_like(path: &Path, origins: &[&Path]) -> io::Result<()> {
                 SEARCH
             };
             let of_others = metadata.mode();
-            // To an entry of another group, the members of ours are others.
+            // To an entry of another group, the members of this group are others.
             let of_group = if metadata.gid() == group_id { of_others >> 3 } else { of_others };
             if of_group & needed != needed {
                 denied |= GROUP;

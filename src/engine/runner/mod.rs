@@ -221,7 +221,8 @@ impl Runner {
         params: &Params,
     ) -> Result<Planned> {
         let handle = planner.executor.cancellation.handle.clone();
-        let Some(OutputPath { path, .. }) = handle.output_file().filter(|_| self.depth == 0) else {
+        let output = if self.depth == 0 { handle.output_file() } else { None };
+        let Some(OutputPath { path, .. }) = output else {
             return dispatch(planner, statement, params).await;
         };
         let storage = planner.executor.storage.clone();

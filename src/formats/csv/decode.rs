@@ -468,9 +468,10 @@ impl ColumnBuilder {
     #[cold]
     fn push_exact_number(&mut self, text: &[u8]) -> bool {
         let spec = &self.spec;
-        let Some(text) = self.without_notation(text).filter(|_| !spec.guessed) else {
+        if spec.guessed {
             return false;
-        };
+        }
+        let Some(text) = self.without_notation(text) else { return false };
         let number = rounding::parse_exact_number(
             trim_spaces(&text),
             spec.notation.decimal,

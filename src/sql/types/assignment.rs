@@ -155,6 +155,10 @@ impl TargetColumn {
             };
             return self.fail_unless(is_number, text, converted, "VARCHAR".to_string());
         }
+        if matches!((&given, wanted), (DataType::Timestamp(..), DataType::Time64(_))) {
+            // Every timestamp has a date to lose.
+            return self.fail_unless(value.is_null(), text, converted, wider_type_name(&given));
+        }
         if !may_change(&given, wanted) {
             return Ok(converted);
         }
@@ -176,7 +180,8 @@ impl TargetColumn {
 
     /// Fails if a nested value has a field that the cast would drop.
     fn check_fields(&self, given: &DataType) -> Result<()> {
-        let (name, stored) = (self.field.name(), self.field.data_type());
+        let name = self.field.name();
+        let stored = self.field.data_type();
         let Some(grown) = with_new_fields(stored, given) else { return Ok(()) };
         let path = find_new_field(stored, &grown).unwrap_or_default();
         let wider = LogicalType::column_type_name(self.logical_type.as_ref(), &grown);
@@ -186,10 +191,10 @@ impl TargetColumn {
                 "to store only the fields that it has, cast to {}",
                 sql_type_name(stored)
             ));
-        Err(match self.is_inferred {
-            true => error.hint("to add the field, use COPY ... (APPEND)"),
-            false => error.with_detail(Detail::WiderType(name.clone(), wider)),
-        })
+        if self.is_inferred {
+            return Err(error.hint("to add the field, use COPY ... (APPEND)"));
+        }
+        Err(error.with_detail(Detail::WiderType(name.clone(), wider)))
     }
 
     /// Fails for a nested value whose conversion changes an element.

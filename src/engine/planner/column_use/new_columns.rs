@@ -20,7 +20,8 @@ impl Inputs {
         rows: &LogicalPlan,
         targets: &[Option<Target>],
     ) -> Planning<LogicalPlan> {
-        let (mut assumed, mut untyped) = (Vec::new(), Vec::new());
+        let mut assumed = Vec::new();
+        let mut untyped = Vec::new();
         for (idx, field) in rows.schema().fields().iter().enumerate() {
             if targets.get(idx).is_some_and(Option::is_some) {
                 continue;
