@@ -137,5 +137,5 @@ def test_a_change_keeps_the_values_exactly_or_is_refused(swath, file):
     expected = [before[0], *before[2:5], (15, *before[5][1:])]
     assert stored() == expected
     (file.parent / "copy.parquet").write_bytes(next(file.parent.glob("*.parquet")).read_bytes())
-    assert swath.lines("OPTIMIZE 'd'")[0].startswith("2,1,")
+    assert swath.lines("OPTIMIZE 'd' FORCE")[0].startswith("2,1,")
     assert stored() == sorted(expected * 2)

@@ -241,9 +241,9 @@ fn may_change(from: &DataType, to: &DataType) -> bool {
         }
 }
 
-/// Vectors are kept as REAL to save space, whatever type their files have.
+/// Vectors are kept as REAL to save space, whatever fractions their files have.
 fn is_checked_element(from: &DataType, to: &DataType) -> bool {
-    may_change(from, to) && !to.is_floating()
+    may_change(from, to) && (from.is_integer() || !to.is_floating())
 }
 
 /// The type in which a value is compared with the result of its cast.
