@@ -4,9 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A sheet has no more columns.
-pub(super) const COLUMNS_MAX: u32 = 1 << 14;
-
 /// The row and the column of a cell, counted from 0.
 pub(super) type Position = (u32, u32);
 

@@ -16,9 +16,9 @@ use zip::ZipArchive;
 
 use super::hand_over::{ParsedCell, hand_over};
 use super::metadata::element_search::ElementSearch;
-use super::metadata::{self, EXPANDED_LEN_MAX_BYTES, Metadata};
+use super::metadata::{self, COLUMNS_MAX, EXPANDED_LEN_MAX_BYTES, Metadata};
 use super::number_format::NumberFormat;
-use super::range::{COLUMNS_MAX, CellRange};
+use super::range::CellRange;
 use super::written::WrittenTable;
 use super::{OLE_SIGNATURE, SheetChoice, SheetEntry};
 use crate::compression::Compression;

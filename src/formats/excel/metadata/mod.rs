@@ -23,6 +23,8 @@ use super::range::{CellRange, Position};
 ///
 /// Limit (Reading): Expanded size of a workbook
 pub(super) const EXPANDED_LEN_MAX_BYTES: u64 = 2 << 30;
+/// A sheet has no more columns.
+pub(super) const COLUMNS_MAX: u32 = 1 << 14;
 
 /// What is known about the cells of one sheet besides their values.
 #[derive(Debug, Default)]

@@ -6,9 +6,9 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::xml::{Tag, tags};
-use super::{Metadata, read_member};
+use super::{COLUMNS_MAX, Metadata, read_member};
 use crate::excel::number_format::NumberFormat;
-use crate::excel::range::{COLUMNS_MAX, CellRange};
+use crate::excel::range::CellRange;
 
 /// Repeated rows end at the size of a sheet.
 const ROWS_MAX: u32 = 1 << 20;
